@@ -220,6 +220,8 @@ export class Machine {
     const options = [
       ...['--boot', '--quiet', '--register=no', '--keep-unit', '--console=pipe', '--link-journal=no'],
       ...['--resolv-conf=off', '--timezone=off', `--machine=${this.#id}`, `--hostname=${this.name}`],
+      // By default a container may not use Landlock, and the server would run without its sandbox.
+      '--system-call-filter=landlock_create_ruleset landlock_add_rule landlock_restrict_self',
       `--directory=${this.#folder}/root`,
       `--network-namespace-path=/run/netns/${this.#id}`,
       `--bind-ro=${this.#network.folder}/hosts:/etc/hosts`,

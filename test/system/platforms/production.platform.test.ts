@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { landlockAbi } from '../../../src/base/processes/landlock.ts';
 import { shellBlocks } from '../../support/documents.ts';
 import { createNetwork, requireMachines } from '../../support/machines.ts';
 import { startHost } from './lost-machines.ts';
@@ -48,7 +49,9 @@ test('five commands and three signatures give a server on which doctor is clean'
   assert.doesNotMatch(output, /NOT FIT/);
   assert.deepEqual(await problems(), ['drill', 'custodians']);
   await server.run(sign);
-  assert.match(await server.run(finish), /The drill passed.*\nNo problems\./s);
+  const checked = await server.run(finish);
+  assert.match(checked, /The drill passed.*\nNo problems\./s);
+  if (landlockAbi() > 0) assert.match(checked, /^Passed: .*\bsandbox\b/m);
 });
 
 test('the root access key works at the public address, and the facts were in force from the start', async () => {

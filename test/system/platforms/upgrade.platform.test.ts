@@ -19,6 +19,8 @@ const [server, tenant] = await Promise.all([network.startMachine('keys'), networ
 const blockWith = (text: string): string =>
   shellBlocks('docs/operate/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
 
+const PROMOTE = 'lockholm backup promote';
+
 /** Defines `s3 KEY FLAGS…`, a call that is not repeated. The AWS CLI starts too slowly to measure a pause. */
 const S3 = `
   user=$(sed -n 's/^aws_\\(access_key_id\\|secret_access_key\\) *= *//p' .aws/credentials | head -n 2 | paste -sd:)
@@ -94,10 +96,12 @@ test('the tenant’s machine still runs 0.3.0, serves its keys, and is told apar
   assert.match(await server.run('lockholm status'), /runs an earlier Lockholm/);
 });
 
-test('the backup of the upgraded server passes a drill, and doctor finds nothing new', async () => {
+test('the backup of the upgraded server passes a drill, and doctor says what the tenant must do', async () => {
   await server.run('lockholm backup drill --seal /media/safe/lockholm/seal');
   // The machines share the clock of the host, which may not be synchronised.
-  await server.run('lockholm doctor --accept clock --accept custodians');
+  const { stdout } = await server.attempt('lockholm doctor --accept clock');
+  assert.match(stdout, /sends no backup.*If it runs 0\.3\.0, upgrade it first/);
+  assert.deepEqual(stdout.match(/^PROBLEM \w+: \w+/gm), ['PROBLEM server: ClusterNotBackedUp']);
 });
 
 test('version 0.3.0 refuses the upgraded data, and serves again from the lone snapshot', async () => {
@@ -107,7 +111,11 @@ test('version 0.3.0 refuses the upgraded data, and serves again from the lone sn
     { user: 'lockholm' },
   );
   assert.match(refused.stderr, /has schema \d+, this Lockholm knows schemas up to 13/);
-  await server.run(blockWith('backup restore').replace('account resume', '$& --yes'));
+  const [restore = '', resume = ''] = blockWith('backup restore').split(PROMOTE);
+  await server.run(restore);
+  // It asks to be repeated if the first backup is slow.
+  await server.waitFor(PROMOTE);
+  await server.run(`${resume.trim()} --yes`);
   await assertReadable('before-snapshot');
   await assertKeyWorks();
 });
