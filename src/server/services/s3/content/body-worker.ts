@@ -2,7 +2,7 @@
 import { parentPort } from 'node:worker_threads';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
-import type { BodyReply, BodyRequest } from './body-threads.ts';
+import type { BodyReply, BodyRequest, NewBody } from './body-threads.ts';
 import { type BodyWriter, createBodyWriter } from './body-writer.ts';
 import { FileSink } from './file-bytes.ts';
 
@@ -27,13 +27,7 @@ port.on('message', ([call, request]: readonly [number, BodyRequest]) => {
 });
 
 async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
-  if (request.do === 'create') {
-    const sealed: ArrayBuffer[] = [];
-    const sink = request.path === undefined ? collectInto(sealed) : new FileSink(request.path);
-    const writer = createBodyWriter(request.options, sink);
-    bodies.set(request.id, { memory: Buffer.from(request.memory), writer, sealed, last: Promise.resolve() });
-    return {};
-  }
+  if (request.create !== undefined) bodies.set(request.id, createBody(request.create));
   // The sink on the other thread can fail after this thread has finished the body.
   if (request.do === 'abort' && !bodies.has(request.id)) return {};
   const body = assertDefined(bodies.get(request.id), 'body');
@@ -43,17 +37,25 @@ async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
   return step;
 }
 
+function createBody({ options, path, memory }: NewBody): Body {
+  const sealed: ArrayBuffer[] = [];
+  const writer = createBodyWriter(options, path === undefined ? collectInto(sealed) : new FileSink(path));
+  return { memory: Buffer.from(memory), writer, sealed, last: Promise.resolve() };
+}
+
 async function performNext(
-  request: Exclude<BodyRequest, { do: 'create' | 'abort' }>,
+  request: Exclude<BodyRequest, { do: 'abort' }>,
   body: Body,
 ): Promise<Omit<BodyReply, 'call'>> {
   const { writer, sealed } = body;
   switch (request.do) {
     case 'write':
-      await writer.write(body.memory.subarray(request.start, request.start + request.size));
-      return { sealed: sealed.splice(0) };
     case 'digests':
-      return { digests: await writer.digests() };
+      await writer.write(body.memory.subarray(request.start, request.start + request.size));
+      return {
+        sealed: sealed.splice(0),
+        ...(request.do === 'digests' && { digests: await writer.digests() }),
+      };
     case 'finish':
       await writer.finish(request.sealedManifest);
       bodies.delete(request.id);
@@ -69,7 +71,16 @@ async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply
 }
 
 const collectInto = (sealed: ArrayBuffer[]): Sink => ({
-  write: async (bytes) => void sealed.push(new Uint8Array(bytes).buffer),
+  async write(...parts) {
+    // `Buffer.concat` may return a view of Node's pool, which cannot be transferred.
+    const joined = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
+    let at = 0;
+    for (const part of parts) {
+      joined.set(part, at);
+      at += part.length;
+    }
+    sealed.push(joined.buffer);
+  },
   finish: async () => undefined,
   abort: async () => undefined,
 });
