@@ -1,9 +1,11 @@
 /** How the envelope reads and writes sealed bytes, wherever they are stored. */
 
-/** A stored sealed object. Both methods fail with ENOENT or MissingObject if it does not exist. */
+/** A stored sealed object. All methods fail with ENOENT or MissingObject if it does not exist. */
 export interface SealedBytes {
   /** Returns the first bytes, up to `maxBytes`. A file is read synchronously, so the number MUST be small. */
   readSmall(maxBytes: number): Buffer | Promise<Buffer>;
+  /** Reads an object of at most a few MiB, like `open`, one `fill` from the start and `close`. */
+  readInto(buffer: Buffer): Promise<Buffer>;
   /** The caller MUST close the source. */
   open(): Promise<Source>;
 }
@@ -20,7 +22,7 @@ export interface Source {
 /** Receives the bytes of a sealed object in order. Each call MUST have settled before the next. */
 export interface Sink {
   /** The caller may reuse the bytes once this has settled. */
-  write(bytes: Uint8Array): Promise<void>;
+  write(...parts: Uint8Array[]): Promise<void>;
   /** Resolves when the bytes are durable. */
   finish(): Promise<void>;
   /** Discards what was written. */
