@@ -10,7 +10,7 @@ export const EARLIER_COMMIT = 'd555b72f';
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '..', '..');
 
-/** Returns the path of that package with Node. It is built once, which needs npm's registry and takes minutes. */
+/** Returns the path of that package with Node. The first call builds it, which takes minutes. */
 export async function earlierPackage(): Promise<string> {
   const path = join(root, 'test', '.cache', `package-${EARLIER_COMMIT}`, 'lockholm.tgz');
   if (existsSync(path)) return path;

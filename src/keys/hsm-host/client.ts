@@ -99,7 +99,7 @@ export class HostClient {
     return this.#machineId;
   }
 
-  /** A sentence on what the connected machine lacks because it runs an earlier release; otherwise undefined. */
+  /** A sentence on what the connected machine lacks, if it runs an earlier release. */
   get lacks(): string | undefined {
     if (this.#machineId === undefined) return undefined;
     const missing = FEATURES.filter(({ version }) => this.#version < version).map(({ name }) => name);

@@ -29,7 +29,7 @@ const S3 = `
       --header x-amz-content-sha256:UNSIGNED-PAYLOAD "https://keys.example.com:4566/papers/$1" "\${@:2}"
   }`;
 
-/** Stores objects that contain their own names, which are times in milliseconds, and lists the acknowledged. */
+/** Stores objects whose name and content is the time in milliseconds, and lists the acknowledged. */
 const WRITER = `${S3}
   while sleep 0.2; do
     name=$(date +%s%3N)
