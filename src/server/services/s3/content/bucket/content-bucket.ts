@@ -63,6 +63,10 @@ export class ContentBucket {
     const open = () => new RangedSource(this.client, generation);
     return {
       readSmall: (maxBytes) => open().fill(Buffer.allocUnsafe(maxBytes), 0),
+      readInto(buffer) {
+        const source = open();
+        return source.fill(buffer, 0).finally(() => source.close());
+      },
       open: async () => open(),
     };
   }
@@ -73,8 +77,8 @@ export class ContentBucket {
   sinkFor(generation: string, prepare: () => Promise<unknown> = async () => undefined): Sink {
     const pipe = new PassThrough({ objectMode: true, highWaterMark: 1 }).on('error', () => undefined);
     async function* chunks(): AsyncGenerator<Uint8Array> {
-      for await (const { bytes, taken } of pipe) {
-        yield bytes;
+      for await (const { parts, taken } of pipe) {
+        yield* parts;
         taken();
       }
     }
@@ -89,8 +93,8 @@ export class ContentBucket {
       return upload;
     };
     return {
-      async write(bytes) {
-        await Promise.race([start(), new Promise((taken) => pipe.write({ bytes, taken }))]);
+      async write(...parts) {
+        await Promise.race([start(), new Promise((taken) => pipe.write({ parts, taken }))]);
       },
       async finish() {
         pipe.end();
