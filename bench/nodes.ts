@@ -5,7 +5,6 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assertDefined } from '../src/base/ids.ts';
@@ -81,7 +80,9 @@ const median = (values: readonly number[]) => values.toSorted((a, b) => a - b)[v
 
 /** What the run is doing. With the defaults, each count takes over four minutes. */
 let step = '';
+const failure = new AbortController();
 function beginStep(text: string): void {
+  failure.signal.throwIfAborted();
   step = text;
   logProgress(text);
 }
@@ -136,19 +137,16 @@ async function alternate(title: string, onSqlite: () => Promise<number>, onNodes
   return { sqlite: median(turns.map(([us]) => us)), shared: median(turns.map(([, us]) => us)) };
 }
 
-const signalled = Promise.race(
-  ['SIGHUP', 'SIGINT', 'SIGTERM'].map(async (signal) => {
-    await once(process, signal);
-    throw new Error(`it received ${signal}`);
-  }),
-);
-try {
-  await Promise.race([compare(), signalled]);
-} catch (error) {
-  // The reason comes first, because stopping the servers can hang too.
-  console.error(`The benchmark did not finish. Its last step: ${step}. The reason:`, error);
+/** Prints the first reason at once, because stopping the servers can hang too. */
+function giveUp(reason: unknown): void {
+  if (!failure.signal.aborted)
+    console.error(`The benchmark did not finish. Its last step: ${step}. The reason:`, reason);
+  failure.abort();
   process.exitCode = 1;
 }
+
+// The present step ends first, so that no starting server is left behind. A second signal ends the process.
+for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM'])
+  process.once(signal, () => giveUp(`it received ${signal}`));
+await compare().catch(giveUp);
 await closing.disposeAsync();
-// After a signal, a turn may still be running.
-process.exit();
