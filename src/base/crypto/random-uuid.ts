@@ -1,6 +1,6 @@
 /**
- * Generates the ids of requests and events. Node's `randomUUID` returns a tree of twenty joined strings, which
- * V8 copies at its first use, and an id is used at once.
+ * Generates the ids of requests and events. Node's `randomUUID` returns a tree of twenty joined strings,
+ * which V8 copies at its first use, and an id is used at once.
  */
 import { randomFillSync } from 'node:crypto';
 

@@ -16,7 +16,7 @@ export type BatchRange = readonly [oldest: bigint, newest: bigint];
 
 /** A batch that this process has encoded. */
 export interface NewBatch extends LogBatch {
-  /** Its size before compression. Its events stay in memory as long as `data` does. Default: that of `data`. */
+  /** Its size before compression. Its events stay in memory as long as `data`. Default: that of `data`. */
   readonly rawBytes?: number;
 }
 
