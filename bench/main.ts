@@ -8,6 +8,7 @@ import { flood } from './groups/flood.ts';
 import type { Group } from './groups/group.ts';
 import { hostile } from './groups/hostile.ts';
 import { hsm } from './groups/hsm.ts';
+import { keyHost } from './groups/key-host.ts';
 import { keyPairs } from './groups/key-pairs.ts';
 import { device, keyStore } from './groups/key-store.ts';
 import { kms } from './groups/kms.ts';
@@ -30,6 +31,7 @@ const groups: readonly Group[] = [
   kms,
   keyPairs,
   slowCalls,
+  keyHost,
   keyStore,
   device,
   xks,

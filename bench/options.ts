@@ -68,6 +68,7 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
              also beside Vault's transit engine, if the program vault or bao is on the PATH (conda-forge: vault)
   key-pairs  Sign, Verify, GenerateMac and GenerateDataKeyPair beside the same, by key spec
   slow-calls Encrypt with and without concurrent RSA key pair generation
+  key-host   Encrypt through a key host on this machine, beside the default; the aim is 0.77 by the CPU time of both
   key-store  Encrypt, Decrypt, GenerateDataKey through a custom key store of two HSMs, beside the default store
   device     the same through a key store on SoftHSM, beside one on virtual HSMs
   xks        the XKS proxy's Encrypt, without and with an integrity value, beside that of KMS; all with TLS; the aim is 0.7

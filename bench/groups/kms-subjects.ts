@@ -7,7 +7,8 @@ import type { Subject, Trial } from './group.ts';
 
 export interface KmsSubject {
   readonly name: string;
-  readonly pid: number;
+  /** The processes whose CPU time counts, with their descendants. */
+  readonly pid: number | readonly number[];
   readonly target: Target;
   readonly workload: Workload;
 }

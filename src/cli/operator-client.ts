@@ -48,7 +48,10 @@ export async function callUnchecked<Output>(
   if (status === 200) return JSON.parse(body) as Output;
   const { code, message = `The server answered ${status} to ${operation}: see its output.` } =
     refusalOf(body);
-  throw new OperatorFailure(message, code, code === HELD ? JSON.parse(body).hold : undefined);
+  // The server reports only the part that gave up first, which is usually the audit log.
+  const outage = status >= 500 ? await findKeyHostOutage(data) : undefined;
+  const cause = outage === undefined ? '' : `\nThat is because ${outage}. For the remedy: lockholm status`;
+  throw new OperatorFailure(message + cause, code, code === HELD ? JSON.parse(body).hold : undefined);
 }
 
 /**
@@ -98,8 +101,8 @@ export const unreadyReason = async (data: string): Promise<string | undefined> =
   (await askHealth(data))?.reason;
 
 /**
- * Returns why the key host of the server on `data` is unavailable, if it is. A call would wait for the key
- * host, and then fail without naming it. Never rejects.
+ * Returns why the key host of the server on `data` is unavailable, if it is. Unlike a call, this does not wait
+ * for the key host. Never rejects.
  */
 export async function findKeyHostOutage(data: string): Promise<string | undefined> {
   const reason = await unreadyReason(data);

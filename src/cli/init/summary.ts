@@ -100,9 +100,13 @@ export function selectCommands(layout: Layout): readonly string[] {
     : [`export LOCKHOLM_CONFIG=${quoteForShell(layout.settings)}  # commands would find another server`];
 }
 
-/** Until this has run, the custody report gives a key host no credit. */
+/**
+ * Until this has run, the custody report gives a key host no credit. `--root` cannot be added later, because a
+ * former administrator counts as having kept the seal.
+ */
 export const declareKeyHost = (host: string): string =>
-  `lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}  # or --provider NAME --provider-law LAW`;
+  '# If other people administer the key host, add --root NAMES. If it is rented: --provider NAME --provider-law LAW\n' +
+  `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}`;
 
 /** Lists the commands that complete the server. */
 export function showNextSteps(plan: Plan): void {

@@ -40,7 +40,7 @@ const nextSteps = (host: string): string => `
 The key host protects only the key material that is created after a rotation there.
 ${LIMIT_OF_KEY_HOST}
 
-Next, start the server, and then:
+Next, move the seal’s copy from the recovery folder to the key host’s, and unmount that disk. Start the server, and then:
   lockholm seal rotate --permit  # on the key host
   lockholm seal rotate --yes
   ${declareKeyHost(host)}

@@ -54,7 +54,7 @@ async function answer(parts: OperatorParts, request: IncomingMessage): Promise<R
   return (
     (await answerAboutSeal(parts.keys, request, parts.log)) ??
     refusal(
-      'This is a key host. Run this command on the server; a change of the seal needs --permit here first.',
+      'This is a key host, whose state `lockholm doctor` shows. Run this command on the server; a change of the seal needs --permit here first.',
     )
   );
 }

@@ -119,7 +119,8 @@ export const serverProblems = {
       summary: 'The key host is unreachable or sealed, so keys cannot be used.',
       advice:
         '`lockholm seal show` and the server’s output name the cause. The server resumes automatically when the key ' +
-        'host is back. If it is sealed, its custodians run `lockholm seal unseal` there.',
+        'host is back. If it is sealed, its custodians run `lockholm seal unseal` there. After a cut-off, the server ' +
+        'needs a copy of the new pre-shared key.',
       detect: ({ watch }) => watch.keyHostProblem,
     },
     EngineUnavailable: {

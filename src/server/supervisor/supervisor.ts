@@ -301,12 +301,12 @@ class Running implements Supervisor {
 
   /** Returns the exit code. A server that was never ready has acknowledged nothing. */
   async #stopFront(): Promise<number> {
-    const { drainMs = DRAIN_MS, backupMs, onFatal } = this.#options;
+    const { drainMs = DRAIN_MS, backupMs, onFatal, keys } = this.#options;
     if (backupMs === undefined) await this.#drain(drainMs, true);
     else await this.#drain(drainMs + backupMs + CLOSE_MS, true);
     if (backupMs === undefined || !this.#wasReady || this.#backupProblem === '') return 0;
     onFatal?.(
-      `The server has stopped, but its backup is incomplete: ${this.#backupProblem}. ` +
+      `The server has stopped, but its backup is incomplete: ${keys.obstacle?.summary ?? this.#backupProblem}. ` +
         'Keep its data. The backup continues at the next start.',
     );
     return 1;

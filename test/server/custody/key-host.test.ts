@@ -150,6 +150,18 @@ test('the root and the provider of the key host have the keys for ever', async (
   assert.equal(await levels(server([...rented, ...company('Acme', 'US', KEY_HOST)]), ['Acme']), 'for-ever');
 });
 
+test('root on the server has the keys for ever, unless others administer the key host', async () => {
+  const administers = (party: string, host: string) => [
+    declare('party', { party, kind: 'root', owner: 'operator' }),
+    declare('root', { party, host }),
+    declare('provider', { party, host }),
+  ];
+  const ownServer = [...yours, ...administers('root', HOST)];
+  assert.equal(await levels(server([...ownServer, own(KEY_HOST)]), ['root']), 'for-ever');
+  const withAnn = server([...ownServer, ...administers('Ann', KEY_HOST)]);
+  assert.equal(await levels(withAnn, ['root', 'Ann']), 'for-now for-ever');
+});
+
 test('the operator of a tenant’s server runs its key host too', async () => {
   const given = { ...server([own(HOST), own(KEY_HOST)]), sources: { viewer: ACCOUNT } };
   assert.equal(await levels(given, ['provider', 'intruder']), 'for-ever for-now');
@@ -186,7 +198,9 @@ test('a key host on the server’s machine, or a copy of the seal there, earns n
     server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy REMOVABLE_DISK/'] }),
   ]) {
     assert.equal(await levels(given, parties), 'for-ever for-ever');
-    assert.match((await ask(given, 'intruder')).warnings.join(), /protects nothing/);
+    const { warnings, because } = await ask(given, 'intruder');
+    assert.match(warnings.join(), /protects nothing/);
+    assert.match(because, /server’s memory/, 'the intruder has not broken into the key host');
   }
 });
 

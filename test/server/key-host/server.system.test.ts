@@ -83,7 +83,10 @@ test('the server has no seal, and its front cannot read the pre-shared key', asy
 test('while the key host is down, calls can be retried and one alert names it; then service returns', async () => {
   await rebootHost(async () => {
     await unreadyBecause(/the key host is not listening/);
-    const { status, text } = await anyCaller(server)('kms:Decrypt', { CiphertextBlob });
+    const [{ status, text }] = await Promise.all([
+      anyCaller(server)('kms:Decrypt', { CiphertextBlob }),
+      assert.rejects(callOperator(data, 'ListAccounts', {}), /because the key host is not listening/),
+    ]);
     assert.ok(status >= 500, text);
     const problems = (await probe('/metrics')).match(/^lockholm_problem\S+ 1$/gm) ?? [];
     assert.deepEqual(

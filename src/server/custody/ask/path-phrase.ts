@@ -48,12 +48,12 @@ export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPa
   const call = ownCall(step, calls);
   if (call !== undefined) return callPhrase(call);
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
-  const where = processWords(judged, process);
+  const where = processWords(judged, process, step);
   const { place = '', secret } = factOf(step, 'stored') ?? {};
   const [credential, wrapping] = step.because.map(firstSecret);
   switch (step.rule) {
     case rules.memoryRevealsSecret:
-      return `copy the key from ${memoryWords(judged, process)}`;
+      return `copy the key from ${memoryWords(judged, process, step)}`;
     case rules.clearCopyRevealsSecret:
       return `${secret === UNENCRYPTED ? 'read it unencrypted in' : 'take the key from'} ${placeWords(place)}`;
     case rules.lockedCopyRevealsSecret:
@@ -65,7 +65,7 @@ export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPa
       if (credential && factOf(credential, 'stored'))
         return `use the key through ${where}, with ${secretWords(judged, credential)}`;
       const entered = credential && factOf(credential, 'mem');
-      return `use the key through ${processWords(judged, entered?.process ?? process)}`;
+      return `use the key through ${processWords(judged, entered?.process ?? process, step)}`;
     }
     case rules.processAllowsUse:
       return `use the key inside ${where}`;
@@ -106,9 +106,14 @@ const isYours = ({ world, parties }: Judged, host: string | undefined): boolean 
     .filter((fact) => fact.host === host && !parties.isSupposed(fact.party))
     .every(({ party }) => parties.owner(party) === TENANT);
 
-function processWords(judged: Judged, process: string): string {
+/**
+ * The engines of a key host that earns no credit count as running on the server too. So the machine that the
+ * proof goes through is preferred.
+ */
+function processWords(judged: Judged, process: string, step: Step): string {
   const all = judged.world.each('proc');
-  const { role, host } = all.find((each) => each.process === process) ?? {};
+  const inProof = allSteps(step).flatMap(({ facts }) => factsOfKind(facts, 'proc'));
+  const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
   if (role === 'network') return 'the network, where calls are not encrypted';
   if (role === KEY_HOST) return 'the key host';
   const isServer = all.some((each) => each.role === 'front' && each.host === host);
@@ -117,8 +122,8 @@ function processWords(judged: Judged, process: string): string {
   return role === 'hsm' ? `the HSMs on ${machine}` : machine;
 }
 
-function memoryWords(judged: Judged, process: string): string {
-  const where = processWords(judged, process);
+function memoryWords(judged: Judged, process: string, step: Step): string {
+  const where = processWords(judged, process, step);
   return where.endsWith('server') && !where.startsWith('the')
     ? `${where}’s memory`
     : `the memory of ${where}`;
@@ -160,7 +165,7 @@ function secretWords(judged: Judged, step: Step | undefined, near?: string): str
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
   const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];
   if (stored) return stored.place === near ? `${name} beside it` : `${name} from ${placeWords(stored.place)}`;
-  return mem ? `${name} from ${memoryWords(judged, mem.process)}` : name;
+  return step && mem ? `${name} from ${memoryWords(judged, mem.process, step)}` : name;
 }
 
 const places: readonly (readonly [prefix: string, words: string])[] = [
