@@ -34,7 +34,7 @@ const CLOSE_MS = 7_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
-const FRONT_FLAGS = [
+export const FRONT_FLAGS = [
   // This signal opens a debugger, whose port is open to every user of the machine.
   '--disable-sigusr1',
   // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two
@@ -47,6 +47,8 @@ const FRONT_FLAGS = [
   '--max-semi-space-size=32',
   // Few new objects survive, so helper threads would spend more time waiting for each other than collecting.
   '--no-parallel-scavenge',
+  // Otherwise V8 allocates some objects of a call in the old generation, where they keep the call alive.
+  '--no-allocation-site-pretenuring',
 ];
 
 /** Starts the engines and the front. Throws SealError, before starting either, if the seal cannot be used. */
