@@ -81,7 +81,8 @@ groups:
         annotations:
           summary: The key host is unreachable or sealed, so keys cannot be used.
           description: "`lockholm seal show` and the server’s output name the cause. The server resumes automatically when the key
-            host is back. If it is sealed, its custodians run `lockholm seal unseal` there."
+            host is back. If it is sealed, its custodians run `lockholm seal unseal` there. After a cut-off, the server
+            needs a copy of the new pre-shared key."
       - alert: LockholmEngineUnavailable
         expr: lockholm_problem{kind="EngineUnavailable"} == 1
         for: 1m

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import {
   copyFileSync,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -17,6 +18,7 @@ import { openLocalAuthority } from '../../src/server/operator/tls/local-authorit
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { shellBlocks } from '../support/documents.ts';
+import { startKeyHost } from '../support/key-host.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -40,6 +42,11 @@ const [firstNode = [], anotherNode = []] = shellBlocks('docs/operate/several-nod
     .trim()
     .split(' '),
 );
+const newBuckets = () =>
+  ['objects', 'backup'].flatMap((name) => {
+    const bucket = store.newPrefix();
+    return [`--${name}`, bucket.url, ...bucketFlags(name, bucket)];
+  });
 const answers = [
   ...'--law DE --provider nobody --public-url https://keys.test:4566 --tls-cert tls.pem --tls-key tls.pem'.split(
     ' ',
@@ -47,10 +54,7 @@ const answers = [
   ...['--listen', '127.0.0.1:0', '--admin-listen', '127.0.0.1:0'],
   ...firstNode,
   ...['--store-password-file', 'password'],
-  ...['objects', 'backup'].flatMap((name) => {
-    const bucket = store.newPrefix();
-    return [`--${name}`, bucket.url, ...bucketFlags(name, bucket)];
-  }),
+  ...newBuckets(),
 ];
 
 async function init(code: number, folder: string, ...flags: readonly string[]): Promise<string> {
@@ -87,4 +91,19 @@ test('another node gets a service from the settings of the first', async () => {
     readFileSync(at('second/lockholm.service'), 'utf8'),
     /serve --config \S+second\/lockholm.yaml/,
   );
+});
+
+test('nodes that share a key host get no seal', async (t) => {
+  const host = await startKeyHost();
+  t.after(() => host.stop());
+  const database = (await postgres.createDatabase()).replace(`:${POSTGRES_PASSWORD}`, '');
+  mkdirSync(at('key-disk'));
+  copyFileSync(host.keyFile, at('key-disk/key'));
+  const keyHost = ['--key-host', host.address, '--key-host-key', 'key-disk/key'];
+  const own = ['--store', database, ...newBuckets(), ...keyHost];
+  assert.match(await init(0, 'third', ...answers, ...own), /the pre-shared key and the other files/);
+  mkdirSync(at('fourth'));
+  copyFileSync(at('third/lockholm.yaml'), at('fourth/lockholm.yaml'));
+  await init(0, 'fourth', ...anotherNode);
+  assert.deepEqual(globSync('{third,fourth}/**/seal', { cwd }), []);
 });
