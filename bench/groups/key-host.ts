@@ -1,4 +1,4 @@
-/** Compares a server whose engines are on a key host with a default one. The key host's CPU time counts too. */
+/** Compares a server that has a key host with a default one. The key host's CPU time counts too. */
 import { startKeyHost } from '../../test/support/key-host.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';

@@ -101,8 +101,8 @@ export const unreadyReason = async (data: string): Promise<string | undefined> =
   (await askHealth(data))?.reason;
 
 /**
- * Returns why the key host of the server on `data` is unavailable, if it is. Unlike a call, this does not wait
- * for the key host. Never rejects.
+ * Returns why the key host of the server on `data` is unavailable, if it is. Unlike a call, this does not
+ * wait for the key host. Never rejects.
  */
 export async function findKeyHostOutage(data: string): Promise<string | undefined> {
   const reason = await unreadyReason(data);

@@ -101,8 +101,8 @@ export function selectCommands(layout: Layout): readonly string[] {
 }
 
 /**
- * Until this has run, the custody report gives a key host no credit. `--root` cannot be added later, because a
- * former administrator counts as having kept the seal.
+ * Until this has run, the custody report gives a key host no credit. `--root` cannot be added later, because
+ * a former administrator counts as having kept the seal.
  */
 export const declareKeyHost = (host: string): string =>
   '# If other people administer the key host, add --root NAMES. If it is rented: --provider NAME --provider-law LAW\n' +

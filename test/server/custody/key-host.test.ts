@@ -198,10 +198,14 @@ test('a key host on the server’s machine, or a copy of the seal there, earns n
     server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy REMOVABLE_DISK/'] }),
   ]) {
     assert.equal(await levels(given, parties), 'for-ever for-ever');
-    const { warnings, because } = await ask(given, 'intruder');
-    assert.match(warnings.join(), /protects nothing/);
-    assert.match(because, /server’s memory/, 'the intruder has not broken into the key host');
+    assert.match((await ask(given, 'intruder')).warnings.join(), /protects nothing/);
   }
+});
+
+test('the answer does not send an intruder on the server into a key host that earns no credit', async () => {
+  const withCopy = server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy DISK/'] });
+  for (const given of [withCopy, server(rented)])
+    assert.match((await ask(given, 'intruder')).because, /server’s memory/);
 });
 
 test('after a move of the seal, only material from after a rotation counts', async () => {
