@@ -33,6 +33,7 @@ export const keyHost: Group = {
   contenders: [REMOTE],
   ours: [YARDSTICK, REMOTE],
   operations: ['Encrypt'],
+  warmUpSeconds: 6,
   async prepare(bench) {
     const host = await startKeyHost();
     bench.closing(() => host.stop());
