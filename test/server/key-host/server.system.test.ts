@@ -85,7 +85,7 @@ test('while the key host is down, calls can be retried and one alert names it; t
     await unreadyBecause(/the key host is not listening/);
     const [{ status, text }] = await Promise.all([
       anyCaller(server)('kms:Decrypt', { CiphertextBlob }),
-      assert.rejects(callOperator(data, 'ListAccounts', {}), /because the key host is not listening/),
+      assert.rejects(callOperator(data, 'RotateDomainKey', {}), /because the key host is not listening/),
     ]);
     assert.ok(status >= 500, text);
     const problems = (await probe('/metrics')).match(/^lockholm_problem\S+ 1$/gm) ?? [];
