@@ -150,6 +150,18 @@ test('the root and the provider of the key host have the keys for ever', async (
   assert.equal(await levels(server([...rented, ...company('Acme', 'US', KEY_HOST)]), ['Acme']), 'for-ever');
 });
 
+test('root on the server has the keys for ever, unless others administer the key host', async () => {
+  const administers = (party: string, host: string) => [
+    declare('party', { party, kind: 'root', owner: 'operator' }),
+    declare('root', { party, host }),
+    declare('provider', { party, host }),
+  ];
+  const ownServer = [...yours, ...administers('root', HOST)];
+  assert.equal(await levels(server([...ownServer, own(KEY_HOST)]), ['root']), 'for-ever');
+  const withAnn = server([...ownServer, ...administers('Ann', KEY_HOST)]);
+  assert.equal(await levels(withAnn, ['root', 'Ann']), 'for-now for-ever');
+});
+
 test('the operator of a tenant’s server runs its key host too', async () => {
   const given = { ...server([own(HOST), own(KEY_HOST)]), sources: { viewer: ACCOUNT } };
   assert.equal(await levels(given, ['provider', 'intruder']), 'for-ever for-now');
@@ -188,6 +200,12 @@ test('a key host on the server’s machine, or a copy of the seal there, earns n
     assert.equal(await levels(given, parties), 'for-ever for-ever');
     assert.match((await ask(given, 'intruder')).warnings.join(), /protects nothing/);
   }
+});
+
+test('the answer does not send an intruder on the server into a key host that earns no credit', async () => {
+  const withCopy = server(apart, undefined, { earlierSealSteps: ['mv DATA_FOLDER/seal.copy DISK/'] });
+  for (const given of [withCopy, server(rented)])
+    assert.match((await ask(given, 'intruder')).because, /server’s memory/);
 });
 
 test('after a move of the seal, only material from after a rotation counts', async () => {
