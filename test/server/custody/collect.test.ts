@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { judge } from '../../../src/custody/judge.ts';
 import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
 import { reportText } from '../../../src/cli/custody/text.ts';
+import { judge } from '../../../src/custody/judge.ts';
 import { type HsmCluster, noHsms } from '../../../src/server/custody/collect/hsm-facts.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
 import type { ReportPage } from '../../../src/server/custody/model/report.ts';
