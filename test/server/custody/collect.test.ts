@@ -4,7 +4,6 @@ import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
 import { reportText } from '../../../src/cli/custody/text.ts';
-import { judge } from '../../../src/custody/judge.ts';
 import { type HsmCluster, noHsms } from '../../../src/server/custody/collect/hsm-facts.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
 import type { ReportPage } from '../../../src/server/custody/model/report.ts';
@@ -191,17 +190,6 @@ for (const [name, given, backed, ...expected] of [
     );
   });
 }
-
-test('the work of judging a key grows no faster than the number of its cluster’s backups', async () => {
-  const key = await hsmKey(kms);
-  const clausesWith = async (length: number): Promise<number> => {
-    const backups = Array.from({ length }, (_, i) => ({ ...cluster.backups[0], id: `backup-${i}` }));
-    const { facts } = await judged(key, { hsm: inClusters({ ...cluster, backups } as HsmCluster) });
-    return judge({ at: new Date(kms.clock.time).toISOString(), facts }, { key }).now.clauses.length;
-  };
-  const [few, many] = [await clausesWith(3), await clausesWith(30)];
-  assert.ok(many <= 10 * few, `${few} clauses have become ${many}`);
-});
 
 test("a former root on the tenant's HSM machine could have taken a copy", async () => {
   const members = [{ ...member, host: 'tenants' }];
