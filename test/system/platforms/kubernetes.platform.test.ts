@@ -70,6 +70,7 @@ await Promise.all([
   startBucket(),
 ]);
 await shell(`ctr --namespace k8s.io images tag localhost/lockholm:latest ${PUSHED_IMAGE} ${PUSHED_IMAGE}-next
+  ctr --namespace k8s.io images tag localhost/earlier:latest localhost/earlier:0.3.0
   kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`);
 
 /** Serves db.example.com to pods, only with TLS. */
@@ -286,7 +287,7 @@ test('an upgrade from 0.3.0 can be rolled back until `admin upgrade`, and no wri
     .replace('s3://lockholm/objects', 's3://lockholm/earlier');
   writeFileSync(join(folder, 'values.yaml'), values);
   accessKey = await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier
-    ${HELM_INSTALL.replace('packaging', 'earlier/packaging')} --set image=localhost/earlier:latest >&2
+    ${HELM_INSTALL.replace('packaging', 'earlier/packaging')} --set image=localhost/earlier:0.3.0 >&2
     kubectl exec lockholm-0 -- lockholm account create-access-key 000000000000`);
   await (await clientsOf('service')).s3.send(new CreateBucketCommand({ Bucket: 'orders' }));
   await underWriter(() => run(`${upgradeBlock('helm upgrade')}\nhelm rollback lockholm --wait`));
