@@ -49,7 +49,7 @@ export async function callUnchecked<Output>(
   const { code, message = `The server answered ${status} to ${operation}: see its output.` } =
     refusalOf(body);
   // The server reports only the part that gave up first, which is usually the audit log.
-  const outage = status >= 500 ? await findKeyHostOutage(data) : undefined;
+  const outage = status >= 500 && code !== HELD ? await findKeyHostOutage(data) : undefined;
   const cause = outage === undefined ? '' : `\nThat is because ${outage}. For the remedy: lockholm status`;
   throw new OperatorFailure(message + cause, code, code === HELD ? JSON.parse(body).hold : undefined);
 }
