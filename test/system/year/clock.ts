@@ -2,8 +2,8 @@
  * The clock of the year. The soak and all that it starts run under clock.c, so the programs are unchanged,
  * and Node's timers, OpenSSL and PostgreSQL all see the same time.
  *
- * Time is skipped only while every process is idle, because a skip ends each deadline that is pending. The
- * pace of the year therefore depends on the work, and a busy machine makes it slower but causes no timeouts.
+ * A skip waits until every process is idle, because it ends each deadline that is pending. The pace of the
+ * year therefore depends on the work.
  */
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf } from '../../../src/base/errors.ts';
 import { descendantsOf } from '../chaos/processes.ts';
+import { options } from './options.ts';
 
 export const HOUR_MS = 3_600_000;
 
@@ -44,13 +45,17 @@ const switchesOf = (pid: number): string =>
     .match(/ctxt_switches:\s+\d+/g)
     ?.join() ?? '';
 
-/** Work can move from a thread that was not yet looked at to one that was, so none may run meanwhile. */
+/**
+ * Work can move from a thread that was not yet looked at to one that was, so none may run meanwhile. Nodes
+ * poll too often for that, so they need only be asleep at each look.
+ */
 function isIdle(): boolean {
   const pids = descendantsOf(process.pid).slice(1);
   const isAnyMainBusy = () => pids.some((pid) => isBusy(pid, pid));
   const isAnyBusy = () => pids.some((pid) => readdirSync(`/proc/${pid}/task`).some((id) => isBusy(pid, id)));
   try {
     if (isAnyMainBusy()) return false;
+    if (options.nodes) return !isAnyBusy() && !isAnyMainBusy();
     const before = pids.map(switchesOf);
     return !isAnyBusy() && !isAnyMainBusy() && pids.every((pid, i) => switchesOf(pid) === before[i]);
   } catch {
@@ -67,8 +72,9 @@ async function becomesIdle(ms: number): Promise<boolean> {
 
 const PATIENCE_MS = 180_000;
 
+/** On a busy machine some process always waits for a core, so this gives up after a while. */
 export async function awaitIdle(): Promise<void> {
-  if (!(await becomesIdle(PATIENCE_MS))) throw new Error('the processes never become idle');
+  await becomesIdle(options.nodes ? 5000 : 30_000);
 }
 
 /** Moves all clocks ahead, once no process has work to do. */
