@@ -17,7 +17,8 @@ before(async () => {
 after(() => workshop.close());
 
 const MiB = 1024 * 1024;
-const large = 64 * MiB;
+/** Node lets about 64 MiB of unused buffers pile up before it collects them. */
+const large = 128 * MiB;
 
 /** Runs its arguments and prints the most memory that a process of them held, in bytes. */
 const measure = `

@@ -14,7 +14,9 @@ const PAIR_BY_LISTENER = `
   if (existsSync(process.env.TMPDIR + '/../data/waiting')) {
     const path = mkdtempSync(process.env.TMPDIR + '/pair-') + '/socket';
     const [far] = await once(createServer({ pauseOnConnect: true }).listen(path).unref(), 'connection');
-    return [createConnection(path).pause(), Object.assign(far, { server: null })];
+    // The supervisor may close this before it has seen the connection complete.
+    const near = createConnection(path).pause().on('error', () => undefined);
+    return [near, Object.assign(far, { server: null })];
   }`;
 
 const edits: readonly Edit[] = [
