@@ -78,7 +78,7 @@ function subject(servers: readonly TestServer[], credentials: Credentials, other
 
 const median = (values: readonly number[]) => values.toSorted((a, b) => a - b)[values.length >> 1] ?? 0;
 
-/** What the run is doing. With the defaults, each count takes over four minutes. */
+/** The current step of the run. With the defaults, each count takes over four minutes. */
 let step = '';
 const failure = new AbortController();
 function beginStep(text: string): void {

@@ -103,7 +103,7 @@ const relayTo = (fd: number) => (chunk: Buffer) => {
   }
 };
 
-/** What a launcher without a plan prints before and after it asks for Landlock. */
+/** The lines that a launcher without a plan prints before and after it asks for Landlock. */
 export const TRIAL = { before: 'asking\n', after: 'survived\n' } as const;
 
 /**

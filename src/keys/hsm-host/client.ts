@@ -48,7 +48,7 @@ const DEADLINE_MS = 120_000;
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 15_000;
 const NO_TARGET = { kind: 'none', recipient: '' } as const;
-/** What a tenant misses while its machine speaks a version of the messages below each of these. */
+/** The features that matter to a tenant, each with the first version of the messages that has it. */
 const FEATURES = [
   { version: 4, name: 'backups of new keys off the machine' },
   { version: 6, name: 'a quorum for exports' },

@@ -37,7 +37,7 @@ export interface KeyHosts {
   readonly since?: number;
 }
 
-/** What a front can see of its seal. */
+/** The facts about the seal that a front can observe. */
 export interface SealObservation {
   readonly generation: number;
   /** When the rotation to this generation began or, if that is not known, any later time. */

@@ -26,7 +26,7 @@ const hsm = structure(
     Address: text,
     /** As the HSM reports it; `unknown` while it does not run. */
     State: text,
-    /** What its machine lacks, if that runs an earlier release. */
+    /** A sentence that names the missing features, if its machine runs an earlier release. */
     Lacks: text,
     ...advice,
   },
