@@ -8,6 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Caller } from '../../src/base/aws/call.ts';
+import { DAY_MS } from '../../src/base/clock.ts';
 import type { ServiceError } from '../../src/base/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
@@ -76,6 +77,8 @@ export interface TestKms {
   error(operation: string, input?: object, options?: CallOptions): Promise<ServiceError>;
   /** As a server that starts now has it. */
   guard(): ClockGuard;
+  /** Advances the clock as under a running server, whose guard sees no jump. */
+  passDays(days: number): Promise<void>;
   /** Runs what is due by the clock. */
   runJobs(): Promise<JobRunner>;
   events(): Promise<readonly { readonly envelope: Envelope; readonly body: Envelope }[]>;
@@ -200,6 +203,13 @@ export async function startKms({
         return error as ServiceError;
       }
       throw new Error(`${operation} succeeded`);
+    },
+    async passDays(days) {
+      await guard().check(clock.time);
+      for (let day = 0; day < days; day++) {
+        clock.time += DAY_MS;
+        await guard().check(clock.time);
+      }
     },
     async runJobs() {
       const runner = new JobRunner({

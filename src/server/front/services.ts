@@ -75,9 +75,6 @@ export async function startServices(
   );
   activation.whileLeading(base.tree.lead);
   activation.whileLeading(backup.fillReplacementHosts);
-  // A restored or held server runs no jobs, yet journals at this clock's time. The next start must find the
-  // doubt.
-  if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(front.clock.now());
   // From here on the server acts on what it reads, so a refused row is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   await activation.begin(outside, membership.isNode);

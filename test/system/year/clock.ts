@@ -37,11 +37,11 @@ function advance(seconds: number): void {
 
 /** Whether a thread runs, waits for a core or waits for the disk: proc_pid_stat(5). */
 const isBusy = (pid: number, thread: number | string): boolean =>
-  /\) [RD] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'latin1'));
+  /\) [RD] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8'));
 
 /** How often the main thread of a process has left its core: proc_pid_status(5). */
 const switchesOf = (pid: number): string =>
-  readFileSync(`/proc/${pid}/status`, 'latin1')
+  readFileSync(`/proc/${pid}/status`, 'utf8')
     .match(/ctxt_switches:\s+\d+/g)
     ?.join() ?? '';
 
@@ -66,7 +66,7 @@ function isIdle(): boolean {
 
 /** Returns false if there is still work after `ms` real milliseconds. */
 async function becomesIdle(ms: number): Promise<boolean> {
-  for (const began = realTime(); !isIdle(); await sleep(40)) if (realTime() - began > ms) return false;
+  for (const began = realTime(); !isIdle(); await sleep(100)) if (realTime() - began > ms) return false;
   return true;
 }
 

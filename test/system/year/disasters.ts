@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { HOUR_MS, skip } from './clock.ts';
+import { eventually, HOUR_MS, skip } from './clock.ts';
 import type { Customer } from './customer.ts';
 import { periods } from './options.ts';
 import type { Site } from './site.ts';
@@ -28,6 +28,9 @@ async function switchOff(site: Site, days: number): Promise<void> {
   site.pausedUntil = Math.max(site.pausedUntil, Date.now()) + Math.min(days, 7) * DAY_MS;
   site.wasLongOff = days > 7;
   await site.startAll();
+  await eventually('deletions pause', async () =>
+    assert.notEqual((await site.status()).Jobs.Clock, 'trusted'),
+  );
 }
 
 /** Follows docs/operate/legal-orders.md. Every other order is kept from the tenant for a time. */

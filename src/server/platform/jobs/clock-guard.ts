@@ -9,8 +9,10 @@
  * wait for an operator, because a clock that is ahead would end them early. Jumps add up, and setting the
  * clock back ends the doubt. It is stored in a row, so it survives a restart.
  *
- * The last known time is the later of the journal's last entry and the time in the row, so removing the
- * journal does not help. If both are missing, the clock is trusted only in a new store, which has no keys.
+ * A reading is compared only with earlier readings that a guard has checked, which the row keeps. The times
+ * in the journal are unchecked: a node that starts a moment earlier, or a start that fails, logs the time
+ * after the jump. So the journal counts only while there is no row. If it is empty too, the clock is trusted
+ * only in a new store, which has no keys.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -97,7 +99,8 @@ export interface ClockGuardOptions {
 export class ClockGuard {
   readonly #rows: Rows;
   /** The last trusted reading of the clock; 0 if there is none yet. */
-  #known: number;
+  #known = 0;
+  readonly #lastLogged: number;
   /**
    * The most that a trusted reading was ahead of the monotonic clock. A clock that was behind returns to
    * this.
@@ -106,7 +109,7 @@ export class ClockGuard {
 
   constructor({ rows, lastTime }: ClockGuardOptions) {
     this.#rows = rows;
-    this.#known = lastTime();
+    this.#lastLogged = lastTime();
   }
 
   /**
@@ -124,7 +127,7 @@ export class ClockGuard {
     // All nodes follow a doubt in the row alone, so that each jump is counted once.
     const found = before
       ? advance(before, last, now)
-      : { doubt: await this.#findJump(Math.max(this.#known, stored), now) };
+      : { doubt: await this.#findJump(Math.max(this.#known, stored) || this.#lastLogged, now) };
     const next = { ...last, ...found, known: now };
     if (next.doubt === null) {
       this.#known = now;

@@ -44,6 +44,13 @@ describe('the last known time in the store', () => {
     }
   });
 
+  it('shows a jump although another node, or a start that failed, has already logged the new time', async () => {
+    await guard().check(START);
+    const now = START + 30 * DAY_MS;
+    assert.equal(await guard(now).mayDestroy(now), false);
+    assert.equal(await guard(now).trustedTime(now), START);
+  });
+
   /**
    * Reads the clock on each of these days, with a new guard as after a restart. Returns the trusted day after
    * the last.

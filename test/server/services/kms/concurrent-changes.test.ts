@@ -1,7 +1,6 @@
 /** Concurrent changes of one key: each succeeds or answers its proper error, and no limit is passed. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { DAY_MS } from '../../../../src/base/clock.ts';
 import type { ServiceError } from '../../../../src/base/errors.ts';
 import { ACCOUNT, startKms, type TestKms } from '../../../support/kms.ts';
 import { needsOneServer } from '../../../support/one-server.ts';
@@ -165,10 +164,7 @@ for (const [operation, first] of [
         if (!destroyed) {
           destroyed = true;
           await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-          for (let day = 0; day < 8; day++) {
-            kms.clock.time += DAY_MS;
-            await kms.call('GenerateRandom', { NumberOfBytes: 1 });
-          }
+          await kms.passDays(8);
           await kms.runJobs();
           assert.equal((await kms.error('DescribeKey', { KeyId })).code, 'NotFoundException');
         }

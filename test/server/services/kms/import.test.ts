@@ -204,7 +204,7 @@ test('an import token is valid for one key, one day and one import', async () =>
   await kms.call('ImportKeyMaterial', first);
   await refused(first, 'InvalidImportTokenException');
   await kms.call('ImportKeyMaterial', second);
-  kms.clock.time += DAY_MS;
+  await kms.passDays(1);
   await refused(late, 'ExpiredImportTokenException');
   await runJobs();
   // The import key is erased by now: what is wrong with the token is still known.

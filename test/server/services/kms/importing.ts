@@ -1,7 +1,6 @@
 /** Imports of key material in tests of KMS. */
 
 import assert from 'node:assert/strict';
-import { DAY_MS } from '../../../../src/base/clock.ts';
 import { tables } from '../../../../src/server/operator/subsystems.ts';
 import { dueTimeOf, jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
 import type { TokenRow } from '../../../../src/server/seal/domain-keys/token-rows.ts';
@@ -44,12 +43,7 @@ export function importing(kms: () => TestKms) {
     assert.equal(error.code, code, error.message);
     if (message !== undefined) assert.equal(error.wireMessage, message);
   }
-  async function pass(days: number): Promise<void> {
-    for (let day = 0; day < days; day++) {
-      kms().clock.time += DAY_MS;
-      await kms().call('GenerateRandom', { NumberOfBytes: 1 });
-    }
-  }
+  const pass = (days: number) => kms().passDays(days);
   /** Until nothing is left that can be done now. */
   async function runJobs() {
     for (;;) {

@@ -21,14 +21,6 @@ const describe = async (KeyId: string) => (await kms.call('DescribeKey', { KeyId
 const code = async (operation: string, input: object, options: CallOptions = {}) =>
   (await kms.error(operation, input, options)).code;
 
-/** Days go by with the server in use, so that the clock is believed. */
-async function pass(days: number): Promise<void> {
-  for (let day = 0; day < days; day++) {
-    kms.clock.time += DAY_MS;
-    await kms.call('GenerateRandom', { NumberOfBytes: 1 });
-  }
-}
-
 test('a new key has exactly the fields that AWS gives one', async () => {
   const key = await newKey({ Description: 'mine', Tags: [{ TagKey: 'a', TagValue: 'b' }] });
   assert.deepEqual(await describe(key.KeyId), key);
@@ -169,7 +161,7 @@ test('after its deletion date, a key is not found and its token is erased, but i
   assert.ok(token.length > 50);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
   kms.clock.time -= 1;
-  await pass(7);
+  await kms.passDays(7);
   await kms.runJobs();
   assert.equal((await describe(KeyId)).KeyState, 'PendingDeletion');
   kms.clock.time += 1;
@@ -206,7 +198,7 @@ test('an account pays for one timer of rotation, until it disables the rotation 
   assert.deepEqual(await timersOf('rotate-key', KeyId), []);
   await kms.call('EnableKeyRotation', { KeyId });
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
-  await pass(8);
+  await kms.passDays(8);
   await kms.runJobs();
   assert.deepEqual(await timersOf('rotate-key', KeyId), []);
 });
@@ -219,9 +211,9 @@ test('a cancelled deletion destroys nothing when its date comes', async () => {
   assert.deepEqual(await timersOf('destroy-key', KeyId), []);
   // Earlier versions left the timer in place.
   await kms.rows.commit(jobTable.insert(timer.id, timer.value));
-  await pass(5);
+  await kms.passDays(5);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 30 });
-  await pass(5);
+  await kms.passDays(5);
   await kms.runJobs();
   assert.equal((await describe(KeyId)).KeyState, 'PendingDeletion');
 });

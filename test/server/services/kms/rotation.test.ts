@@ -15,13 +15,6 @@ const newKey = async () => (await kms.call('CreateKey')).KeyMetadata;
 const describe = async (KeyId: string) => (await kms.call('DescribeKey', { KeyId })).KeyMetadata;
 const encrypt = async (KeyId: string) =>
   (await kms.call('Encrypt', { KeyId, Plaintext: plain })).CiphertextBlob;
-/** Days go by with the server in use, so that the clock is believed. */
-async function pass(days: number): Promise<void> {
-  for (let day = 0; day < days; day++) {
-    kms.clock.time += DAY_MS;
-    await kms.call('GenerateRandom', { NumberOfBytes: 1 });
-  }
-}
 
 test('rotation on demand changes the material, and old ciphertexts still decrypt', async () => {
   const key = await newKey();
@@ -84,17 +77,17 @@ test('automatic rotation happens at the end of every period', async () => {
     NextRotationDate: enabled + 90 * DAY_MS,
   });
   const old = await encrypt(KeyId);
-  await pass(89);
+  await kms.passDays(89);
   await kms.runJobs();
   assert.equal((await describe(KeyId)).CurrentKeyMaterialId, key.CurrentKeyMaterialId);
-  await pass(1);
+  await kms.passDays(1);
   await kms.runJobs();
   const second = (await describe(KeyId)).CurrentKeyMaterialId;
   assert.notEqual(second, key.CurrentKeyMaterialId);
   const { Rotations } = await kms.call('ListKeyRotations', { KeyId });
   assert.equal(Rotations[0].RotationType, 'AUTOMATIC');
   assert.equal((await kms.call('Decrypt', { CiphertextBlob: old })).KeyMaterialId, key.CurrentKeyMaterialId);
-  await pass(90);
+  await kms.passDays(90);
   await kms.runJobs();
   assert.equal((await kms.call('ListKeyRotations', { KeyId })).Rotations.length, 2);
   const event = (await kms.events()).findLast(({ envelope }) => envelope.name === 'RotateKey');
@@ -106,7 +99,7 @@ test('rotation that was disabled does not happen', async () => {
   const { KeyId, CurrentKeyMaterialId } = await newKey();
   await kms.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
   await kms.call('DisableKeyRotation', { KeyId });
-  await pass(91);
+  await kms.passDays(91);
   await kms.runJobs();
   assert.equal((await describe(KeyId)).CurrentKeyMaterialId, CurrentKeyMaterialId);
   assert.equal((await kms.call('GetKeyRotationStatus', { KeyId })).KeyRotationEnabled, false);
@@ -116,7 +109,7 @@ test('a disabled key rotates as soon as it is enabled again', async () => {
   const { KeyId, CurrentKeyMaterialId } = await newKey();
   await kms.call('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
   await kms.call('DisableKey', { KeyId });
-  await pass(91);
+  await kms.passDays(91);
   await kms.runJobs();
   assert.equal((await describe(KeyId)).CurrentKeyMaterialId, CurrentKeyMaterialId);
   await kms.call('EnableKey', { KeyId });

@@ -4,7 +4,6 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, beforeEach, test } from 'node:test';
-import { DAY_MS } from '../../../../../src/base/clock.ts';
 import type { AllowedProxy } from '../../../../../src/server/platform/service/platform.ts';
 import { OrderKeys } from '../../../../../src/server/services/kms/index.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms, type TestKms } from '../../../../support/kms.ts';
@@ -189,8 +188,7 @@ test('a store goes through its states, and is deleted after its last key', async
   await assertFails('Decrypt', { CiphertextBlob }, /unavailable/);
   await kms.call('ScheduleKeyDeletion', { KeyId: key.Arn, PendingWindowInDays: 7 });
   assert.equal(await codeOf('DeleteCustomKeyStore', store), 'CustomKeyStoreHasCMKsException');
-  kms.clock.time += 8 * DAY_MS;
-  await kms.call('ListKeys');
+  await kms.passDays(8);
   await kms.runJobs();
   await kms.call('DeleteCustomKeyStore', store);
   assert.equal(await codeOf('DescribeCustomKeyStores', store), 'CustomKeyStoreNotFoundException');
