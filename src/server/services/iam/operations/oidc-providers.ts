@@ -26,6 +26,12 @@ function nameOf(url: string): string {
   return name;
 }
 
+function requireClientIdQuota(clientIds: readonly string[]): readonly string[] {
+  if (clientIds.length > limits.clientIds)
+    throw limitExceeded(`Cannot exceed quota for ClientIdsPerOpenIdConnectProvider: ${limits.clientIds}`);
+  return clientIds;
+}
+
 interface NamesProvider {
   readonly OpenIDConnectProviderArn: string;
 }
@@ -64,7 +70,7 @@ export const createOpenIDConnectProvider = operation('CreateOpenIDConnectProvide
       path: '/',
       created,
       tags: requireValidTags(input.Tags ?? []),
-      clientIds: input.ClientIDList ?? [],
+      clientIds: requireClientIdQuota(input.ClientIDList ?? []),
       thumbprints: input.ThumbprintList ?? [],
     });
     await call.commit(change);
@@ -121,12 +127,9 @@ const changing = <Input extends NamesProvider>(
 
 export const addClientIDToOpenIDConnectProvider = operation(
   'AddClientIDToOpenIDConnectProvider',
-  changing(({ ClientID }, { clientIds }) => {
-    const changed = [...new Set([...clientIds, ClientID])];
-    if (changed.length > limits.clientIds)
-      throw limitExceeded(`Cannot exceed quota for ClientIdsPerOpenIdConnectProvider: ${limits.clientIds}`);
-    return { clientIds: changed };
-  }),
+  changing(({ ClientID }, { clientIds }) => ({
+    clientIds: requireClientIdQuota([...new Set([...clientIds, ClientID])]),
+  })),
 );
 
 export const removeClientIDFromOpenIDConnectProvider = operation(
