@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
+import { decode, encode } from 'cborg';
 import { envelope } from '../../../../src/keys/engine/algorithms/recipient/envelope.ts';
 import { AWS_ROOT } from '../../../../src/server/services/kms/attestation/aws-root.ts';
 import { Recipients } from '../../../../src/server/services/kms/attestation/recipients.ts';
@@ -136,4 +137,29 @@ test('refuses a chain with a certificate that its issuer did not sign', async ()
       message: /do not form a chain/,
     });
   }
+});
+
+test('the refusal of a malformed document names what is wrong with it', async () => {
+  const parts: Uint8Array[] = decode(AttestationDocument, { useMaps: true });
+  const content: Map<string, Uint8Array[]> = decode(parts[2] ?? Buffer.of(), { useMaps: true });
+  const withMember = (name: string, value: unknown) =>
+    parts.with(2, encode(new Map<string, unknown>(content).set(name, value)));
+  for (const [document, message] of [
+    [[...parts, 0], /not a COSE_Sign1 message/],
+    [[0, 0, 0, 0], /not a COSE_Sign1 message/],
+    [parts.with(0, Buffer.of(0xff)), /not CBOR/],
+    [parts.with(0, encode(0)), /header is not a map/],
+    [parts.with(0, encode(new Map([[1, -7]]))), /not signed with ES384/],
+    [withMember('module_id', ''), /no module_id/],
+    [withMember('digest', 'SHA256'), /digest is not SHA384/],
+    [withMember('pcrs', new Map([[32, IMAGE]])), /invalid register/],
+    [withMember('cabundle', []), /no chain of certificates/],
+    [withMember('certificate', hypervisor.root), /invalid certificate/],
+    [withMember('certificate', Buffer.of(0)), /invalid certificate/],
+    [withMember('certificate', content.get('cabundle')?.[1]), /not valid for this purpose/],
+  ] as const) {
+    const input = { NumberOfBytes: 1, Recipient: { ...Recipient, AttestationDocument: encode(document) } };
+    await assert.rejects(kms.call('GenerateRandom', input), { code: 'ValidationException', message });
+  }
+  assert.throws(() => new Recipients('not PEM'), /there is no certificate/);
 });

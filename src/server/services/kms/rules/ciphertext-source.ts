@@ -19,7 +19,7 @@ import { arnOf, type KeyRecord } from '../key.ts';
 import { parseKeyName, type StoredKey } from '../keys.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import type { KeyTarget } from './condition-values.ts';
-import { isOutOfReach, keyNotFound } from './find-key.ts';
+import { keyNotFound } from './find-key.ts';
 import { requireKey } from './key-rule.ts';
 
 /** Decrypt's own members; ReEncrypt has the same with `Source` before some names. */
@@ -101,7 +101,6 @@ async function findCompared(keyId: string, call: KmsCall, kms: Kms) {
 async function findNamed(keyId: string, call: KmsCall, kms: Kms) {
   const name = parseKeyName(keyId, call, 'any');
   const { account } = name.accountRegion;
-  if (isOutOfReach(account, call)) return { key: undefined, arn: name.arn, account };
   const key = await kms.keys.find(name);
   // Do not reveal whether another account has the key: authorisation refuses the call.
   if (key === undefined && account !== call.account) return { key, arn: name.arn, account };

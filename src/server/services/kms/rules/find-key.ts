@@ -49,7 +49,7 @@ const acrossAccounts: ReadonlySet<string> = new Set([
 export const isForeign = ({ accountRegion }: KeyName, call: KmsCall): boolean =>
   accountRegion.account !== call.account;
 /** Returns whether `account` is not the caller's and the operation does not allow cross-account use. */
-export const isOutOfReach = (account: AccountId, call: KmsCall): boolean =>
+const isOutOfReach = (account: AccountId, call: KmsCall): boolean =>
   account !== call.account && !acrossAccounts.has(call.operation);
 
 /** Creates the NotFoundException for an alias or a key, depending on how the request named it. */
