@@ -211,10 +211,41 @@ test('incomplete multipart uploads are aborted', async () => {
     await overwriteRow(s3.rows, 'upload', upload, { created: START });
     await overwriteRow(s3.rows, 'upload-part', partRowId(upload, 1), { generation: `part of ${key}` });
   }
+  await runAt(1.4);
+  assert.deepEqual(removed, []);
   await runAt(1.5);
   assert.deepEqual(removed, ['part of a']);
   assert.deepEqual(
     ended.map(({ name }) => name),
     ['AbortMultipartUpload'],
   );
+});
+
+test('a lone delete marker stays until a rule without tags is due for it', async () => {
+  const rules = [
+    { noncurrent: { days: 1 } },
+    { filter: { tags: { a: 'b' } }, expires: { days: 1 } },
+    { expires: { days: 3 } },
+  ];
+  const bucket = await makeBucket(rules, { versioning: 'Enabled' });
+  await bucket.hide('key');
+  await runAt(3);
+  assert.deepEqual(await bucket.older(), ['marker']);
+  await runAt(4);
+  assert.deepEqual(await bucket.older(), []);
+});
+
+test('a version without an id takes its place among the others by its age', async () => {
+  const bucket = await makeBucket([{ noncurrent: { newer: 1 } }], { versioning: 'Enabled' });
+  await bucket.put('key', { version: undefined });
+  await bucket.put('key');
+  await bucket.put('key');
+  await runAt(1);
+  assert.deepEqual(await bucket.older(), ['key:1']);
+});
+
+test('no commit can drop a locked version, whatever its caller has checked', async () => {
+  const bucket = await makeBucket([]);
+  await bucket.put('key', { lock: { hold: true } });
+  await assert.rejects(bucket.put('key'), { code: 'AccessDenied' });
 });

@@ -10,6 +10,7 @@ import { rekeyUploads } from '../model/rekey/uploads.ts';
 import { rekeyVersions } from '../model/rekey/versions.ts';
 import { type BucketEncryption, bucketTable } from '../model/rows.ts';
 import { operation, type S3Answer } from '../operation.ts';
+import { textParameter } from './shared/list-reply.ts';
 
 /** Where a page starts. Uploads come first, so that one that is completed meanwhile is found as a version. */
 type Position =
@@ -40,11 +41,11 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
   isLong: true,
   runsOnce: true,
   query: ['key-id', 'prefix', 'exact', 'marker'],
-  decode: ({ query }) => ({
-    keyId: query.get('key-id'),
-    prefix: query.get('prefix') ?? '',
-    isExact: query.has('exact'),
-    position: decodeMarker(query.get('marker')),
+  decode: (request) => ({
+    keyId: request.query.get('key-id'),
+    prefix: textParameter(request, 'prefix'),
+    isExact: request.query.has('exact'),
+    position: decodeMarker(request.query.get('marker')),
   }),
   // The response names versions and uploads.
   alsoNeeds: () => ['s3:ListBucketVersions', 's3:ListBucketMultipartUploads'],

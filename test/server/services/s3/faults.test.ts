@@ -1,0 +1,195 @@
+/** What callers of S3 see if content is lost, a part of the server fails, or another call overtakes theirs. */
+import assert from 'node:assert/strict';
+import { rmSync } from 'node:fs';
+import { test } from 'node:test';
+import { ServiceError } from '../../../../src/base/errors.ts';
+import { BucketError } from '../../../../src/server/platform/bucket/errors.ts';
+import { ItemDamaged } from '../../../../src/server/platform/service/disclosure.ts';
+import { bucketDisclosure } from '../../../../src/server/services/s3/disclosure.ts';
+import { AlteredObject, MissingObject } from '../../../../src/server/services/s3/envelope/object-errors.ts';
+import { translateKmsErrors } from '../../../../src/server/services/s3/kms-errors.ts';
+import { partTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
+import { getBucket, getObject, objectTable } from '../../../../src/server/services/s3/model/rows.ts';
+import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
+import {
+  type CheckState,
+  StorageCheck,
+} from '../../../../src/server/services/s3/model/storage/storage-check.ts';
+import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { bucketKeyRenewer } from '../../../../src/server/services/s3/renewal.ts';
+import { clientErrorOf } from '../../../../src/server/services/s3/requests/client-errors.ts';
+import { element } from '../../../support/any-service.ts';
+import { ACCOUNT, root } from '../../../support/kms.ts';
+import {
+  clock,
+  dataKeys,
+  files,
+  keyArn,
+  keyOf,
+  LARGE,
+  LOCKABLE,
+  type Rivals,
+  rekey,
+  roots,
+  rows,
+  send,
+  shared,
+} from './in-process.ts';
+
+const s3 = shared as unknown as S3;
+const SSE = 'x-amz-server-side-encryption';
+const fault = new Error('the disk failed');
+const fail = (): never => {
+  throw fault;
+};
+const bucketNamed = async (name: string) => (await getBucket(rows, name)) ?? assert.fail(name);
+const objectIn = async (bucket: string) => (await getObject(rows, bucket, 'key')) ?? assert.fail(bucket);
+
+/** Creates a bucket with the object `key`. */
+async function createObject(bucket: string, headers = {}, ofBucket = {}): Promise<void> {
+  await send('PUT', `/${bucket}`, '', ofBucket);
+  await send('PUT', `/${bucket}/key`, LARGE, headers);
+}
+
+/** Creates a bucket with an upload of one part. */
+async function createUpload(bucket: string) {
+  await send('PUT', `/${bucket}`);
+  const path = `/${bucket}/key?uploadId=${element((await send('POST', `/${bucket}/key?uploads`)).xml, 'UploadId')}`;
+  const putPart = (rivals?: Rivals) => send('PUT', `${path}&partNumber=1`, 'text', {}, rivals);
+  const part = `<Part><PartNumber>1</PartNumber><ETag>${(await putPart()).headerOf('etag')}</ETag></Part>`;
+  const [row = assert.fail()] = await rows.scan(partTable, `${bucket}/`, { limit: 1 });
+  const complete = () => send('POST', path, `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`);
+  return { path, putPart, complete, file: files.path(row.value.generation) };
+}
+
+await createObject('checked', {}, LOCKABLE);
+await send('DELETE', '/checked/key');
+const call = { caller: root(ACCOUNT), region: (await bucketNamed('checked')).value.region };
+
+test('one storage check runs at a time, and counts neither delete markers nor an outage as damage', async () => {
+  const failures: unknown[] = [];
+  const reclaimer = new StorageReclaimer({
+    rows,
+    files,
+    packs: undefined,
+    failed: (error) => failures.push(error),
+  });
+  const checkWith = (locate: S3['content']['locate']) =>
+    new Promise<CheckState>((resolve) => {
+      const check = new StorageCheck(
+        { ...s3, reclaimer, content: { ...s3.content, locate } },
+        clock.now,
+        resolve,
+      );
+      assert.deepEqual([check.start(call), check.start(call)], [true, false]);
+    });
+  const outage = new BucketError('unavailable', 'The store does not answer.');
+  const interrupted = await checkWith(() => assert.fail(outage));
+  assert.deepEqual([interrupted.damaged, interrupted.failure], [0, outage.message]);
+  const whole = await checkWith(s3.content.locate);
+  assert.deepEqual([whole.damaged, whole.done.objects, failures], [0, 1, [outage]]);
+  const stopped = checkWith(s3.content.locate);
+  await reclaimer.close();
+  const { failure, total } = await stopped;
+  assert.deepEqual([failure, total.objects], ['the server is stopping', 0]);
+  reclaimer.runInBackground(fail);
+});
+
+test('a legal order lists versions with their keys but no delete markers, and reports lost content', async () => {
+  await createObject('ordered', { [SSE]: 'aws:kms', [`${SSE}-aws-kms-key-id`]: keyArn }, LOCKABLE);
+  rmSync(files.path((await objectIn('ordered')).value.generation));
+  await send('DELETE', '/ordered/key');
+  const bucket = await bucketNamed('ordered');
+  const [item = assert.fail(), ...others] = await Array.fromAsync(bucketDisclosure.items(bucket, '', { s3 }));
+  assert.deepEqual([item.protection.by, others], ['kms', []]);
+  await assert.rejects(
+    Array.fromAsync(bucketDisclosure.read(bucket, item, { dataKeys, call }, { s3 })),
+    ItemDamaged,
+  );
+});
+
+test('an object with a lost part is refused before any byte is sent, and a rekey names it', async () => {
+  const { complete, file } = await createUpload('lost');
+  await complete();
+  rmSync(file);
+  await assert.rejects(send('GET', '/lost/key'), MissingObject);
+  assert.match(await rekey('lost', {}), /damaged or missing/);
+});
+
+test('an object whose outer layer has the wrong wrapped key is refused as altered', async () => {
+  await createObject('layers', { [SSE]: 'aws:kms:dsse', [`${SSE}-aws-kms-key-id`]: keyArn });
+  const row = await objectIn('layers');
+  const { wrap } = row.value;
+  assert.ok(wrap.by === 'kms' && wrap.outer);
+  const outer = { ...wrap.outer, objectKey: wrap.objectKey };
+  await rows.commit(objectTable.update(row, { ...row.value, wrap: { ...wrap, outer } }));
+  await assert.rejects(send('GET', '/layers/key'), AlteredObject);
+});
+
+test('a part is refused if its upload got a new key while it was sent', async () => {
+  const { putPart, complete } = await createUpload('rekeyed');
+  await assert.rejects(putPart({ read: () => rekey('rekeyed', {}) }), { code: 'SlowDown' });
+  await complete();
+});
+
+test('an object is not stored if its bucket was deleted while it was sent', async () => {
+  await send('PUT', '/deleted');
+  const read = () => send('DELETE', '/deleted');
+  await assert.rejects(send('PUT', '/deleted/key', 'text', {}, { read }), { code: 'NoSuchBucket' });
+});
+
+for (const moment of ['read', 'commit'] as const) {
+  test(`a rekey fails if the server fails at the ${moment}, and moves nothing`, async () => {
+    await createObject(`object-${moment}`);
+    await createUpload(`upload-${moment}`);
+    for (const kind of ['object', 'upload'])
+      await assert.rejects(rekey(`${kind}-${moment}`, { [moment]: fail }), fault);
+    assert.equal(await keyOf(`/object-${moment}/key`), undefined);
+  });
+
+  test(`an upload that is aborted before the ${moment} of a rekey counts as changed`, async () => {
+    const { path } = await createUpload(`aborted-${moment}`);
+    const abort = () => send('DELETE', path).then(() => files.finishRemovals());
+    assert.match(await rekey(`aborted-${moment}`, { [moment]: abort }), /<Changed>1</);
+  });
+}
+
+test('a renewal gives a bucket one new key, after which its objects are due for a rekey', async () => {
+  await createObject('renewed');
+  await rekey('renewed', {});
+  const renew = async () =>
+    bucketKeyRenewer.renew(await bucketNamed('renewed'), { sealGeneration: 2 }, { s3, roots });
+  await renew();
+  const current = await roots.current(ACCOUNT);
+  assert.match(await rekey('renewed', {}), /<Rekeyed>1</);
+  await renew();
+  await roots.renew(ACCOUNT, 2);
+  assert.equal(await roots.current(ACCOUNT), current);
+  assert.match(await rekey('renewed', {}), /<Unchanged>1</);
+});
+
+test('a failure to read the policies is not taken for a refusal', async (t) => {
+  t.mock.method(shared.authorizer, 'authorize', fail);
+  await assert.rejects(send('HEAD', '/checked/none'), fault);
+  await assert.rejects(
+    send('POST', '/checked?delete', '<Delete><Object><Key>a</Key></Object></Delete>'),
+    fault,
+  );
+});
+
+test('clients get errors that they can retry if KMS is busy, or KMS or the storage fails', async () => {
+  for (const [error, code] of [
+    [new ServiceError('ThrottlingException'), 'ThrottlingException'],
+    [new ServiceError('KMSInternalException', 'It failed.', 'server'), 'ServiceUnavailable'],
+  ] as const)
+    await assert.rejects(translateKmsErrors(() => Promise.reject(error))('Decrypt', call, {}), { code });
+  const codeFor = (cause: Error) =>
+    clientErrorOf(new ServiceError('InternalError', 'It failed.', 'server', cause)).code;
+  assert.equal(codeFor(new BucketError('unavailable', 'The store does not answer.')), 'ServiceUnavailable');
+  assert.equal(codeFor(Object.assign(new Error('no space'), { code: 'ENOSPC' })), 'InsufficientStorage');
+});
+
+test('the name of content cannot lead out of its folder', () => {
+  assert.throws(() => files.path('../lockholm.db'), TypeError);
+  assert.throws(() => s3.content.packs?.path({ pack: '../lockholm.db' }), TypeError);
+});
