@@ -6,6 +6,7 @@ import '../support/separate-disks.ts';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import {
+  chmodSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -248,3 +249,33 @@ test('the rules forbid legal orders unless the operator allows them', async () =
   });
   assert.deepEqual([rules?.actions.rules, rules?.actions.disclose], [{ custodian: 1 }, undefined]);
 });
+
+const KEY_HOST = '--as-key-host --key-host-allow 127.0.0.1 --listen 127.0.0.1:0';
+const RESTORE = '--listen 127.0.0.1:0 --data new/data --seal new/seal/seal --restore';
+for (const name of ['saved', 'sealless', 'open']) {
+  mkdirSync(at(name));
+  writeFileSync(at(`${name}/lockholm.yaml`), 'console-listen: "off"\n');
+  if (name !== 'sealless') writeFileSync(at(`${name}/seal`), '');
+}
+chmodSync(at('open/lockholm.yaml'), 0o666);
+
+for (const [flags, code, message] of [
+  [`${KEY_HOST} --dry-run`, 0, /These are the settings of a key host/],
+  ['--as-key-host', 2, /IP address of the server/],
+  [`${KEY_HOST} --law DE`, 2, /--law is for a server/],
+  [`${KEY_HOST} --seal used/seal`, 2, /never overwritten/],
+  [`${KEY_HOST} --seal new/data/seal`, 2, /a folder of their own/],
+  [`${RESTORE} saved --law DE`, 2, /takes only settings/],
+  [`${RESTORE} used`, 2, /has no lockholm.yaml/],
+  [`${RESTORE} sealless`, 2, /neither it nor/],
+  [`${RESTORE} open`, 2, /another user can change/],
+  [`${RESTORE} saved`, 2, /name no backup/],
+  [`${RESTORE} saved --backup unmounted`, 2, /mount its disk/],
+  [`${RESTORE} saved --backup used --data open`, 2, /is not empty/],
+] as const)
+  test(`init ${flags} writes nothing`, async () => {
+    const before = readdirSync(cwd, { recursive: true });
+    const run = await inThisProcess(registerInit, `init --folder new ${flags}`.split(' '), { cwd, env });
+    assert.match(run.stdout + run.stderr, message);
+    assert.deepEqual([run.code, readdirSync(cwd, { recursive: true })], [code, before]);
+  });

@@ -222,3 +222,22 @@ test('an account can wait for only two reads of images, and the others take turn
   await Promise.all([refused, ...reads]);
   assert.deepEqual(order, ['first', 'greedy', 'modest', 'greedy']);
 });
+
+test('a host stores a backup once all of its parts have arrived in order', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const files = new BackupFiles(folder.path);
+  const write = t.mock.method(files, 'write', async () => undefined);
+  const images = new Images({ kind: 'server' }, files);
+  const backupId = 'backup-22222222222';
+  const receive = (offset: number) => images.receive({ backupId, size: 3, offset, part: Buffer.of(offset) });
+  await receive(0);
+  await assert.rejects(receive(2), { code: 'busy' });
+  await receive(1);
+  await receive(2);
+  assert.deepEqual(
+    write.mock.calls.map((call) => call.arguments),
+    [[backupId, Buffer.of(0, 1, 2)]],
+  );
+  assert.throws(() => images.read({ hsmId: 'hsm-22222222222', offset: 0 }), { code: 'not-found' });
+});

@@ -11,6 +11,7 @@ import {
   REQUEST_LIFETIME_MS,
 } from '../../../src/keys/hsm/protocol/quorum.ts';
 import { quorumStatus } from '../../../src/keys/hsm/protocol/values.ts';
+import { type guards, withGuard } from '../../../src/keys/hsm/quorum/guards.ts';
 import { activeHsm } from '../../support/hsm-calls.ts';
 import { credentialsOf, requestOf } from '../../support/hsm-quorum.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
@@ -99,4 +100,25 @@ test('the vectors of quorums decode', () => {
   check(quorumStatus, status);
   assert.equal(requests.length, 3);
   for (const each of requests) check(pendingRequest, each);
+});
+
+test('a call that could never succeed is refused at once, and needs no approval', async () => {
+  const { machine, quorum, admin } = await withQuorum();
+  const call = async (name: keyof typeof guards, request: object, session = admin) =>
+    withGuard(
+      name,
+      () => machine.active,
+      () => 'done',
+    )(request, session);
+  for (const [name, request, message] of [
+    ['createUser', { ...credentialsOf('admin'), role: 0 }, /already exists/],
+    ['createUser', { user: 'bob', password: 'a', role: 0 }, /characters/],
+    ['changePassword', { user: 'bob', password: 'a' }, /characters/],
+    ['approveMember', { hsmId: 'a'.repeat(65), identity: Buffer.of() }, /not the id of an HSM/],
+    ['setQuorum', { size: 0 }, /a quorum has 2 to/],
+  ] as const)
+    await assert.rejects(call(name, request), message);
+  assert.equal(await call('setQuorum', { size: 2 }), 'done');
+  assert.equal(await call('discardPassword', {}, { ...admin, role: 'crypto-user' }), 'done');
+  assert.deepEqual(quorum.list(admin, '', 100), []);
 });

@@ -118,3 +118,27 @@ test('a statement for everybody admits the other accounts that its conditions na
   const right = (await findOutsideRights(rows, ACCOUNT)).find(({ Name }) => Name.endsWith('role/door'));
   assert.deepEqual(right?.admits, ['*', OTHER_ACCOUNT]);
 });
+
+test('only grants that are in force for other accounts are rights to confirm', async () => {
+  const { Arn: KeyId } = (await kms.call('CreateKey')).KeyMetadata;
+  const grantTo = (GranteePrincipal: string, Name: string) =>
+    kms.call('CreateGrant', { KeyId, GranteePrincipal, Name, Operations: ['Decrypt'] });
+  await grantTo(`arn:aws:iam::${ACCOUNT}:root`, 'own');
+  await grantTo('s3.amazonaws.com', 'service');
+  await grantTo(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'foreign');
+  const { GrantId } = await grantTo(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'revoked');
+  await kms.call('RevokeGrant', { KeyId, GrantId });
+  const rights = (await findOutsideRights(rows, ACCOUNT)).filter(({ Name }) => Name === KeyId);
+  assert.deepEqual(
+    rights.map(({ admits }) => admits),
+    [[OTHER_ACCOUNT]],
+  );
+});
+
+test('neither a Deny nor the provider of another account is a right to confirm', async () => {
+  const before = await findOutsideRights(rows, ACCOUNT);
+  const trust = policyOf({ Effect: 'Deny', Principal: '*', Action: 'sts:AssumeRole' });
+  await overwriteRow(rows, 'iam', 'AROA2', { account: ACCOUNT, name: 'closed', path: '/', trust });
+  await overwriteRow(rows, 'iam', 'AOPA2', { account: OTHER_ACCOUNT, name: 'id.example', clientIds: ['c'] });
+  assert.deepEqual(await findOutsideRights(rows, ACCOUNT), before);
+});

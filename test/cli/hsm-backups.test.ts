@@ -1,0 +1,103 @@
+/** Where an HSM machine sends its backups, and what a restore checks before it uses one. */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { decryptBytes } from '../../src/base/crypto/age.ts';
+import { chooseBackupTarget } from '../../src/cli/hsm/machine/backup-target.ts';
+import { readRecoveryKey } from '../../src/cli/hsm/recovery-key.ts';
+import { keysText, openNewestBackup } from '../../src/cli/key-store/newest-backup.ts';
+import type { ClusterSecrets } from '../../src/cli/key-store/secrets.ts';
+import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
+import vectors from '../vectors/hsm-image.json' with { type: 'json' };
+
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-hsm-backups-'));
+after(() => rmSync(folder, { recursive: true }));
+const keyFile = join(folder, 'recovery-key.txt');
+writeFileSync(keyFile, vectors.recoveryKey);
+const key = await readRecoveryKey(keyFile);
+const Part = Buffer.from(vectors.image, 'base64');
+const blob = Buffer.from((await decryptBytes(key.identity, Part)) ?? []);
+const image = {
+  BackupId: 'backup-22222222222',
+  Created: 0,
+  Target: 'recovery-key',
+  Recipient: key.recipient,
+  Part,
+};
+const secrets: ClusterSecrets = {
+  user: 'admin',
+  unlockCode: async () => vectors.unlockCode,
+  password: async () => vectors.password,
+  unlockCodeFile: undefined,
+  passwordFile: undefined,
+  trustAnchor: checkBackup(blob, vectors.unlockCode).trustAnchor,
+  recoveryKeys: [key],
+};
+
+interface Given extends Partial<ClusterSecrets> {
+  /** The images in the server's responses, in order. */
+  readonly pages?: readonly object[];
+  readonly clusterId?: string;
+  readonly from?: string;
+}
+
+function open({ pages = [image], clusterId = vectors.clusterId, from, ...changed }: Given) {
+  const left = [...pages];
+  const api = { call: async () => ({ Image: left.shift(), KeyIds: ['new'], NewerKeyIds: [], Backups: [] }) };
+  return openNewestBackup(api as never, clusterId, { ...secrets, ...changed }, from);
+}
+
+test('a backup is opened from the server or from a folder, and the keys that it lacks are named', async () => {
+  const from = join(folder, 'copies');
+  mkdirSync(from);
+  writeFileSync(join(from, vectors.clusterId), blob);
+  const pages = [
+    { ...image, Part: Part.subarray(0, 9), NextOffset: 9 },
+    { ...image, Part: Part.subarray(9) },
+  ];
+  for (const given of [{ pages }, { from, pages: [{ ...image, Target: 'folder' }] }]) {
+    const opened = await open(given);
+    assert.deepEqual(opened.blob, blob);
+    assert.equal(keysText(opened), 'It LACKS 1 of 1 KMS keys: new.');
+    assert.match(keysText({ ...opened, missingKeys: [] }), /has every KMS key/);
+  }
+});
+
+test('a backup that is missing, damaged, or not opened by the secrets is refused with the reason', async () => {
+  for (const [given, message] of [
+    [{ pages: [] }, /does not have cluster-/],
+    [{ pages: [{ ...image, Target: 'folder' }] }, /in the --backup-folder/],
+    [{ from: folder }, /has no backup of/],
+    [{ recoveryKeys: [] }, /lack the recovery key/],
+    [
+      {
+        pages: [
+          { ...image, NextOffset: 9 },
+          { ...image, BackupId: 'newer' },
+        ],
+      },
+      /backed up again/,
+    ],
+    [{ pages: [{ ...image, Part: Part.subarray(0, -1) }] }, /^The image of .* is damaged/],
+    [{ pages: [{ ...image, Target: 'server' }] }, /^The backup of .* is damaged/],
+    [{ clusterId: 'cluster-33333333333' }, /^the server's backup .* not of cluster-33333333333/],
+    [{ trustAnchor: 'other' }, /is not the CA/],
+    [{ password: async () => 'other' }, /password is not the one/],
+  ] as const)
+    await assert.rejects(open(given), { name: 'Failure', message });
+});
+
+test('a machine keeps its target unless another is named, and never replaces a recovery key', async (t) => {
+  t.mock.method(console, 'error', () => undefined);
+  const stored = { kind: 'recovery-key', recipient: 'earlier' };
+  const host = { data: folder, hasHadHsms: true, backupTarget: stored };
+  const choose = (options: object) => chooseBackupTarget(options as never, host as never);
+  assert.deepEqual(await choose({}), stored);
+  assert.deepEqual(await choose({ recoveryKey: join(folder, 'moved-away') }), stored);
+  assert.deepEqual(await choose({ recoveryKey: keyFile }), { ...stored, recipient: key.recipient });
+  assert.deepEqual(await choose({ backupToServer: true }), { kind: 'server' });
+  assert.deepEqual(await choose({ backupFolder: folder }), { kind: 'folder', folder });
+  await assert.rejects(choose({ recoveryKey: import.meta.filename }), /is not a recovery key/);
+});

@@ -1,0 +1,81 @@
+/** The folders and files with which a server, a node or a key host refuses to start. */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { after, test } from 'node:test';
+import { lockPartialFolder } from '../../../src/server/backup/restore/partial-folder.ts';
+import { serveKeys } from '../../../src/server/key-host/serve.ts';
+import { loadSettings, type Settings } from '../../../src/server/settings/settings.ts';
+import {
+  checkEveryStart,
+  checkFirstStart,
+  checkSeal,
+  requireTlsFiles,
+  requireWholeFolder,
+} from '../../../src/server/supervisor/preflight.ts';
+
+const parent = mkdtempSync(join(tmpdir(), 'lockholm-preflight-'));
+after(() => rmSync(parent, { recursive: true }));
+
+/** Returns the settings for a new folder that has these files. */
+function settingsWith(files: readonly string[], flags: Record<string, string> = {}): Settings {
+  const cwd = mkdtempSync(join(parent, 'site-'));
+  for (const path of files.map((file) => join(cwd, file))) {
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    writeFileSync(path, '');
+  }
+  return loadSettings({ flags: { data: 'data', listen: '127.0.0.1:0', ...flags }, env: {}, cwd });
+}
+
+const NODE = { store: 'postgres://db.example/lockholm' };
+const KEY_HOST = { keyHost: { host: 'keys.example', port: 4571 } };
+
+test('a node needs an empty folder, and either a lasting seal or a key host', async () => {
+  for (const [settings, message] of [
+    [settingsWith(['data/lockholm.db']), /has the data of another server/],
+    [settingsWith([]), /Give every node a copy of the same seal/],
+    [settingsWith(['next-seal'], { seal: 'next-seal' }), /is discarded at the next start/],
+    [{ ...settingsWith(['seal'], { seal: 'seal' }), ...KEY_HOST }, /is still here/],
+    [{ ...settingsWith([]), ...KEY_HOST }, /key-host-key/],
+  ] as const)
+    await assert.rejects(checkEveryStart({ ...settings, ...NODE }), message);
+});
+
+test('a first start needs the folder of its seal, its repository and its certificate', async () => {
+  const unmounted = settingsWith([], { seal: 'unmounted/seal' });
+  await assert.rejects(checkFirstStart(unmounted), /unmounted/);
+  checkSeal({ ...unmounted, ...KEY_HOST });
+  await assert.rejects(checkFirstStart(settingsWith([], { backup: 'nowhere' })), /backup \S+nowhere: /);
+  assert.throws(
+    () => requireTlsFiles({ ...unmounted, tlsCert: join(parent, 'none') }),
+    /--tls-cert .* does not exist/,
+  );
+});
+
+test('a data folder that has lost a part is refused, and the part is named', () => {
+  const parts = { 'lockholm.db': 'data/lockholm.db', node: 'data/node', journal: 'data/journal/0.blocks' };
+  requireWholeFolder(settingsWith(Object.values(parts)).data);
+  for (const [name, lost] of Object.entries(parts)) {
+    const { data } = settingsWith(Object.values(parts).filter((file) => file !== lost));
+    assert.throws(
+      () => requireWholeFolder(data),
+      ({ message }: Error) => message.startsWith(`${join(data, name)} is missing`),
+    );
+  }
+});
+
+test('a key host refuses the settings of a server', async () => {
+  const settings = { ...settingsWith([]), ...KEY_HOST };
+  await assert.rejects(
+    serveKeys(settings, () => settings),
+    /A key host needs its own/,
+  );
+});
+
+test('one restore at a time fills a folder, whose parent must exist', () => {
+  const data = join(parent, 'restored');
+  using _first = lockPartialFolder(data);
+  assert.throws(() => lockPartialFolder(data), /another restore/);
+  assert.throws(() => lockPartialFolder(join(data, 'below')), /its parent must exist/);
+});
