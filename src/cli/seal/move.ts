@@ -17,7 +17,7 @@ import { assertDefined } from '../../base/ids.ts';
 import { usersNotePath } from '../../keys/seal/owner.ts';
 import { nextSealPath } from '../../keys/seal/server-seal.ts';
 import { otherSeals, type SealReply } from '../../keys/seal/state.ts';
-import { openCommandKeys, useKeyHost } from '../../server/key-host/commands.ts';
+import { openCommandKeys, readSealState, useKeyHost } from '../../server/key-host/commands.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { requireReadable } from '../../server/supervisor/check.ts';
 import { addShareOption, type FindShares, givenShares } from '../backup/bucket.ts';
@@ -96,7 +96,9 @@ async function requireSameSeal(before: Settings, after: Settings, findShares: Fi
   const { host } = assertDefined(after.keyHost ?? undefined, 'key host');
   if (isSameFile(theirs.Path.slice(host.length + 1), ours.Path) && (await isThisMachine(host)))
     throw refusal(`The key host runs on this machine, and uses ${ours.Path} itself.`);
-  const others = otherSeals(ours).map(({ Path }) => Path);
+  // The opened seal reports the copies beside it, but not those in the data folder.
+  const files = [ours, await readSealState(before)].flatMap(otherSeals);
+  const others = [...new Set(files.map(({ Path }) => Path))];
   if (others.length > 0) throw refusal(`First move these seals off this machine: ${others.join(', ')}.`);
 }
 
