@@ -5,8 +5,16 @@ import { copyFileSync, globSync, mkdtempDisposableSync, readFileSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { runInNewContext } from 'node:vm';
 import { createReducer, selectReached } from '../../tools/coverage/counts.ts';
-import { applyMutant, drawSample, findMutants, judge } from '../../tools/coverage/mutants.ts';
+import {
+  addSwitches,
+  applyMutant,
+  drawSample,
+  findMutants,
+  judge,
+  switchOf,
+} from '../../tools/coverage/mutants.ts';
 import { findPoints } from '../../tools/coverage/source.ts';
 
 test('a killed grandchild without an environment reports exactly the branches that it took', () => {
@@ -94,3 +102,23 @@ for (const [outcomes, isSound, expected, expectedRuns] of [
     assert.deepEqual([verdict, runs], [expected, expectedRuns]);
   });
 }
+
+test('each switch in a build has the effect of its mutant, and none until it is turned on', () => {
+  const text = `const check = (work) => work();
+    function f(n) {
+      if (n === 0) throw 'refused';
+      else if (n === 1 || n === 5) return 'guarded';
+      check(() => { if (n === 2) throw 'nested'; });
+      if (n === 3) return 'first'; else return 'second';
+    }
+    [0, 1, 2, 3, 4].map((n) => { try { return f(n); } catch (error) { return error; } }).join();`;
+  const mutants = findMutants(text).map((mutant, number) => ({ ...mutant, number }));
+  const built = addSwitches(text, mutants);
+  assert.equal(runInNewContext(built), 'refused,guarded,nested,first,second');
+  assert.equal(mutants.length, 5);
+  for (const mutant of mutants)
+    assert.equal(
+      runInNewContext(built.replace(switchOf(mutant.number), 'true')),
+      runInNewContext(applyMutant(text, mutant)),
+    );
+});

@@ -63,6 +63,24 @@ export function findMutants(text: string) {
 export const applyMutant = (text: string, { start, end, replacement }: Mutant) =>
   text.slice(0, start) + replacement + text.slice(end);
 
+/** Returns the expression that stands for a mutant in a build. It is undefined until its text is replaced. */
+export const switchOf = (number: number) => `globalThis.MUTANT_${number}_IS_ON`;
+
+/** Puts each mutant of a text behind its switch, so that one build serves a whole sample. */
+export function addSwitches(text: string, mutants: readonly (Mutant & { readonly number: number })[]) {
+  const insertions = mutants.flatMap(({ number, start, end, replacement }) => {
+    const isStatement = replacement === ';';
+    const isOn = switchOf(number);
+    return [
+      { at: start, code: isStatement ? `{ if (!${isOn}) ` : `${isOn} ? ${replacement} : (` },
+      { at: end, code: isStatement ? ' }' : ')' },
+    ];
+  });
+  return insertions
+    .sort((a, b) => b.at - a.at)
+    .reduce((result, { at, code }) => result.slice(0, at) + code + result.slice(at), text);
+}
+
 /**
  * Draws from pairs of path and text. A mutant's rank depends on its own code, so edits elsewhere do not
  * reshuffle a sample.

@@ -4,12 +4,30 @@
  */
 import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Failure, inRoot, main, root } from '../bootstrap/project.mjs';
-import { applyMutant, drawSample, findReaching, judge, type Mutant, VERDICTS } from './mutants.ts';
+import {
+  addSwitches,
+  applyMutant,
+  drawSample,
+  findReaching,
+  judge,
+  type Mutant,
+  switchOf,
+  VERDICTS,
+} from './mutants.ts';
 import { describeResults, type Result, readResults } from './results.ts';
 import { exitOnSignals, readArguments, runTest, type TestRun, withPrerequisites } from './run.ts';
 import { cached, criticalFolders, isWithin, listSources, textOf } from './source.ts';
@@ -52,24 +70,40 @@ function copyProject() {
   return copy;
 }
 
-/** Returns a function that runs a test file in a copy of the project, with a mutant or without one. */
-async function createRunner() {
-  const cwd = copyProject();
+/** Changes the text of a file until the result is disposed. */
+function changeFile(path: string, change: (text: string) => string): Disposable {
+  const before = readFileSync(path, 'utf8');
+  writeFileSync(path, change(before));
+  return { [Symbol.dispose]: () => writeFileSync(path, before) };
+}
+
+/** Builds a copy of the project with a switch for each mutant, and returns the path of its program. */
+async function buildWithSwitches(cwd: string, mutants: readonly DrawnMutant[]) {
   const { build }: typeof import('../release/build.ts') = await import(
     pathToFileURL(join(cwd, 'tools/release/build.ts')).href
   );
-  const buildOnce = cached((mutant: DrawnMutant | undefined) =>
-    build(join(cwd, mutant ? 'dist.mutant' : 'dist.test'), join(cwd, 'test', 'support', 'check-bounds.ts')),
-  );
+  using changes = new DisposableStack();
+  for (const [path, ofFile] of Map.groupBy(mutants, ({ path }) => path))
+    changes.use(changeFile(join(cwd, path), (text) => addSwitches(text, ofFile)));
+  return await build(join(cwd, 'dist.mutant'), join(cwd, 'test', 'support', 'check-bounds.ts'));
+}
+
+/** Returns a function that runs a test file in a copy of the project, with a mutant or without one. */
+async function createRunner(mutants: readonly DrawnMutant[]) {
+  const cwd = copyProject();
+  const program = await buildWithSwitches(cwd, mutants);
+  const env = { TESTED_PROGRAM: program, NODE_COMPILE_CACHE: join(cwd, 'coverage', 'compiled') };
+  const bundles = globSync(join(dirname(program), '**', '*.js'));
+  const bundlesWith = cached((isOn: string) => bundles.filter((file) => readFileSync(file).includes(isOn)));
   return async ({ test, seconds }: Result, mutant?: DrawnMutant) => {
-    if (mutant) writeFileSync(join(cwd, mutant.path), applyMutant(textOf(mutant.path), mutant));
-    const env = {
-      TESTED_PROGRAM: await buildOnce(mutant),
-      NODE_COMPILE_CACHE: join(cwd, 'coverage', 'compiled'),
-    };
-    const result = await runTest(test, { cwd, env, limitSeconds: 60 + 2 * seconds });
-    if (mutant) writeFileSync(join(cwd, mutant.path), textOf(mutant.path));
-    return result;
+    using changes = new DisposableStack();
+    if (mutant) {
+      const isOn = switchOf(mutant.number);
+      changes.use(changeFile(join(cwd, mutant.path), (text) => applyMutant(text, mutant)));
+      for (const file of bundlesWith(isOn))
+        changes.use(changeFile(file, (text) => text.replaceAll(isOn, 'true')));
+    }
+    return await runTest(test, { cwd, env, limitSeconds: 60 + 2 * seconds });
   };
 }
 
@@ -83,7 +117,7 @@ async function judgeAll(mutants: readonly DrawnMutant[], budget: number, jobs: n
   const unchanged = new Map<Result, Promise<TestRun>>();
   const lists = new Map<string, string[]>(VERDICTS.map((verdict) => [verdict, []]));
   const work = async () => {
-    const run = await createRunner();
+    const run = await createRunner(mutants);
     const passesUnchanged = async (test: Result) =>
       (await unchanged.getOrInsertComputed(test, () => run(test))).outcome === 'passed';
     for (const mutant of queue) {
