@@ -8,7 +8,7 @@
 
 import { hash } from 'node:crypto';
 import { ServiceError } from '../../../../base/errors.ts';
-import type { AccountId } from '../../../../base/ids.ts';
+import { type AccountId, assertDefined } from '../../../../base/ids.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import type { ManagedPolicy, StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { deleteConflict, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';
@@ -91,8 +91,7 @@ export const getPolicy = operation('GetPolicy', {
   async run(_input, { account }, { arn, stored }, iam) {
     // Unlike the other operations, GetPolicy returns an empty tag list instead of omitting it.
     if (stored !== undefined) return { Policy: { ...showPolicy(stored.value), Tags: stored.value.tags } };
-    const aws = awsPolicies.get(arn);
-    if (aws === undefined) throw noSuchEntity(`Policy ${arn} was not found.`);
+    const aws = assertDefined(awsPolicies.get(arn), 'AWS managed policy');
     const uses = await countUses(iam.directory, account);
     return { Policy: { ...showAwsPolicy(aws), ...uses(arn), Tags: [] } };
   },
