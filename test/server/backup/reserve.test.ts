@@ -1,6 +1,6 @@
 /** A bucket with a quota: what stops first, and what pruning may remove. */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -151,3 +151,19 @@ for (const refusal of ['no writes', 'writes until a file is removed', 'all write
         assert.deepEqual((await verifyRepository(bucket)).damage, [], `step ${step}`);
     }
   });
+
+test('the events in a point are not mistaken for rows when overwritten objects are removed', async (t) => {
+  const { parts, access, dump, copies } = await setUp(t);
+  const { cut, tableNamed } = parts.source;
+  const unnumbered = [{ id: randomUUID(), envelope: Buffer.from('{}'), body: Buffer.alloc(20) }];
+  t.mock.method(parts.source, 'cut', async (...given: Parameters<typeof cut>) => ({
+    ...(await cut(...given)),
+    unnumbered,
+  }));
+  t.mock.method(parts.source, 'tableNamed', (name: string) =>
+    name === 'note' ? tableNamed(name) : assert.fail(`there is no table ${name}`),
+  );
+  await dump();
+  await freeFullRepository(parts, access, true, false);
+  assert.equal(copies(), 1);
+});

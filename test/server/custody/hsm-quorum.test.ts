@@ -93,6 +93,7 @@ test('with a quorum that has no gap, users and administrators can only use the k
   for (const who of ['you', 'provider', 'intruder']) assert.equal((await ask(who)).level, 'for-ever');
   const [subject] = (await (await reporterWith({})).about(ID)).subjects;
   assert.match(subject?.notes.join() ?? '', /only if 2 administrators approve/);
+  assert.doesNotMatch(subject?.notes.join() ?? '', /does not count/);
 });
 
 const remoteImage = (since: number) =>

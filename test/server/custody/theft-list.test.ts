@@ -142,3 +142,19 @@ test('neither a Deny nor the provider of another account is a right to confirm',
   await overwriteRow(rows, 'iam', 'AOPA2', { account: OTHER_ACCOUNT, name: 'id.example', clientIds: ['c'] });
   assert.deepEqual(await findOutsideRights(rows, ACCOUNT), before);
 });
+
+test('the step for a stolen key is a rotation if it can have one, and otherwise a new key', async () => {
+  const create = async (input: object): Promise<string> =>
+    (await kms.call('CreateKey', input)).KeyMetadata.Arn;
+  const symmetric = await create({});
+  const signing = await create({ KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
+  const managed = (await kms.call('DescribeKey', { KeyId: 'alias/aws/s3' })).KeyMetadata.Arn;
+  await steal();
+  await secure();
+  const { theft } = await Collector.open(sourcesOf(kms));
+  const { remaining } = await theftReport(theft ?? assert.fail());
+  const stepsFor = (arn: string) => String(remaining.find(({ name }) => name === arn)?.steps);
+  assert.match(stepsFor(symmetric), /^lockholm key rotate /);
+  assert.match(stepsFor(signing), /^Create a new key/);
+  assert.match(stepsFor(managed), /^lockholm status/);
+});

@@ -48,3 +48,9 @@ test('a part that is read from its start takes two requests, and no more bytes t
     assert.ok(sent.reduce((a, b) => a + b) < end - start + 200_000);
   }
 });
+
+test('the name of content cannot lead to another object of the bucket', async () => {
+  const settings = { url: 's3://bucket/p', endpoint: 'http://127.0.0.1:1', region: 'us-east-1' };
+  const bucket = new ContentBucket({ ...settings, ca: null, credentials: null }, '');
+  await assert.rejects(async () => bucket.remove('../owner.json'), /named by its generation/);
+});

@@ -80,6 +80,7 @@ describe('errors', () => {
     const version2 = { Authorization: 'AWS AKIAIOSFODNN7EXAMPLE:frJIUN8DYpKDtOLCwo//yllqDzg=' };
     const old = await send({ hostname, port, method: 'GET', path: '/bucket/key', headers: version2 }, '');
     assert.deepEqual([old.status, old.code], [400, 'InvalidRequest']);
+    assert.match(old.text, /Please use AWS4-HMAC-SHA256/);
     // One that is signed declares its body.
     await refused([400, 'InvalidRequest'], 'GET', '/bucket/key', {
       alter: ({ headers }) => {

@@ -1,8 +1,9 @@
-/** What callers of S3 see if content is lost, a part of the server fails, or another call overtakes theirs. */
+/** What callers of S3 see if content is lost, a part of the server fails, or two calls race. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { test } from 'node:test';
 import { ServiceError } from '../../../../src/base/errors.ts';
+import { EngineError } from '../../../../src/keys/engine/protocol/messages.ts';
 import { BucketError } from '../../../../src/server/platform/bucket/errors.ts';
 import { ItemDamaged } from '../../../../src/server/platform/service/disclosure.ts';
 import { bucketDisclosure } from '../../../../src/server/services/s3/disclosure.ts';
@@ -16,6 +17,11 @@ import {
   StorageCheck,
 } from '../../../../src/server/services/s3/model/storage/storage-check.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { contentsOf } from '../../../../src/server/services/s3/model/stored-object.ts';
+import {
+  placeOfVersion,
+  versionTable,
+} from '../../../../src/server/services/s3/model/versions/version-rows.ts';
 import { bucketKeyRenewer } from '../../../../src/server/services/s3/renewal.ts';
 import { clientErrorOf } from '../../../../src/server/services/s3/requests/client-errors.ts';
 import { element } from '../../../support/any-service.ts';
@@ -158,7 +164,11 @@ test('a renewal gives a bucket one new key, after which its objects are due for 
   await createObject('renewed');
   await rekey('renewed', {});
   const renew = async () =>
-    bucketKeyRenewer.renew(await bucketNamed('renewed'), { sealGeneration: 2 }, { s3, roots });
+    bucketKeyRenewer.renew(
+      await bucketNamed('renewed'),
+      { sealGeneration: 2, isStolen: false },
+      { s3, roots },
+    );
   await renew();
   const current = await roots.current(ACCOUNT);
   assert.match(await rekey('renewed', {}), /<Rekeyed>1</);
@@ -168,7 +178,7 @@ test('a renewal gives a bucket one new key, after which its objects are due for 
   assert.match(await rekey('renewed', {}), /<Unchanged>1</);
 });
 
-test('a failure to read the policies is not taken for a refusal', async (t) => {
+test('a failure to read the policies is not reported as a refusal', async (t) => {
   t.mock.method(shared.authorizer, 'authorize', fail);
   await assert.rejects(send('HEAD', '/checked/none'), fault);
   await assert.rejects(
@@ -192,4 +202,22 @@ test('clients get errors that they can retry if KMS is busy, or KMS or the stora
 test('the name of content cannot lead out of its folder', () => {
   assert.throws(() => files.path('../lockholm.db'), TypeError);
   assert.throws(() => s3.content.packs?.path({ pack: '../lockholm.db' }), TypeError);
+});
+
+test('a version that a listing finds both as current and as noncurrent is listed once', async () => {
+  await createObject('moving', {}, LOCKABLE);
+  const { value } = await objectIn('moving');
+  await rows.commit(versionTable.insert(placeOfVersion('moving', 'key', value), value));
+  assert.deepEqual((await send('GET', '/moving?versions')).xml.match(/<Version>/g), ['<Version>']);
+});
+
+test('with content in a bucket, only the deletion of an object with parts needs the engine', async (t) => {
+  await createObject('whole');
+  await (await createUpload('parts')).complete();
+  t.mock.method(s3.keys, 'bucketKey', () => Promise.reject(new EngineError('unavailable', 'it has ended')));
+  const inBucket = { ...s3, content: { ...s3.content, packs: undefined } };
+  const toDelete = async (name: string) =>
+    contentsOf(await bucketNamed(name), 'key', await objectIn(name), inBucket);
+  assert.equal((await toDelete('whole')).generation, (await objectIn('whole')).value.generation);
+  await assert.rejects(toDelete('parts'), EngineError);
 });

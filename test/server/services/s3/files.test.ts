@@ -1,10 +1,16 @@
 import assert from 'node:assert/strict';
-import fs, { mkdir, rename, rm, rmdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { randomBytes } from 'node:crypto';
+import fs, { mkdir, readFile, rename, rm, rmdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
+import { BodyThreads } from '../../../../src/server/services/s3/content/body-threads.ts';
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
+import { folderStore } from '../../../../src/server/services/s3/content/folder-store.ts';
+import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
 import { ObjectKey } from '../../../../src/server/services/s3/envelope/object-key.ts';
+import { startStream } from '../../../../src/server/services/s3/envelope/sealed-file.ts';
+import { createVolatileFolder } from '../../../support/power-cut.ts';
 import { replaceBuiltin } from '../../../support/replace-builtin.ts';
 import { bindingOf, openWriter, temporaryFolder } from './object-file.ts';
 
@@ -92,4 +98,31 @@ test('a file is kept if the backup has only allowed the removal of earlier ones'
   first.resolve(true);
   await files.close();
   assert.equal(counts.done, 1);
+});
+
+test('the file of an object survives a power cut as soon as its writer has finished', async (t) => {
+  const { folder, cutPower } = await createVolatileFolder(t);
+  const files = await ObjectFiles.open(join(folder, 'objects'), assert.ifError);
+  const store = folderStore(files, {} as Packs, new BodyThreads());
+  const name = store.newName();
+  const options = { ownFile: true, md5: false, checksums: [], ...startStream(ObjectKey.generate()) };
+  const writer = store.createWriter(name, 4, options);
+  await writer.write(Buffer.from('text'));
+  await writer.finish(Buffer.from('manifest'));
+  const path = files.path(name);
+  assert.deepEqual(await readFile(path.replace(folder, cutPower())), await readFile(path));
+  await files.close();
+});
+
+test('a power cut keeps the name of a new pack, and the objects of a compacted one', async (t) => {
+  const { folder, cutPower } = await createVolatileFolder(t);
+  const packs = await Packs.open(join(folder, 'packs'));
+  const { place } = packs.add(Buffer.from('kept'));
+  await packs.add(randomBytes(100_000)).durable;
+  const afterCut = () => readFile(packs.path(place).replace(folder, cutPower()));
+  // A pack is opened for synchronous writes, which this power cut does not see.
+  await afterCut();
+  await packs.close();
+  await packs.keepOnly(place.pack, [place]);
+  assert.equal((await afterCut()).toString('utf8', 0, 5), 'kept\0');
 });

@@ -57,7 +57,7 @@ const exportTo = (Bucket: string) => ({
   DataExport: { OutputSchemaVersion: 'V_1', Destination: { S3BucketDestination: { Format: 'CSV', Bucket } } },
 });
 
-/** A path, the root element, a valid document, and for each error the changes of the document that cause it. */
+/** A path, the root element, a valid document, and for each error the changes that cause it. */
 const documents: readonly [string, string, XmlElement, Record<string, readonly XmlElement[]>?][] = [
   [
     '/plain?lifecycle',

@@ -1,9 +1,11 @@
-/** What callers of KMS see for each wrong answer of an HSM. The HSM is a stand-in. */
+/** What callers of KMS see if an HSM's answer is wrong or comes too late. The HSM is a stand-in. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { newKeyId } from '../../../../../src/base/ids.ts';
 import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
 import { hsmBackend } from '../../../../../src/server/services/kms/key-stores/cloudhsm/backend.ts';
+import { markPasswordRefused } from '../../../../../src/server/services/kms/key-stores/cloudhsm/connect.ts';
+import { Connections } from '../../../../../src/server/services/kms/key-stores/cloudhsm/connections.ts';
 import { NotConnected } from '../../../../../src/server/services/kms/key-stores/cloudhsm/failures.ts';
 import { findLogin } from '../../../../../src/server/services/kms/key-stores/cloudhsm/find-login.ts';
 
@@ -63,4 +65,47 @@ test('an HSM whose machine is refused is not dialled', async () => {
   assert.deepEqual(found, {
     failure: { code: 'NETWORK_ERRORS', passing: true, message: 'its machine was given up' },
   });
+});
+
+const connected = { id: 'cks-1', state: 'CONNECTED', attempt: 'first' };
+
+test('calls share one pool of logins, and get none if the store is disconnected while they wait', async (t) => {
+  let value = connected;
+  const password = t.mock.fn(async () => 'secret');
+  const parts = {
+    keyStores: { get: () => ({ value }) },
+    credentials: { password },
+    clusters: { find: async () => undefined },
+  };
+  const connections = new Connections(parts as never);
+  t.after(() => connections.stop());
+  const [first, second] = await Promise.all([connections.pool(store), connections.pool(store)]);
+  assert.ok(first === second && first === connections.pool(store));
+  connections.close(store);
+  const opening = connections.pool(store);
+  value = { ...connected, state: 'DISCONNECTING', attempt: 'second' };
+  await assert.rejects(async () => opening, NotConnected);
+  await assert.rejects(async () => connections.pool(store), NotConnected);
+  await assert.rejects(
+    first.run(async () => undefined),
+    NotConnected,
+  );
+});
+
+test('a refused password fails the store, unless it has been disconnected or reconnected since', async (t) => {
+  for (const [change, commits] of [
+    [{}, 1],
+    [{ attempt: 'second' }, 0],
+    [{ state: 'DISCONNECTING' }, 0],
+  ] as const) {
+    const commit = t.mock.fn();
+    const parts = {
+      keyStores: { get: () => ({ id: 'row', value: { ...connected, ...change } }) },
+      events: { begin: () => ({}), commit },
+      connections: { close: () => undefined },
+      warn: assert.fail,
+    };
+    await markPasswordRefused(connected as never, new HsmError('wrong-credential', 'no'), parts as never);
+    assert.equal(commit.mock.callCount(), commits);
+  }
 });
