@@ -1,5 +1,6 @@
 /** The parts of the store's worker, on the test's own thread, where faults can be put under them. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { EventEmitter, on, once } from 'node:events';
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -242,6 +243,33 @@ test("the writes that a snapshot has kept in the WAL are not copied on the store
   using _ = erasuresEndWith({ isBlocked: false });
   await call('erase', {});
   assert.equal(db.prepare('PRAGMA wal_autocheckpoint').get()?.wal_autocheckpoint, 1000);
+});
+
+const onLinux = { skip: process.platform !== 'linux' && 'needs Linux' };
+
+test('the pages of an erasure go to the disk while it is still writing', onLinux, async (t) => {
+  const { path, call } = await serve(t);
+  const thread = new EventEmitter();
+  const synced: string[] = [];
+  using _thread = replaceBuiltin(threads, 'Worker', new Proxy(EventEmitter, { construct: () => thread }));
+  using _sync = replaceBuiltin(fs, 'fdatasync', (file: number, done: () => void) => {
+    if (synced.push(fs.readlinkSync(`/proc/self/fd/${file}`)) === 4)
+      thread.emit('message', { isBlocked: false });
+    done();
+  });
+  // A real thread would keep the process alive.
+  using _alive = setTimeout(() => thread.emit('message', { isBlocked: false }), 60_000);
+  await call('erase', {});
+  const files = [`${path}-wal`, path].map((name) => fs.realpathSync(name));
+  assert.deepEqual(synced, [...files, ...files]);
+});
+
+test('after an erasure, another process still finds the store locked', async (t) => {
+  const { path, call } = await serve(t);
+  await call('erase', {});
+  const script = "new sqlite.DatabaseSync(process.argv[1]).exec('PRAGMA journal_mode = DELETE')";
+  const args = ['--eval', `const sqlite = require('node:sqlite'); ${script}`, path];
+  assert.match(spawnSync(process.execPath, args, { encoding: 'utf8' }).stderr, /database is locked/);
 });
 
 test('other requests get a turn while many rows are counted', async (t) => {

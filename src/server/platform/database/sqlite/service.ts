@@ -9,6 +9,7 @@ import { erase } from './erase.ts';
 import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
 import { Reads } from './reads.ts';
+import { Writeback } from './writeback.ts';
 import { type Write, Writes } from './writes.ts';
 
 /** The maximum number of writes in one transaction, which bounds the latency of the first. */
@@ -30,6 +31,7 @@ export class Service {
   readonly #reads: Reads;
   readonly #writes: Writes;
   readonly #cuts: Cuts;
+  readonly #writeback: Writeback;
   readonly #longRequests = new TaskQueue();
   #failure: StoreError | undefined;
   /** While another thread has the write lock, the requests that wait for it, in their order. */
@@ -43,6 +45,7 @@ export class Service {
     this.#cuts = new Cuts(options.path);
     this.#reads = new Reads(db);
     this.#writes = new Writes(db, this.#reads, options.path, options.keepChanges);
+    this.#writeback = new Writeback(options.path);
   }
 
   /** A cut is a barrier: no write is moved ahead of it. */
@@ -121,11 +124,16 @@ export class Service {
     if (op === 'close') this.#cuts.closeAll();
     return this.#longRequests.run(async () => {
       try {
-        this.#send([{ seq, value: op === 'erase' ? await this.#erase() : this.#db.close() }]);
+        this.#send([{ seq, value: op === 'erase' ? await this.#erase() : this.#close() }]);
       } catch (error) {
         this.#send([this.#failed(seq, error)]);
       }
     });
+  }
+
+  #close(): void {
+    this.#db.close();
+    this.#writeback.close();
   }
 
   #erase(): Promise<'erased'> {
@@ -152,7 +160,7 @@ export class Service {
     try {
       await this.#cuts.idle();
       this.#requireUsable();
-      await checkpoint({ path, mode: 'PASSIVE' });
+      await this.#writeback.during(checkpoint({ path, mode: 'PASSIVE' }));
       await this.#lendWriteLock(() => checkpoint({ path, mode: 'TRUNCATE' }));
     } finally {
       this.#isCheckpointDue = false;
@@ -169,7 +177,7 @@ export class Service {
     const waiting: Request[] = [];
     this.#waitingForLock = waiting;
     try {
-      return await work();
+      return await this.#writeback.during(work());
     } finally {
       this.#waitingForLock = undefined;
       this.handle(waiting);
