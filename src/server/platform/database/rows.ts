@@ -35,7 +35,11 @@ export interface RowsOptions {
   readonly cacheBytes?: number;
 }
 
-const CACHE_ROWS = 100_000;
+/**
+ * A small row takes far more memory than its content, because of its objects and what services derive from
+ * it. So this is about the number of KMS keys that fit: the small rows of more keys would be of little use.
+ */
+const CACHE_ROWS = 16_000;
 /** This holds about 14,000 KMS keys, which take four times as much in memory. */
 const CACHE_BYTES = 16 * 1024 * 1024;
 /** Entries of the change feed read at once. */
