@@ -3,17 +3,19 @@
  * a custody question in bounded memory, without holding up reads. It runs on Linux, and on SQLite. Usage: npm
  * run bench -- aged [--calls N] [--objects N] [--keys N] [--seconds N]
  *
- * The first run fills a data folder in bench/.cache, and later runs use it again. With the defaults it takes
- * about 6 GB, and as much again for the snapshot. It fails if the front needs 512 MiB, a use of a key or a
- * read of an object takes 250 ms, or Encrypt costs 10 % more CPU time than on a new server.
+ * The first run fills a data folder in bench/.cache, and later runs use it again. If it is interrupted while
+ * it stores objects, the next run resumes there. With the defaults the folder takes about 6 GB, and as much
+ * again for the snapshot. The run fails if the front needs 512 MiB, a use of a key or a read of an object
+ * takes 250 ms, or Encrypt costs 10 % more CPU time than on a new server.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { replaceFileDurably } from '../src/base/files/durable-file.ts';
 import { callOperator } from '../src/cli/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
 import { allowLoneSnapshots, startProcess, type TestServer } from '../test/support/server.ts';
@@ -41,11 +43,18 @@ const keys = Number(values.keys);
 const LIMITS = { mib: 512, waitMs: 250, cpuRatio: 1.1 };
 const CONNECTIONS = 64;
 const ROUNDS = 5;
+const PROGRESS_EVERY = 50_000;
 const folder = benchPath('.cache', `aged-${calls}-${objects}-${keys}`);
 const data = join(folder, 'data');
-const record = join(folder, 'keys.json');
+const record = join(folder, 'filled.json');
 const agent = new Agent({ keepAlive: true });
 const content = randomBytes(100);
+
+/** What the data folder has so far. */
+interface Filled {
+  readonly keyIds: readonly string[];
+  readonly objects: number;
+}
 
 const targetOf = (server: TestServer): Target => ({
   port: Number(new URL(server.endpoint).port),
@@ -63,38 +72,58 @@ function report(line: string, isWithinLimits: boolean): void {
   if (!isWithinLimits) process.exitCode = 1;
 }
 
-async function withServer(work: (server: TestServer) => Promise<unknown>): Promise<void> {
+async function withServer<T>(work: (server: TestServer) => Promise<T>): Promise<T> {
   const server = await startProcess({ data, args: ['--key-quota', String(2 * keys)] });
-  await work(server).finally(() => server.stop());
+  return work(server).finally(() => server.stop());
 }
 
-async function repeatMany(what: string, count: number, work: (index: number) => Promise<unknown>) {
-  let next = 0;
+async function repeatMany(what: string, from: number, to: number, work: (index: number) => Promise<unknown>) {
+  let next = from;
   const connection = async () => {
-    while (next < count) {
-      if (next % 50_000 === 0) console.error(`${what}: ${next} of ${count}`);
+    while (next < to) {
+      if (next % PROGRESS_EVERY === 0) console.error(`${what}: ${next} done`);
       await work(next++);
     }
   };
   await Promise.all(Array.from({ length: CONNECTIONS }, connection));
 }
 
-async function fill(): Promise<void> {
+async function createOldFolder(): Promise<void> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   await withServer(() => callOperator(data, 'CreateCheckpoint', {}));
   await addPastCalls(data, calls);
-  await withServer(async (server) => {
+}
+
+async function addKeysAndBucket(target: Target): Promise<Filled> {
+  const keyIds: string[] = [];
+  await repeatMany('Creating keys', 0, keys, async () => keyIds.push(await createKey(target)));
+  await repeatMany('Using keys', 0, keys, (index) =>
+    call(target, 'GenerateDataKey', { KeyId: keyIds[index], KeySpec: 'AES_256' }),
+  );
+  await s3(target, 'PUT', '/aged');
+  return { keyIds, objects: 0 };
+}
+
+/** Adds what the data folder still lacks. */
+async function fill(): Promise<Filled> {
+  const earlier: Filled | undefined = existsSync(record)
+    ? JSON.parse(readFileSync(record, 'utf8'))
+    : undefined;
+  if (earlier?.objects === objects) return earlier;
+  if (earlier === undefined) await createOldFolder();
+  return withServer(async (server) => {
     const target = targetOf(server);
-    const keyIds: string[] = [];
-    await repeatMany('Creating keys', keys, async () => keyIds.push(await createKey(target)));
-    await repeatMany('Using keys', keys, (index) =>
-      call(target, 'GenerateDataKey', { KeyId: keyIds[index], KeySpec: 'AES_256' }),
-    );
-    await s3(target, 'PUT', '/aged');
-    await repeatMany('Storing objects', objects, (index) => s3(target, 'PUT', `/aged/${index}`, content));
+    const put = (index: number) => s3(target, 'PUT', `/aged/${index}`, content);
+    let filled = earlier ?? (await addKeysAndBucket(target));
+    while (filled.objects < objects) {
+      const end = Math.min(filled.objects + PROGRESS_EVERY, objects);
+      await repeatMany('Storing objects', filled.objects, end, put);
+      filled = { ...filled, objects: end };
+      await replaceFileDurably(record, JSON.stringify(filled), 0o600);
+    }
     report(`filling: the front needed ${peakMib(server.pid)} MiB`, peakMib(server.pid) < LIMITS.mib);
-    writeFileSync(record, JSON.stringify(keyIds));
+    return filled;
   });
 }
 
@@ -221,8 +250,7 @@ async function compareEncrypt(aged: TestServer, KeyId: string | undefined): Prom
   }
 }
 
-if (!existsSync(record)) await fill();
-const keyIds: readonly string[] = JSON.parse(readFileSync(record, 'utf8'));
+const { keyIds } = await fill();
 const began = performance.now();
 await withServer(async (server) => {
   const target = targetOf(server);
