@@ -26,7 +26,7 @@ export class Writeback {
     this.#files = names.map((name) => openSync(name, 'r'));
   }
 
-  /** Syncs the store's files again and again until `work` has settled, and returns its result. */
+  /** Syncs the store's files repeatedly until `work` has settled, and returns its result. */
   async during<T>(work: Promise<T>): Promise<T> {
     const ended = new AbortController();
     const syncing = repeatSerially({ tickMs: PAUSE_MS, report: () => undefined }, ended.signal, async () => {
