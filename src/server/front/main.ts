@@ -1,5 +1,6 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
+import { setFlagsFromString } from 'node:v8';
 import { EarlierFormError } from '../../base/earlier-form.ts';
 import { ServiceError } from '../../base/errors.ts';
 import { DataFolderError } from '../../base/files/data-folder.ts';
@@ -45,6 +46,10 @@ const REFUSALS = [
   InitError,
   ServiceError,
 ];
+
+// V8 reads this flag when it creates a thread's heap, and it overrides a worker's `resourceLimits`. The main
+// thread already has its heap. With the value in FRONT_FLAGS, each busy worker would take 48 MiB more.
+setFlagsFromString('--max-semi-space-size=8');
 
 exitWithParent();
 const pairs = new EnginePairs();
