@@ -264,6 +264,26 @@ test('the pages of an erasure go to the disk while it is still writing', onLinux
   assert.deepEqual(synced, [...files, ...files]);
 });
 
+for (const [when, goodSyncs] of [
+  ['before', 0],
+  ['during', 2],
+] as const)
+  test(`a sync that fails ${when} an erasure stops the store`, onLinux, async (t) => {
+    const { call } = await serve(t);
+    const thread = new EventEmitter();
+    const construct = t.mock.fn(() => thread);
+    let syncs = 0;
+    using _thread = replaceBuiltin(threads, 'Worker', new Proxy(EventEmitter, { construct }));
+    using _sync = replaceBuiltin(fs, 'fdatasync', (_file: number, done: (error?: Error) => void) => {
+      if (syncs++ < goodSyncs) return done();
+      done(new Error('EIO'));
+      thread.emit('message', { isBlocked: false });
+    });
+    await assert.rejects(call('erase', {}), { message: /the disk failed/ });
+    await assert.rejects(call('commit', { change: { put: [row('a', 1)] } }), { message: /the disk failed/ });
+    assert.equal(construct.mock.callCount(), when === 'before' ? 0 : 1);
+  });
+
 test('after an erasure, another process still finds the store locked', async (t) => {
   const { path, call } = await serve(t);
   await call('erase', {});

@@ -137,12 +137,7 @@ export class Service {
   }
 
   #erase(): Promise<'erased'> {
-    return this.#lendWriteLock(() =>
-      erase(this.#path).catch((error: unknown) => {
-        // After a fatal error, the writes that waited must fail too.
-        throw this.#diagnose(error);
-      }),
-    );
+    return this.#lendWriteLock(() => erase(this.#path));
   }
 
   #closeCut(cut: number): void {
@@ -150,7 +145,7 @@ export class Service {
     if (this.#isCheckpointDue || !this.#db.isOpen || !isWalLong(this.#db)) return;
     this.#isCheckpointDue = true;
     setAutomaticCheckpoints(this.#db, false);
-    // If this fails, the next commit copies the WAL, and reports a fault of the disk.
+    // If this fails, the next commit copies the WAL, or reports the fault of the disk.
     void this.#longRequests.run(() => this.#emptyWal()).catch(() => undefined);
   }
 
@@ -160,7 +155,7 @@ export class Service {
     try {
       await this.#cuts.idle();
       this.#requireUsable();
-      await this.#writeback.during(checkpoint({ path, mode: 'PASSIVE' }));
+      await this.#awaitThread(() => checkpoint({ path, mode: 'PASSIVE' }));
       await this.#lendWriteLock(() => checkpoint({ path, mode: 'TRUNCATE' }));
     } finally {
       this.#isCheckpointDue = false;
@@ -177,11 +172,18 @@ export class Service {
     const waiting: Request[] = [];
     this.#waitingForLock = waiting;
     try {
-      return await this.#writeback.during(work());
+      return await this.#awaitThread(work);
     } finally {
       this.#waitingForLock = undefined;
       this.handle(waiting);
     }
+  }
+
+  /** Runs the work of another thread. After a fatal error in it, the writes that waited fail too. */
+  #awaitThread<T>(work: () => Promise<T>): Promise<T> {
+    return this.#writeback.during(work).catch((error: unknown) => {
+      throw this.#diagnose(error);
+    });
   }
 
   #requireUsable(): void {

@@ -6,14 +6,17 @@
  * Every call, even a read, waits until its event is on the same disk. Frequent syncs are short, and the queue
  * empties between them. They do not slow the writer, so they still grow on a disk that is slower than it.
  *
- * Durability does not depend on these syncs, and their errors are ignored. That is safe only on Linux, which
- * reports a failed write to every descriptor of the file, and so to SQLite's too (fsync(2), EIO).
+ * These syncs must not hide a failed write from SQLite. Linux reports one to every descriptor that was open
+ * at the time, but to a later one only if no other has seen it (fsync(2), EIO). The other thread opens its
+ * own, so it starts only after a first sync has succeeded. Other systems may report a failure only once, so
+ * nothing is synced there.
  */
 import { closeSync, fdatasync, openSync, realpathSync } from 'node:fs';
-import { repeatSerially } from '../../../../base/scheduling/repeat.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 /** SQLite writes a few megabytes in this time. */
 const PAUSE_MS = 10;
+const SQLITE_IOERR_FSYNC = 1034;
 
 export class Writeback {
   readonly #files: readonly number[];
@@ -26,17 +29,28 @@ export class Writeback {
     this.#files = names.map((name) => openSync(name, 'r'));
   }
 
-  /** Syncs the store's files repeatedly until `work` has settled, and returns its result. */
-  async during<T>(work: Promise<T>): Promise<T> {
+  /**
+   * Runs `work`, and syncs the store's files repeatedly until it has settled. If a sync fails, this rejects
+   * with the error that SQLite has for that.
+   */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    await this.#sync();
     const ended = new AbortController();
-    const syncing = repeatSerially({ tickMs: PAUSE_MS, report: () => undefined }, ended.signal, async () => {
-      for (const file of this.#files) await new Promise((resolve) => fdatasync(file, resolve));
-    });
-    try {
-      return await work;
-    } finally {
-      ended.abort();
-      await syncing;
+    const working = work().finally(() => ended.abort());
+    const syncing = this.#syncUntil(ended.signal);
+    await Promise.allSettled([working, syncing]);
+    await syncing;
+    return working;
+  }
+
+  async #syncUntil(signal: AbortSignal): Promise<void> {
+    for (await sleep(PAUSE_MS); !signal.aborted; await sleep(PAUSE_MS)) await this.#sync();
+  }
+
+  async #sync(): Promise<void> {
+    for (const file of this.#files) {
+      const error = await new Promise<Error | null>((resolve) => fdatasync(file, resolve));
+      if (error) throw Object.assign(error, { errcode: SQLITE_IOERR_FSYNC });
     }
   }
 
