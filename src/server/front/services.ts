@@ -75,6 +75,9 @@ export async function startServices(
   );
   activation.whileLeading(base.tree.lead);
   activation.whileLeading(backup.fillReplacementHosts);
+  // A restored or held server runs no jobs. Without this reading, a jump of the clock before it goes live
+  // would count as time in which it was off.
+  if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(front.clock.now());
   // From here on the server acts on what it reads, so a refused row is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   await activation.begin(outside, membership.isNode);

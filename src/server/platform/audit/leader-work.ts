@@ -1,4 +1,5 @@
 /** The leader's work for the journal: numbering, the views, the sessions of dead nodes, and retention. */
+import type { Clock } from '../../../base/clock.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import { repeatSerially } from '../../../base/scheduling/repeat.ts';
 import type { LeaderWork } from '../database/leader.ts';
@@ -8,6 +9,7 @@ import type { Views } from './views/views.ts';
 
 export interface LeaderWorkParts {
   readonly journal: BlockJournal;
+  readonly clock: Clock;
   readonly follower: Follower;
   readonly views: Pick<Views, 'openSessions'>;
   readonly liveNodes: () => Promise<ReadonlySet<string>>;
@@ -41,10 +43,12 @@ export const journalWork =
     const store = async () => {
       await follower.save();
       const needed = Math.min(follower.savedIndex, parts.needed?.() ?? Infinity);
+      // `retentionDays` checks the clock, which says nothing about a later reading.
+      const now = parts.clock.now();
       const days = await parts.retentionDays();
       if (days === undefined) return;
       await confirm();
-      await journal.expire(days, needed, async (first) => parts.announceExpiry?.(first, days));
+      await journal.expire(days, needed, async (first) => parts.announceExpiry?.(first, days), now);
     };
     // Numbering has a loop of its own, because rebuilding the rows can take long.
     const numbering = repeatSerially(parts, signal, journal.catchUp);

@@ -180,7 +180,12 @@ export class ClockGuard {
       const row = await this.#rows.get(guardTable, ROW_ID);
       const before = row?.value.doubt;
       const known = Math.min(since, before?.known ?? since);
-      const doubt = { known, seen: now, ahead: Math.max(now - since, before ? aheadOf(before) : 0) };
+      const doubt = {
+        ...before,
+        known,
+        seen: now,
+        ahead: Math.max(now - since, before ? aheadOf(before) : 0),
+      };
       await this.#rows.commit(guardTable.upsert(ROW_ID, row, { ...row?.value, doubt, known: now }));
     });
   }

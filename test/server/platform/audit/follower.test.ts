@@ -131,17 +131,23 @@ test('a follower whose snapshot covers all entries, now expired, neither reads n
  * Leads for 60 ticks, of which the tenth begins a segment. Returns the steps that were taken, with their
  * ticks.
  */
-async function lead(retentionDays: number | undefined): Promise<string[]> {
+async function lead(
+  retentionDays: number | undefined,
+  more: Partial<LeaderWorkParts> = {},
+  onExpiry?: (time: unknown) => void,
+): Promise<string[]> {
   const term = new AbortController();
   const steps = [] as string[];
   let tick = 0;
   const note = (step: string) => async () => void steps.push(`${tick} ${step}`);
-  const journal = { lastSegment: 0, catchUp: async () => undefined, expire: note('expire') };
+  const expire = (...args: unknown[]) => note('expire')().then(() => onExpiry?.(args.at(-1)));
+  const journal = { lastSegment: 0, catchUp: async () => undefined, expire };
   async function follow() {
     if (++tick === 10) journal.lastSegment = 1;
     if (tick === 60) term.abort();
   }
   const work = journalWork({
+    clock: Date,
     journal,
     follower: { follow, savedIndex: 0, save: note('save'), checkPages: note('check') },
     views: { openSessions: async () => new Map() },
@@ -149,12 +155,24 @@ async function lead(retentionDays: number | undefined): Promise<string[]> {
     retentionDays: () => retentionDays,
     report: assert.ifError,
     tickMs: 0,
+    ...more,
   } as unknown as LeaderWorkParts);
   // The leader's timers keep no process alive.
   using _ = setInterval(() => undefined, 1000);
   await work({ signal: term.signal, run: (task) => task(), confirm: note('confirm') })();
   return steps;
 }
+
+test('entries expire by a time from before the check of the clock', async () => {
+  let now = 1;
+  const times: unknown[] = [];
+  const jumpAfterCheck = () => {
+    now *= 1000;
+    return 30;
+  };
+  await lead(30, { clock: { now: () => now }, retentionDays: jumpAfterCheck }, (time) => times.push(time));
+  assert.deepEqual(times, [1, 1000]);
+});
 
 test('the leader saves each minute and at a new segment, and checks the pages before entries expire', async () => {
   assert.deepEqual(await lead(30), [

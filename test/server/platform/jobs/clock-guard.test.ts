@@ -122,6 +122,13 @@ describe('the last known time in the store', () => {
     assert.equal(await trustedAfter(5, 6, 7), 2);
   });
 
+  it('still waits for an operator if a hand-over ends after such a jump', async () => {
+    const running = guard();
+    for (const day of [0, 3]) await running.check(START + day * DAY_MS);
+    await running.recordTimeOff(START, START + 3 * DAY_MS);
+    assert.equal(await trustedAfter(4, 5, 6, 7), 0);
+  });
+
   it('follows a clock that is corrected days after its jump', async () => {
     assert.equal(await trustedAfter(0, 365, 366, 367, 2), 2);
   });

@@ -239,15 +239,16 @@ export class BlockJournal implements ServerJournal {
     this.#keepFrom = index;
   }
 
-  /** Drops expired segments before `needed`. The time is capped at a day after the last entry. */
+  /** Drops the segments before `needed` that have expired at `now`, or a day after the last entry if sooner. */
   async expire(
     retentionDays: number,
     needed: number,
     announce?: (first: number) => Promise<void>,
+    now = this.#options.clock.now(),
   ): Promise<void> {
     const { parts, reader } = this.#open;
     await this.catchUp();
-    const before = Math.min(this.#options.clock.now(), this.lastTime + DAY_MS) - retentionDays * DAY_MS;
+    const before = Math.min(now, this.lastTime + DAY_MS) - retentionDays * DAY_MS;
     await expireSegments(parts, reader, before, Math.min(needed, this.#keepFrom), announce);
     await this.catchUp();
   }
