@@ -278,7 +278,7 @@ ${operationLists(cloudHsmService)}
   the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster with a device cannot be shared.
 - A copy in another Region is a second file on the same machines. An account can have 100 copies.
 - The parameters of a request are checked as in KMS, with \`ValidationException\`.
-- Deleted clusters and destroyed backups are listed only if a filter names their ids or states.
+- Deleted clusters and destroyed backups are listed only if a filter names their ids or states. An active cluster's destroyed backups are listed for 30 days, or for as long as a copy may exist.
 - Limits: 4 clusters and 6 HSMs in an account and Region, refused with \`CloudHsmInvalidRequestException\`.
 `;
 }

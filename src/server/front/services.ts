@@ -11,6 +11,7 @@ import { bindBackup } from '../backup/start.ts';
 import { HandOver } from '../backup/stop/hand-over.ts';
 import { hasRefusedRows } from '../log/operations/refused-rows.ts';
 import { openServerTree } from '../log/tree/open.ts';
+import { keptBackups } from '../operator/custody/machine.ts';
 import { withDefinitions } from '../operator/subsystems.ts';
 import { startOrders } from '../orders/index.ts';
 import type { RetentionRules } from '../platform/audit/retention.ts';
@@ -185,7 +186,14 @@ function platformOf(
     peers: base.databaseWatch.peers,
     hasRefusedRows: (account) => hasRefusedRows(base.freshRows, rows, account),
     erase: base.erase,
-    backup: { isSuspended, isDrill, withheldMaterial: base.commits.withheldMaterial, mayRemove, isCompared },
+    backup: {
+      isSuspended,
+      isDrill,
+      withheldMaterial: base.commits.withheldMaterial,
+      mayRemove,
+      isCompared,
+      keptPeriods: () => keptBackups(rows, live.current.data),
+    },
     attestationRoots: base.custodians.attestationRoots,
     sessionKeys: () => base.domain.inForce.sessionKeys,
     wakeJobs: base.jobs.wake,

@@ -184,6 +184,13 @@ export async function knownBackups(
   return Promise.all(all.map((each) => toKnownBackup(each, backup !== null && !each.isLeft)));
 }
 
+/** Returns the backups that the custody report may still count: all but those that the server has removed. */
+export async function keptBackups(rows: Rows, data: string): Promise<readonly BackupRecord[]> {
+  return (await listCopies(rows, data)).filter(
+    ({ holds, deleted, provider }) => holds && (deleted?.how !== 'removed' || provider !== undefined),
+  );
+}
+
 /** Returns the ids of the HSM backups that are contained in an existing server backup. */
 export async function copiedHsmBackups(rows: Rows, data: string): Promise<ReadonlySet<string>> {
   const existing = (await listCopies(rows, data)).filter(

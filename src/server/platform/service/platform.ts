@@ -101,6 +101,11 @@ export interface BackupView {
   readonly isSuspended: (account: string) => boolean;
   /** A restored server MUST NOT change anything outside its data folder until it is promoted. */
   readonly isDrill: () => boolean;
+  /**
+   * Returns the period that each backup of the server covers, unless it is known to be gone. The times are in
+   * milliseconds since the epoch, and a backup that still grows has no `completed`.
+   */
+  readonly keptPeriods: () => Promise<readonly { readonly created: number; readonly completed?: number }[]>;
 }
 
 export interface Platform extends SharedPlatform {

@@ -10,6 +10,7 @@ import type { Ledger } from '../../platform/api/ledger.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
+import type { BackupView } from '../../platform/service/platform.ts';
 import type { Backups } from './backups.ts';
 import type { Clusters } from './clusters.ts';
 import type { ClusterEvents } from './events.ts';
@@ -29,6 +30,8 @@ export interface CloudHsm {
   readonly ledger: Pick<Ledger, 'storageLimit'>;
   readonly clusters: Clusters;
   readonly backups: Backups;
+  /** The backups of the whole server, which contain the files of HSM backups on its machine. */
+  readonly serverBackups: Pick<BackupView, 'keptPeriods'>;
   readonly host: HsmHosts;
   readonly images: RemoteImages;
   readonly events: ClusterEvents;

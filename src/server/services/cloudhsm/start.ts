@@ -30,6 +30,7 @@ export interface CloudHsmParts {
   readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
   readonly ledger: CloudHsm['ledger'];
+  readonly backup: CloudHsm['serverBackups'];
   readonly host: HsmHosts;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
   readonly authorizer: CloudHsm['authorizer'];
@@ -45,6 +46,7 @@ export interface CloudHsmParts {
 export function bindCloudHsm({
   rows,
   ledger,
+  backup,
   host,
   settings,
   log,
@@ -59,6 +61,7 @@ export function bindCloudHsm({
     ledger,
     clusters: new Clusters(rows),
     backups: new Backups(rows),
+    serverBackups: backup,
     host,
     images: new RemoteImages({ host, clock }),
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },

@@ -9,6 +9,7 @@ import {
   type BackupRecord,
   type BackupSource,
   chargedBytesOf,
+  hsmBackupTable,
   putBackup,
   remoteCopiesOf,
   type StoredBackup,
@@ -225,6 +226,37 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
     if (performance.now() > deadline) return parts.rows.commit(parts.timers.expireBackups(timer, now));
     await condemn(stored, now, parts);
   }
+  // The newest record stays, because it shows until when a cluster had HSMs.
+  await removeOldRecords(backups.slice(1), now, parts);
+}
+
+/** A destroyed backup is still listed for this long. */
+const RECORD_DAYS = 30;
+/** This bounds one commit. A longer backlog takes several days. */
+const RECORDS_AT_ONCE = 100;
+
+/**
+ * Removes the records of destroyed backups, of which a cluster would otherwise collect one a day for ever.
+ * The custody report needs a record while a copy may exist: on another machine, in a backup of the server, or
+ * in the cluster of an account that restored it.
+ */
+async function removeOldRecords(
+  backups: readonly StoredBackup[],
+  now: number,
+  parts: CloudHsm,
+): Promise<void> {
+  const periods = await parts.serverBackups.keptPeriods();
+  const isObsolete = ({ value }: StoredBackup): boolean => {
+    const { state, created, deletion = now, elsewhere, restoredBy = [] } = value;
+    if (state !== 'DELETED' || now - deletion < RECORD_DAYS * DAY_MS) return false;
+    const isInServerBackup =
+      elsewhere === undefined &&
+      periods.some((period) => created <= (period.completed ?? Infinity) && deletion >= period.created);
+    return !isInServerBackup && remoteCopiesOf(value).length === 0 && restoredBy.length === 0;
+  };
+  const obsolete = backups.filter(isObsolete).slice(0, RECORDS_AT_ONCE);
+  if (obsolete.length > 0)
+    await parts.rows.commit(joinChanges(...obsolete.map((stored) => hsmBackupTable.delete(stored))));
 }
 
 const backupEvent = (backup: BackupRecord, name: ClusterEventName): ClusterEvent => ({
