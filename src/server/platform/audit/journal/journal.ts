@@ -239,7 +239,7 @@ export class BlockJournal implements ServerJournal {
     this.#keepFrom = index;
   }
 
-  /** Drops the segments before `needed` that have expired at `now`, or a day after the last entry if sooner. */
+  /** Drops expired segments before `needed`. The time `now` is capped at a day after the last entry. */
   async expire(
     retentionDays: number,
     needed: number,
