@@ -50,7 +50,7 @@ const record = join(folder, 'filled.json');
 const agent = new Agent({ keepAlive: true });
 const content = randomBytes(100);
 
-/** What the data folder has so far. */
+/** The keys and the number of objects that the data folder has so far. */
 interface Filled {
   readonly keyIds: readonly string[];
   readonly objects: number;
