@@ -1,6 +1,6 @@
 /**
  * Installs what the tests need, and runs them. It works on a fresh clone.
- *   npm test                            the tests that need only Node
+ *   npm test                            the quick tests, which need only Node
  *   npm run test:system                 the system tests, `*.system.test.ts`
  *   npm run test:platforms              the image, the chart and the units, `*.platform.test.ts`
  *   npm test -- 'test/server/services/kms/*.test.ts'    the named files, of any tier

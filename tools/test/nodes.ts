@@ -17,7 +17,7 @@ const API_TESTS = [
   'test/server/services/**/*.test.ts',
   'test/{server/platform/audit,verify}/tenant-*.system.test.ts',
   'test/server/custody/tenant.system.test.ts',
-  'test/server/platform/database/races.test.ts',
+  'test/server/platform/database/races.system.test.ts',
 ];
 
 const missing = skipWithout('postgres');

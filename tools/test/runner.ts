@@ -1,9 +1,9 @@
 /**
  * The part of `npm test` that needs the pinned Node: it selects the files, builds the program, and runs them.
  */
-import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { ensureBuilt } from '../bootstrap/program.mjs';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
@@ -18,6 +18,8 @@ const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
 
 const isSystemTest = (file: string) => file.endsWith('.system.test.ts');
 const isPlatformTest = (file: string) => file.endsWith('.platform.test.ts');
+/** A test names the programs that it needs: test/support/programs.ts. */
+const needsPython = (file: string) => readFileSync(file, 'utf8').includes("'python-clients'");
 const TIERS = ['--system', '--platforms'];
 
 function findFiles(pattern: string) {
@@ -34,8 +36,7 @@ function select(args: readonly string[]) {
   const system = all.filter(isSystemTest);
   if (args.includes('--system')) return { name: 'system', files: system, note: '' };
   if (args.includes('--platforms')) return { name: 'platforms', files: all.filter(isPlatformTest), note: '' };
-  const areas = [...Map.groupBy(system, dirname)].map(([folder, { length }]) => `  ${folder}: ${length}\n`);
-  const note = `Left out: ${system.length} files of system tests. Run them with: npm run test:system\n${areas.join('')}Also left out: the image, the chart and the units. Run them with: npm run test:platforms\n\n`;
+  const note = `Left out: ${system.length} files that are slow or need other programs. Run them with: npm run test:system\nAlso left out: the image, the chart and the units. Run them with: npm run test:platforms\n\n`;
   return { name: 'test', files: all.filter((file) => !isSystemTest(file) && !isPlatformTest(file)), note };
 }
 
@@ -52,6 +53,11 @@ async function withOnlyNode<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>) {
   } finally {
     rmSync(folder, { recursive: true });
   }
+}
+
+function withProgramsOf<T>(files: readonly string[], body: (env?: NodeJS.ProcessEnv) => Promise<T>) {
+  if (!files.some((file) => isSystemTest(file) || isPlatformTest(file))) return withOnlyNode(body);
+  return files.some((file) => isPlatformTest(file) || needsPython(file)) ? withTestClients(body) : body();
 }
 
 await main(async () => {
@@ -78,7 +84,5 @@ await main(async () => {
   };
   const runTests = (more?: NodeJS.ProcessEnv) =>
     run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });
-  const needsPrograms = files.some((file) => isSystemTest(file) || isPlatformTest(file));
-  const { code } = await (needsPrograms ? withTestClients(runTests) : withOnlyNode(runTests));
-  process.exitCode = code;
+  process.exitCode = (await withProgramsOf(files, runTests)).code;
 });

@@ -354,7 +354,7 @@ const withCluster = [
 ];
 /**
  * Those of key pairs and grants: wire-key-pairs.test.ts. Those of several Regions:
- * test/server/services/kms/multi-region.test.ts.
+ * test/server/services/kms/multi-region.system.test.ts.
  */
 const elsewhere = [
   'CreateGrant',

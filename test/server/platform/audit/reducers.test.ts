@@ -1,4 +1,4 @@
-/** What is derived from single events. views.test.ts has the follower that merges and stores it. */
+/** What is derived from single events. views.system.test.ts has the follower that merges and stores it. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Caller } from '../../../../src/base/aws/call.ts';

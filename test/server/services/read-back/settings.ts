@@ -285,7 +285,7 @@ export const NOT_TRIED: Readonly<Record<string, string>> = {
   's3:PutBucketWebsite': 'every member is refused',
   's3:PutAccountPublicAccessBlock': 'it is of S3 Control, and shares its parser with PutPublicAccessBlock',
   's3:TagResource': 'it is of S3 Control, and shares its parser with PutBucketTagging',
-  'tagging:TagResources': 'acceptance.test.ts reads it back for every type of resource',
+  'tagging:TagResources': 'acceptance.system.test.ts reads it back for every type of resource',
   'kms:UpdateCustomKeyStore': 'it needs a key store, and never returns its secrets',
   'ec2:EnableEbsEncryptionByDefault': 'it has no members',
   'kms:CreateCustomKeyStore': 'it needs a cluster or a proxy, and never returns its secrets',
