@@ -22,10 +22,12 @@ const KEPT: Readonly<Record<string, Partial<BackupRecord>>> = {
   'left on a machine': { ...REMOTE, machines: ['machine'] },
   'restored by another account': { restoredBy: [PLACE.account] },
   'in a snapshot of the server': { created: day(9), deletion: day(12) },
+  'the last sign of unattended mode': { start: 'unattended', created: day(3), deletion: day(4) },
   'in the repository': { created: day(20), deletion: day(60) },
 };
 const REMOVED: Readonly<Record<string, Partial<BackupRecord>>> = {
   'before the snapshot': {},
+  'an earlier sign of unattended mode': { start: 'unattended' },
   'between snapshot and repository': { created: day(20), deletion: day(30) },
   'never on the server': { ...REMOTE, deletion: day(70) },
 };
@@ -36,7 +38,12 @@ test('the record of a destroyed backup is removed after 30 days, unless a copy m
   t.mock.method(parts.serverBackups, 'keptPeriods', async () => periods);
   const { elsewhere: _, ...cluster } = (await stored()).value;
   for (const [id, fields] of Object.entries({ ...KEPT, ...REMOVED })) {
-    const destroyed = { ...newBackup(cluster, id, day(1)), state: 'DELETED', deletion: day(2) } as const;
+    const destroyed = {
+      ...newBackup(cluster, id, day(1)),
+      start: 'attended',
+      state: 'DELETED',
+      deletion: day(2),
+    } as const;
     await parts.rows.commit(hsmBackupTable.insert(backupRowId(PLACE, id), { ...destroyed, ...fields }));
   }
   await expireBackups({ ...PLACE, clusterId }, day(100), parts);

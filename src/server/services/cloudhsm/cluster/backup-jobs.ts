@@ -226,8 +226,18 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
     if (performance.now() > deadline) return parts.rows.commit(parts.timers.expireBackups(timer, now));
     await condemn(stored, now, parts);
   }
-  // The newest record stays, because it shows until when a cluster had HSMs.
-  await removeOldRecords(backups.slice(1), now, parts);
+  await removeOldRecords(withoutEvidence(backups), now, parts);
+}
+
+/**
+ * Leaves out the two records of a cluster that never expire. The newest shows until when it had HSMs. The
+ * last that the server's seal opened shows that a thief from that time has its keys: seal/stolen.ts.
+ */
+function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
+  const underSeal = newestFirst.find(
+    ({ value }) => value.start === 'unattended' && value.elsewhere === undefined,
+  );
+  return newestFirst.slice(1).filter((stored) => stored !== underSeal);
 }
 
 /** A destroyed backup is still listed for this long. */
