@@ -76,7 +76,10 @@ test('version 0.3.0 serves a tenant whose key is on its own machine', async () =
 
 test('the upgrade loses nothing that a running writer had acknowledged', async (t) => {
   await tenant.run('cp written before-snapshot');
-  await server.run(blockWith('backup create'));
+  for (const text of ['lone-snapshots=', 'backup create', 'ProtectSystem']) await server.run(blockWith(text));
+  const unit = await server.run('systemctl show lockholm');
+  for (const line of [/^ProtectSystem=full$/m, /^InaccessiblePaths=.*\/run\/lock/m]) assert.match(unit, line);
+  assert.doesNotMatch(unit, /^ReadWritePaths=.*\/mnt/m);
   await awaitWrite();
   const began = Date.now();
   await server.run(`cd /srv/release\n${blockWith('/opt/lockholm-new')}`);
