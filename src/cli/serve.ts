@@ -145,7 +145,6 @@ const ignoredHooks = (): readonly string[] =>
 async function showConsole(served: ServerSummary): Promise<void> {
   const { consoleUrl } = served;
   if (consoleUrl === undefined) return;
-  process.send?.({ consoleUrl }, undefined, undefined, () => undefined);
   // The output of a service or a container is a log, even if it is a terminal.
   const isWatched = process.send !== undefined && process.stdout.isTTY;
   const link = isWatched ? await signInLink(served).catch(() => undefined) : undefined;
@@ -155,6 +154,7 @@ async function showConsole(served: ServerSummary): Promise<void> {
       ? `This link signs in once, within five minutes:\n  ${link}`
       : 'For a link that signs you in: lockholm console',
   );
+  process.send?.({ consoleUrl }, undefined, undefined, () => undefined);
 }
 
 /**

@@ -68,6 +68,7 @@ export async function ensureConsoleBuilt() {
 export function buildConsoleWhenServed(program) {
   program.once('message', () => {
     if (isConsoleBuilt()) return;
+    console.log('The API is ready. The console opens once it is built, in about a minute ...');
     const build = spawn(pinnedNode, [inRoot('tools/bootstrap/console.mjs')], {
       stdio: ['ignore', 'inherit', 'inherit'],
       detached: true,

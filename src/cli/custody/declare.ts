@@ -10,7 +10,7 @@ import { loadSettings } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
 import { addProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { ask, type Terminal, terminal } from '../hsm/prompt.ts';
+import { ask, requireTerminal, type Terminal, terminal } from '../hsm/prompt.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
@@ -174,6 +174,7 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
   const instead = 'There is no terminal to prompt on: give the answers as options (--help).';
   const question = async (text: string, now: readonly string[]) =>
     (await ask(`${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `, instead, on)).trim();
+  requireTerminal(on.input, instead);
   on.output.write('Press Enter to keep the current answer.\n');
   const selfHosted = await question(
     'Is the first account for your own data, and not a customer’s? yes or no',

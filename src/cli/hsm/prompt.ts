@@ -34,7 +34,7 @@ export async function ask(question: string, instead: string, { input, output }: 
   return readAnswer(createInterface({ input, output, terminal: false }));
 }
 
-function requireTerminal(input: Terminal['input'], instead: string): void {
+export function requireTerminal(input: Terminal['input'], instead: string): void {
   if (input.isTTY !== true) throw new Failure(instead, EXIT_USAGE);
 }
 

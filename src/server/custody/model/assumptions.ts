@@ -24,7 +24,7 @@ interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly declare: (name: string) => string;
 }
 
-const ABOUT_LAWS = 'everyone’s jurisdiction';
+const ABOUT_LAWS = 'who is under which law';
 
 /**
  * Returns the options of `lockholm custody declare` that the main parties still need, the most important
