@@ -41,6 +41,7 @@ export const UID = 4321;
 export const region = assertDefined(parseRegion('us-east-1'), 'Region');
 
 export interface TestOperator {
+  readonly guard: ClockGuard;
   readonly data: string;
   readonly engines: TestEngines;
   readonly rows: Rows;
@@ -143,6 +144,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
   });
   const removeSocket = await placeOperatorSocket(data, (path) => listener.listen({ path }));
   return {
+    guard,
     data,
     engines,
     rows,

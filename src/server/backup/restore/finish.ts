@@ -15,6 +15,7 @@ import { completeRestore } from '../../platform/database/postgres/loader.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import { trustedTimeOfPoint } from '../../platform/jobs/clock-guard.ts';
 import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
@@ -98,8 +99,9 @@ export async function endRestore({ id }: PendingRestore, data: string, database?
  * and that objection is lost.
  */
 async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<RowsChange> {
+  const trusted = await trustedTimeOfPoint(rows, time);
   for await (const row of scanAll(rows, recipientTable, '')) {
-    const { announced, ...kept } = recipientAt(row.value, time);
+    const { announced, ...kept } = recipientAt(row.value, trusted);
     if (announced !== undefined) yield recipientTable.update(row, kept);
   }
 }

@@ -7,6 +7,7 @@ import { accountTable } from '../../platform/auth/accounts.ts';
 import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
+import type { TrustedTime } from '../../platform/jobs/clock-guard.ts';
 import {
   findConfirmedRecipient,
   recipientAt,
@@ -95,7 +96,12 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
 }
 
 /** A thief who can act in the account can set its recipient, and would then receive the new key. */
-async function refuseThiefsRecipient(rows: Rows, id: string, recipient: string, time: number): Promise<void> {
+async function refuseThiefsRecipient(
+  rows: Rows,
+  id: string,
+  recipient: string,
+  time: TrustedTime,
+): Promise<void> {
   const theft = await getTheft(rows);
   const account = (await rows.get(accountTable, id))?.value;
   if (theft === undefined || account === undefined || Number.isFinite(accessEnded(theft, account))) return;

@@ -83,6 +83,16 @@ function joinOldest(jumps: readonly Unconfirmed[]): readonly Unconfirmed[] {
 const sumAfter = (since: number, jumps: GuardRow['unconfirmed'] = []): number =>
   [jumps].flat().reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
 
+/** Milliseconds since the epoch that have surely been reached, even if the clock has jumped. */
+export type TrustedTime = number & { readonly trusted: unique symbol };
+
+/** Returns the time that the server trusted when its clock read `time`, from rows restored to that point. */
+export async function trustedTimeOfPoint(rows: Rows, time: number): Promise<TrustedTime> {
+  const { doubt, known = time } = (await rows.get(guardTable, ROW_ID))?.value ?? {};
+  const trusted = doubt?.known ?? (time - known > DAY_MS ? known : time);
+  return Math.min(time, trusted) as TrustedTime;
+}
+
 export interface ClockGuardOptions {
   readonly rows: Rows;
   /**
@@ -148,9 +158,9 @@ export class ClockGuard {
    * period that began at `since`, before an unconfirmed jump, such jumps do not count as time that has
    * passed.
    */
-  async trustedTime(now: number, since = Infinity): Promise<number> {
+  async trustedTime(now: number, since = Infinity): Promise<TrustedTime> {
     const { doubt, unconfirmed } = await this.#update(now);
-    return (doubt?.known ?? now) - sumAfter(since, unconfirmed);
+    return ((doubt?.known ?? now) - sumAfter(since, unconfirmed)) as TrustedTime;
   }
 
   /** Returns the most milliseconds that `trustedTime` leaves out until an operator confirms the clock. */

@@ -10,6 +10,7 @@ import type { Questions } from './questions.ts';
 export interface Parts extends MachineParts {
   readonly ledger: Platform['ledger'];
   readonly clock: Platform['clock'];
+  readonly guard: Platform['guard'];
   readonly questions: Questions;
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;

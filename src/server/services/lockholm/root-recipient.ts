@@ -13,8 +13,9 @@ export const getRootRecipient = operation('GetRootRecipient', {
   accepts: 'all',
   readOnly: true,
   audit: [],
-  async run(_input, { account, time }, _, { rows }) {
-    const { recipient, announced } = recipientAt((await rows.get(recipientTable, account))?.value, time);
+  async run(_input, { account, time }, _, { rows, guard }) {
+    const stored = await rows.get(recipientTable, account);
+    const { recipient, announced } = recipientAt(stored?.value, await guard.trustedTime(time));
     return {
       ...(recipient !== undefined && { Recipient: recipient }),
       ...(announced && { Announced: { Recipient: announced.recipient, Effective: announced.effective } }),
@@ -29,12 +30,12 @@ export const putRootRecipient = operation('PutRootRecipient', {
   readOnly: false,
   // Only a valid recipient is journalled, because an invalid one may be the private key.
   audit: [],
-  async run({ Recipient: recipient }, call, _, { rows }) {
+  async run({ Recipient: recipient }, call, _, { rows, guard }) {
     if (recipient !== undefined) await requireRecipient(recipient);
     const value = recipient === undefined ? {} : { recipient };
     call.record.responseElements = value;
     const stored = await rows.get(recipientTable, call.account);
-    const { confirmed } = recipientAt(stored?.value, call.time);
+    const { confirmed } = recipientAt(stored?.value, await guard.trustedTime(call.time));
     await call.commit(
       recipientTable.upsert(call.account, stored, { ...value, ...(confirmed && { confirmed }) }),
     );

@@ -4,11 +4,17 @@ import { structure } from '../../../../src/base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { callUnchecked } from '../../../../src/cli/operator-client.ts';
 import { putRules } from '../../../../src/server/operator/custodians/operations/put-rules.ts';
+import { trustedTimeOfPoint } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { isReviewOverdue, listActions } from '../../../../src/server/platform/service/custodians/actions.ts';
+import { recipientTable } from '../../../../src/server/platform/service/custodians/recipients.ts';
 import {
   type OperatorOperation,
   unlistedOperation,
 } from '../../../../src/server/platform/service/operator/operation.ts';
+import {
+  getRootRecipient,
+  putRootRecipient,
+} from '../../../../src/server/services/lockholm/root-recipient.ts';
 import {
   approvedRequest,
   draft,
@@ -188,4 +194,23 @@ test('an operator cannot keep an account from objecting by deactivating its acce
   await owner.open(await runApproved(data, 'CreateAccessKey', { AccountId }));
   const { statement } = await draft(data, 'AnnounceRootRecipient', announcement);
   assert.match(statement.effects.join('\n'), /cannot object with its inactive access keys: 1 of 3/);
+});
+
+test('an account can still object when the clock has jumped past the notice', async () => {
+  const account = '333344445555';
+  const [owner, thief] = [await newOwner(), await newOwner()];
+  await runApproved(data, 'CreateAccount', { AccountId: account, Recipient: owner.recipient });
+  await runApproved(data, 'AnnounceRootRecipient', { AccountId: account, Recipient: thief.recipient });
+  clock.time += 8 * DAY_MS;
+  const call = { account, time: clock.time, record: {}, commit: rows.commit.bind(rows) };
+  const asTenant = ({ bind }: typeof getRootRecipient | typeof putRootRecipient, input: object) =>
+    bind(operator as never, '').run(input as never, call as never, (() => null) as never);
+  assert.partialDeepStrictEqual(await asTenant(getRootRecipient, {}), {
+    Recipient: owner.recipient,
+    Announced: { Recipient: thief.recipient },
+  });
+  await asTenant(putRootRecipient, { Recipient: owner.recipient });
+  assert.equal((await rows.get(recipientTable, account))?.value.confirmed, owner.recipient);
+  // A restore of this point withdraws the announcements that are not due by this time.
+  assert.ok((await trustedTimeOfPoint(rows, clock.time)) <= clock.time - 8 * DAY_MS);
 });

@@ -5,13 +5,14 @@ import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
+import type { TrustedTime } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import {
   findConfirmedRecipient,
   type RootRecipient,
   recipientAt,
 } from '../../../../src/server/platform/service/custodians/recipients.ts';
 
-const NOW = 30 * DAY_MS;
+const NOW = (30 * DAY_MS) as TrustedTime;
 const approved = (operation: string, Recipient: string) => ({
   id: operation,
   value: { accounts: [FIRST_ACCOUNT], time: 0, statement: { operation, input: { Recipient } } },
@@ -30,7 +31,7 @@ test('a recipient to which the account objected is never confirmed', async () =>
 
 test('if version 0.3.0 left no record of how an announcement ended, neither recipient is confirmed', async () => {
   for (const recipient of ['first', 'announced']) assert.equal(await confirmedWith({ recipient }), undefined);
-  assert.equal(await confirmedWith({ recipient: 'first' }, DAY_MS), 'first');
+  assert.equal(await confirmedWith({ recipient: 'first' }, DAY_MS as TrustedTime), 'first');
 });
 
 test('an announcement that took effect ends the confirmation of the earlier recipient', async () => {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { Leadership } from '../../../../src/server/platform/database/leader.ts';
+import type { TrustedTime } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { BodyThreads } from '../../../../src/server/services/s3/content/body-threads.ts';
 import { bucketStore } from '../../../../src/server/services/s3/content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../../../src/server/services/s3/content/bucket/content-bucket.ts';
@@ -60,7 +61,7 @@ async function setUp(t: TestContext) {
     leader = Leadership.sole(),
   } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
-    const guard = { trustedTime: async () => trustedTime };
+    const guard = { trustedTime: async () => trustedTime as TrustedTime };
     const upkeep = new BucketUpkeep(bucket, content, ownership, {
       rows,
       clock,

@@ -7,6 +7,7 @@ import type { AccountId } from '../../../../base/ids.ts';
 import { toAccountOfId } from '../../database/charges.ts';
 import type { Rows } from '../../database/rows-contract.ts';
 import { defineTable } from '../../database/table.ts';
+import type { TrustedTime } from '../../jobs/clock-guard.ts';
 import { listActions } from './actions.ts';
 
 /** How long an account can object to a recipient that a quorum has announced. */
@@ -37,7 +38,7 @@ export const recipientTable = defineTable<RootRecipient>({
 });
 
 /** Returns the record as it applies at `time`: an announcement that is due has become the recipient. */
-export const recipientAt = (record: RootRecipient | undefined, time: number): RootRecipient =>
+export const recipientAt = (record: RootRecipient | undefined, time: TrustedTime): RootRecipient =>
   record?.announced !== undefined && record.announced.effective <= time
     ? { recipient: record.announced.recipient, confirmed: record.announced.recipient }
     : (record ?? {});
@@ -57,7 +58,7 @@ export async function requireRecipient(text: string): Promise<void> {
 export async function findConfirmedRecipient(
   rows: Rows,
   account: AccountId,
-  time: number,
+  time: TrustedTime,
 ): Promise<string | undefined> {
   const record = recipientAt((await rows.get(recipientTable, account))?.value, time);
   const confirmed = record.confirmed ?? (await findFirstRecipient(rows, account, time));
@@ -71,7 +72,7 @@ export async function findConfirmedRecipient(
 export async function findFirstRecipient(
   rows: Rows,
   account: AccountId,
-  time: number,
+  time: TrustedTime,
 ): Promise<string | undefined> {
   const latest = (await listActions(rows, account)).findLast(
     ({ statement: { operation }, time: approved }) =>

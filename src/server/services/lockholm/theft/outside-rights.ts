@@ -21,6 +21,7 @@ import {
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import type { Table } from '../../../platform/database/table.ts';
+import type { TrustedTime } from '../../../platform/jobs/clock-guard.ts';
 import { findConfirmedRecipient, recipientTable } from '../../../platform/service/custodians/recipients.ts';
 import { tenantMachineTable } from '../../cloudhsm/index.ts';
 import { defaultsTable, snapshotTable } from '../../ec2/index.ts';
@@ -63,7 +64,7 @@ export const digestOfRights = (rights: readonly OutsideRight[]): string =>
 export async function findUnconfirmedRecipient(
   rows: Rows,
   account: AccountId,
-  now: number,
+  now: TrustedTime,
 ): Promise<readonly OutsideRight[]> {
   const { recipient } = (await rows.get(recipientTable, account))?.value ?? {};
   if (recipient === undefined || (await findConfirmedRecipient(rows, account, now)) !== undefined) return [];

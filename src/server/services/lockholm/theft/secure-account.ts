@@ -72,11 +72,11 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
   accepts: 'all',
   readOnly: false,
   audit: [],
-  async run(_input, call, _, { rows, engine, clock }) {
+  async run(_input, call, _, { rows, engine, clock, guard }) {
     const { account } = call;
     const { stored, isSecured } = await loadTheft(call, rows);
     if (isSecured) throw validationError('The account is secured already.');
-    const recipient = await findConfirmedRecipient(rows, account, call.time);
+    const recipient = await findConfirmedRecipient(rows, account, await guard.trustedTime(call.time));
     if (recipient === undefined) throw await noConfirmedRecipient(rows, account);
     const { accessKeyId, secret, change } = await newRootAccessKey(engine, clock, account, 'recovery');
     const EncryptedSecret = await encryptToRecipient(recipient, secret);
@@ -96,7 +96,7 @@ export const secureAccount = operation('SecureAccount', {
   accepts: 'all',
   readOnly: false,
   audit: ['KeepRights'],
-  async run({ KeepRights }, call, _, { rows, clock }) {
+  async run({ KeepRights }, call, _, { rows, clock, guard }) {
     const { account } = call;
     const { theft, key, stored, isSecured: wasSecured } = await loadTheft(call, rows);
     const stolenKeys = await findStolenAccessKeys(rows, theft, [stored.value]);
@@ -106,7 +106,7 @@ export const secureAccount = operation('SecureAccount', {
       ? []
       : [
           ...(await findOutsideRights(rows, account)),
-          ...(await findUnconfirmedRecipient(rows, account, call.time)),
+          ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(call.time))),
         ];
     const RightsDigest = digestOfRights(rights);
     const partners = await findStolenPartners(rows, theft, rights);
