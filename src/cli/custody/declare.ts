@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { parse } from 'yaml';
+import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
@@ -124,8 +125,16 @@ async function declareAsOperator(
   else print(`Your answers are saved in ${file.path}.${obstacle ? '' : ' They are in force.'}`);
   for (const name of listOf(String(answers.root ?? '')).filter((each) => known.isTenant(each, file.facts)))
     printNotice(`${name} administers ${host} as a tenant, and not for the operator.`);
+  if ((answers.law || answers.provider) && !answers.selfHosted && ownAccounts(file).length === 0)
+    printNotice(
+      'All accounts count as your customers’, so the answers call you "the provider". ' +
+        'If the first account is your own, repeat this with --self-hosted yes.',
+    );
   if (obstacle) printNotice(obstacle);
 }
+
+const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly string[] =>
+  facts.flatMap(({ fact, account }) => (fact === 'selfhosted' ? (account ?? []) : []));
 
 /**
  * Returns the file that the server on `data` reads, or would read if it existed. It may run in another
@@ -176,9 +185,10 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
     (await ask(`${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `, instead, on)).trim();
   requireTerminal(on.input, instead);
   on.output.write('Press Enter to keep the current answer.\n');
+  const own = ownAccounts({ facts });
   const selfHosted = await question(
     'Is the first account for your own data, and not a customer’s? yes or no',
-    facts.flatMap(({ fact, account }) => (fact === 'selfhosted' ? (account ?? []) : [])),
+    own.join() === FIRST_ACCOUNT ? ['yes'] : own,
   );
   const law = await question('Which law are you under? Such as DE, or US,DE', lawsOf(OPERATOR, facts));
   const companies = companiesOn({ facts, host });

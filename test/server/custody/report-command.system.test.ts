@@ -87,7 +87,7 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}The provider +Yes, for ever +can take the key, unseen$/m,
       /^ {2}A government in the EU /m,
       /^ {2}Strangers +No /m,
-      /^Nobody declared .*^To declare it: lockholm custody declare --law LAW --provider NAME$/ms,
+      /^Not fully declared, .*^To declare more: lockholm custody declare --law LAW --provider NAME$/ms,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.

@@ -3,7 +3,7 @@
 import type { Question } from '../../../custody/judge.ts';
 import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
 import type { SubjectKind } from '../collect/found-subject.ts';
-import { missingOptions } from '../model/assumptions.ts';
+import { nextDeclaration } from '../model/assumptions.ts';
 import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
 import { namesOf } from '../words/party-names.ts';
 import { exposedText } from './exposure.ts';
@@ -106,10 +106,10 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
   unknown.length === 0
     ? []
     : [
-        `Nobody declared ${namesOf(unknown.map(({ about }) => about))}: the worst is assumed.`,
+        `Not fully declared, so the worst is assumed: ${namesOf(unknown.map(({ about }) => about))}.`,
         isForTenant
           ? 'Declare your own law with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
-          : ['To declare it: lockholm custody declare', ...missingOptions(unknown).slice(0, 2)].join(' '),
+          : `To declare more: ${nextDeclaration(unknown)}`,
       ];
 
 /** The line above a report that answers as if the machine were off. */

@@ -75,7 +75,7 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
   const remaining = used.filter((each) => nodes !== undefined || hasCopy(each, backups));
   if (remaining.length === 0)
     throw new SubjectError(
-      `bucket ${own.bucket.id} holds no object, and none is left on the disk or in a backup: there is nothing in it that anybody could read`,
+      `bucket ${own.bucket.id} holds no object, and none is left on the disk or in a backup: there is nothing left to ask about. Copies that were made earlier are not covered`,
     );
   const known = remaining.flatMap(({ under }) => under ?? []);
   return {

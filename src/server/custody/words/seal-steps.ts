@@ -4,7 +4,7 @@
  */
 
 export const ADD_QUORUM = [
-  'Have three people each run age-keygen -o KEY_FILE on their own machine, and send you the public key. If you are alone, create all three, each on its own USB drive. Never store a KEY_FILE on the server.',
+  'Have three people each run age-keygen -o KEY_FILE on their own machine, and send you the public key. If you are alone, create all three, each on its own USB drive. Never store a KEY_FILE on the server: attach its drive only to unseal, or unseal from its own machine (docs/operate/seals.md).',
   'lockholm seal add quorum --threshold 2 first=PUBLIC_KEY_1 second=PUBLIC_KEY_2 third=PUBLIC_KEY_3',
   'lockholm seal unseal --identity KEY_FILE_1',
   'lockholm seal unseal --identity KEY_FILE_2',
