@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { DAY_MS } from '../../../src/base/clock.ts';
+import { eventually } from './clock.ts';
 import { periods } from './options.ts';
 import type { Site } from './site.ts';
 import type { Tenant } from './tenant.ts';
@@ -35,8 +36,12 @@ export async function checkRetention(tenant: Tenant): Promise<void> {
     const input = { EndTime: Date.now() / 1000 - days * 86_400, MaxResults: 1 };
     return (await tenant.json('cloudtrail:LookupEvents', input)).Events.length;
   };
-  // A segment has a day of entries, and is removed whole.
-  if (site.isOverdue(0)) assert.equal(await countBefore(periods.log + 3), 0, 'the audit log does not expire');
+  // A segment has a day of entries, and is removed whole. A leader may wait a minute before it does that,
+  // and on nodes each skip of the clock ends its term sooner.
+  if (site.isOverdue(0))
+    await eventually('the audit log does not expire', async () =>
+      assert.equal(await countBefore(periods.log + 3), 0),
+    );
   // The server may have been off for nine days.
   if (Date.now() - site.logBeganAt > periods.log * DAY_MS)
     assert.equal(await countBefore(periods.log - 11), 1, 'the audit log has expired early');
