@@ -34,7 +34,12 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
     .description(
       'check that a server or key host is fit for real data, also while it is down; changes nothing',
     )
-    .addOption(new Option('--accept <checks...>', 'show their problems, but do not fail').choices(names))
+    .addOption(
+      new Option(
+        '--accept <checks...>',
+        'do not fail for their problems, unless something is broken',
+      ).choices(names),
+    )
     .addHelpText(
       'after',
       '\nIt exits with 0 if it finds no problem, 1 if it finds one, and 2 if the settings are invalid.',
@@ -64,7 +69,7 @@ export async function runChecks(
       all.push({
         Check,
         ...each,
-        ...(each.Level === 'problem' && accepted.includes(Check) && { Level: 'accepted' }),
+        ...(each.Level === 'problem' && !each.IsFault && accepted.includes(Check) && { Level: 'accepted' }),
       });
   }
   return all;

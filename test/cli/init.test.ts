@@ -194,7 +194,11 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
   const drill = { time: Date.now(), passed: true, repository: backup, seal, unproved: 0 };
   await recordDrill(data, drill);
 
-  async function problems(flags: Record<string, string> = {}, query: Checkup['query'] = () => undefined) {
+  async function problems(
+    flags: Record<string, string> = {},
+    query: Checkup['query'] = () => undefined,
+    accepted: readonly string[] = [],
+  ) {
     const checkup = await examine(
       { config, ...flags },
       {
@@ -203,7 +207,9 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
         describeSeal: async (settings) => new ServerSeal(settings.seal, () => settings).describe(),
       },
     );
-    const found = (await runChecks({ ...checkup, query }, [])).filter(({ Level }) => Level === 'problem');
+    const found = (await runChecks({ ...checkup, query }, accepted)).filter(
+      ({ Level }) => Level === 'problem',
+    );
     assert.ok(found.every(({ Command }) => Command));
     assert.equal(found.shift()?.Check, 'server');
     return found.map(({ Check }) => Check).join(' ');
@@ -235,8 +241,12 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
     await problems({}, (program) => (program === 'systemctl' ? 'MainPID=0' : 'no')),
     'service clock',
   );
+  // Accepting the place of the seal's copy must not hide that the copy is useless.
+  const accepting = (flags = {}) => problems(flags, undefined, ['seal-copy', 'recovery', 'drill']);
+  assert.doesNotMatch(await accepting({ recoveryFolder: 'backup' }), /seal-copy/);
+  assert.match(await accepting({ recoveryFolder: 'used' }), /seal-copy/);
   await recordDrill(data, { ...drill, passed: false });
-  assert.equal(await problems(), 'drill');
+  assert.equal(await accepting(), 'drill');
   await recordDrill(data, drill);
   t.mock.timers.enable({ apis: ['Date'], now: Date.now() + 400 * DAY_MS });
   assert.equal(await problems(), 'drill');

@@ -13,7 +13,7 @@ import { parseSignedFile } from '../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { filesBeside } from '../init/layout.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, needsServer, note, problem } from './check.ts';
+import { type Check, type Checkup, fault, needsServer, note, problem } from './check.ts';
 
 const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   const folders = [
@@ -53,7 +53,7 @@ function checkExpiry({ settings: { tlsCert, data }, command, set }: Checkup) {
   const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
   const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
   const mend = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
-  return reason !== undefined && problem(`Renew ${path}: ${reason}.`, mend);
+  return reason !== undefined && fault(`Renew ${path}: ${reason}.`, mend);
 }
 
 /** A network of more than 65,536 IPv4 addresses, or more than one IPv6 site, is not only a proxy's. */

@@ -18,9 +18,19 @@ export interface Finding {
   readonly Detail?: string;
   /** A line for a shell. The operator replaces words in capitals. */
   readonly Command?: string;
+  /** Set on a problem that `--accept` does not cover. */
+  readonly IsFault?: true;
 }
 
 export const problem = (Detail: string, Command: string): Finding => ({ Level: 'problem', Detail, Command });
+/**
+ * A problem that nobody chooses. `--accept` names a whole check, and stays in scripts for years, so it must
+ * not hide that something has broken since.
+ */
+export const fault = (Detail: string, Command: string): Finding => ({
+  ...problem(Detail, Command),
+  IsFault: true,
+});
 export const note = (Detail: string, Command: string): Finding => ({ Level: 'note', Detail, Command });
 
 /** `false` stands for no finding. */

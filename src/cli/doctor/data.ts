@@ -10,7 +10,7 @@ import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from '../init/recovery-folder.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, needsServer, note, problem } from './check.ts';
+import { type Check, type Checkup, fault, needsServer, note, problem } from './check.ts';
 
 const DRILL_DAYS = 90;
 
@@ -30,7 +30,7 @@ const opensAlone = ({ Kind, OffDisk }: { readonly Kind: string; readonly OffDisk
   Kind !== 'quorum' && !OffDisk;
 
 const seal: Check = ({ seals, settings, command, set }) => {
-  if (seals.length === 0) return problem(`${settings.seal} cannot be read.`, command('serve', '--check'));
+  if (seals.length === 0) return fault(`${settings.seal} cannot be read.`, command('serve', '--check'));
   const files = seals.flatMap((state) => [
     { Path: state.Path, Slots: openingSlots({ ...state, Retired: [], Copies: [] }) },
     ...otherSeals(state),
@@ -65,8 +65,7 @@ const sealCopy: Check = (checkup) => {
   const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
   return [
-    !readFileSync(copy).equals(readFileSync(path)) &&
-      problem(`${copy} differs from the present seal.`, renew),
+    !readFileSync(copy).equals(readFileSync(path)) && fault(`${copy} differs from the present seal.`, renew),
     beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
     isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move),
   ];
@@ -90,7 +89,7 @@ const recoveryCopies: Check = ({ settings, file }) => {
     const copied = readFileSync(copy);
     if (present.equals(copied)) return false;
     const places = (text: Buffer) => PLACES_OF_DATA.map((key) => parseDocument(String(text)).get(key)).join();
-    const level = name === SETTINGS_COPY && places(present) === places(copied) ? note : problem;
+    const level = name === SETTINGS_COPY && places(present) === places(copied) ? note : fault;
     return level(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
   });
 };
@@ -139,7 +138,7 @@ const drill: Check = async ({ settings, seals, command }) => {
   const again = (reason: string) => problem(reason, command('backup', 'drill'));
   if (last?.repository !== settings.backup)
     return again('No drill has shown that this backup can be restored.');
-  if (!last.passed) return again('The last drill failed.');
+  if (!last.passed) return fault('The last drill failed.', command('backup', 'drill'));
   if (Math.abs(Date.now() - last.time) > DRILL_DAYS * DAY_MS)
     return again(`There was no drill in the last ${DRILL_DAYS} days.`);
   const isOutdated = seals.some(({ Rotated }) => Rotated !== undefined && Date.parse(Rotated) > last.time);
@@ -151,8 +150,8 @@ const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) 
     return (
       store === null &&
       (backup === null
-        ? problem(`${data} does not exist.`, 'lockholm init')
-        : problem(
+        ? fault(`${data} does not exist.`, 'lockholm init')
+        : fault(
             `${data} does not exist. Mount its disk, or if that is lost, restore the backup.`,
             command('backup', 'restore', backup, '--data', data),
           ))

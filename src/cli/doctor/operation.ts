@@ -75,7 +75,10 @@ const service: Check = (checkup) => {
   const unit = isOfUser && file ? quoteForShell(join(dirname(file), 'lockholm.service')) : 'lockholm';
   const enable = systemctl(checkup, `enable --now ${unit}`);
   if (MainPID === undefined)
-    return note('systemd does not answer. Make sure that the server starts with the machine.', enable);
+    return note(
+      'systemd does not answer. Have your service manager start lockholm serve with the machine. With systemd:',
+      enable,
+    );
   if (status !== undefined && MainPID !== String(status.ProcessId))
     return problem('The running server is not the service.', `kill ${status.ProcessId} && ${enable}`);
   if (UnitFileState !== 'enabled') return problem('The server does not start with the machine.', enable);
