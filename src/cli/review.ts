@@ -45,12 +45,19 @@ export function registerReview(program: Command): void {
       throw new Failure('Name an action by its id. To see all: lockholm custodians review --all');
     if (!isReading) return review(action, options);
     if (json) return printJson(action);
-    showFile({
-      statement: action.statement,
-      signatures: [],
-      ...(action.review && { finding: action.review }),
-    });
+    showFile(
+      {
+        statement: action.statement,
+        signatures: [],
+        ...(action.review && { finding: action.review }),
+      },
+      true,
+    );
     list([action]);
+    if (needsReview(action))
+      printNotice(
+        'To close it, a reviewer who took no part adds: --verdict justified|unjustified --note TEXT --key SSH-KEY',
+      );
   });
 }
 

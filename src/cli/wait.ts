@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { get as httpGet, type IncomingMessage } from 'node:http';
 import { get as httpsGet } from 'node:https';
 import { resolve as resolvePath } from 'node:path';
@@ -6,6 +7,7 @@ import { type Command, Option } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { retry } from '../base/scheduling/retry.ts';
 import { addressText } from '../keys/hsm/client/address.ts';
+import { findOperatorSocket } from '../server/operator/socket.ts';
 import {
   addProfileOptions,
   type CaFile,
@@ -87,6 +89,9 @@ async function untilReady(options: Options, configured: string, namesServer: boo
       env,
       hasProfile ? await selectProfile(options, env) : {},
     );
+    // Without the folder's `config`, the CA and the name in the certificate are unknown.
+    if (!url && isForFolder && existsSync((await findOperatorSocket(options.data)) ?? ''))
+      return await requireReady(options.data, deadline - performance.now());
     endpoint = url || configured;
     trusted = caFile;
     await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());

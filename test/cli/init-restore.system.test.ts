@@ -114,6 +114,7 @@ test('an interrupted restore and an interrupted promotion both complete when the
   const printed = await run('init --folder server --restore safe');
   assert.ok(existsSync(at('roots.pem')));
   await start();
+  await run('admin wait');
 
   const [, promote = '', request = ''] =
     /lockholm (backup promote .* --request (\S+) --by ana) /.exec(printed) ?? [];
@@ -137,7 +138,8 @@ test('with --at, the printed commands go back in time, and continue in a new rep
   const time = new Date().toISOString();
   await run('key create later');
   await stop();
-  for (const lost of ['server', 'home']) rmSync(at(lost), { recursive: true });
+  // The home folder keeps its link to the lost settings.
+  rmSync(at('server'), { recursive: true });
   const printed = await run(`init --folder server --restore safe --at ${time}`);
   assert.match(await run(`init --folder server --restore safe --at ${time}`), /An earlier run has restored/);
   const [, create = '', select = ''] = /lockholm (.*) && lockholm (.*)/.exec(printed) ?? [];

@@ -70,12 +70,12 @@ export async function draftRequest<Name extends OperatorName, const Given>(
 /**
  * Shows a request or a finding on standard error. No member can add a line, since the file may be hostile.
  */
-export function showFile({ statement, finding }: SignedFile): void {
+export function showFile({ statement, finding }: SignedFile, isDone = finding !== undefined): void {
   const { id, server, requester, reason, effects, notAfter } = statement;
   const lines = [
     `Request ${id} to server ${server}`,
     unpadded(`${requester} gives this reason: ${JSON.stringify(reason)}`),
-    finding ? 'This was done:' : `If it is run by ${unpadded(notAfter)}, the server does this, once:`,
+    isDone ? 'This was done:' : `If it is run by ${unpadded(notAfter)}, the server does this, once:`,
     ...effects.map((effect) => `  - ${unpadded(effect)}`),
     ...(finding
       ? [`The finding is that it was ${finding.verdict}: ${unpadded(JSON.stringify(finding.note))}`]

@@ -22,7 +22,7 @@ import { draftRequest } from '../custodians/request.ts';
 import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print } from '../output.ts';
-import { userSettingsLink } from '../settings-file.ts';
+import { isSameFile, userSettingsLink } from '../settings-file.ts';
 import { runAsService, whileServing } from './first-start.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { namesIn } from './preflight.ts';
@@ -112,7 +112,8 @@ export function serviceSteps(site: Site): readonly Step[] {
   const link = userSettingsLink();
   const linkSettings = async () => {
     await mkdir(dirname(link), { recursive: true, mode: 0o700 });
-    // Only a link to a server that was removed can be here.
+    // A link that a removed server left behind works again once a restore has put back its settings.
+    if (await isSameFile(layout.settings, link)) return;
     if (!existsSync(link)) await rm(link, { force: true });
     await symlink(layout.settings, link);
   };
