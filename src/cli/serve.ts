@@ -178,7 +178,9 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
 
 const howToUseDev = (endpoint: string): readonly string[] => [
   'With --dev it accepts every access key and checks no signature: never keep real data here. For example:',
-  `  export AWS_ENDPOINT_URL=${endpoint} AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_REGION=us-east-1`,
+  `  export AWS_ENDPOINT_URL=${endpoint} AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test`,
+  // JavaScript reads only the first, and boto3 only the second.
+  '  export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1',
   '  aws kms create-key',
 ];
 

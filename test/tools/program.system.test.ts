@@ -1,4 +1,7 @@
-/** When a clone builds its program. The bundler is a stand-in: test/house/build.system.test.ts runs the real one. */
+/**
+ * When a clone builds its program. The bundler is a stand-in: test/house/build.system.test.ts runs the real
+ * one.
+ */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

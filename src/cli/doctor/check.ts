@@ -24,7 +24,7 @@ export interface Finding {
 
 export const problem = (Detail: string, Command: string): Finding => ({ Level: 'problem', Detail, Command });
 /**
- * A problem that nobody chooses. `--accept` names a whole check, and stays in scripts for years, so it must
+ * A problem that is no choice. `--accept` names a whole check, and stays in scripts for years, so it must
  * not hide that something has broken since.
  */
 export const fault = (Detail: string, Command: string): Finding => ({

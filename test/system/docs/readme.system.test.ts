@@ -42,13 +42,14 @@ test('a second terminal stores a file under a new key, and gets the sample answe
   checkSample(block, stdout);
 });
 
-test('the server for tests accepts any access key', async () => {
+test('the server for tests works with the variables that it prints', async () => {
   const address = `127.0.0.1:${await reservePorts()}`;
   const { code, stdout, stderr } = await runShell(
     `${readmeBlock('--dev')} --listen ${address} --console-listen off > dev.log &
     trap 'kill $!; wait' EXIT
-    until grep -qs ${address} dev.log; do kill -0 $!; sleep 0.1; done
-    AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any aws kms create-key --region us-east-1 --endpoint-url http://${address}`,
+    until grep -qs ^Ready dev.log; do kill -0 $!; sleep 0.1; done
+    eval "$(grep '^  export' dev.log)"
+    AWS_ACCESS_KEY_ID=any aws kms create-key`,
     { cwd: folder, env: newTerminal() },
   );
   assert.equal(code, 0, stderr);

@@ -1,7 +1,7 @@
 /**
  * The condition keys of AWS's service authorization reference that never have a value here. They are printed
- * in docs/reference/compatibility.md, and test/server/platform/auth/condition-keys.system.test.ts compares them with
- * what a running server supplies.
+ * in docs/reference/compatibility.md, and test/server/platform/auth/condition-keys.system.test.ts compares
+ * them with what a running server supplies.
  */
 export interface Gap {
   /** `*` matches any text. */

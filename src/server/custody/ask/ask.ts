@@ -56,7 +56,7 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
 
 function withoutAdvice(standing: Standing): string {
   const { level, through, judged, actor } = standing;
-  if (groupOfActor(judged, actor) === 'yours') return 'That party acts for you, so your own policies decide.';
+  if (groupOfActor(judged, actor) === 'yours') return 'They act for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
       ? 'It could still ask the government of another country to order you.'
