@@ -27,11 +27,11 @@ async function findUnattendedFamilies(
   rows: Rows,
   clusters: readonly ClusterRecord[],
 ): Promise<readonly string[]> {
-  const all = [
+  const all: readonly Pick<ClusterRecord, 'family' | 'start' | 'wasUnattended' | 'elsewhere'>[] = [
     ...clusters,
     ...(await Array.fromAsync(scanAll(rows, hsmBackupTable, ''), ({ value }) => value)),
   ];
-  return all.flatMap(({ family, start, elsewhere }) =>
-    start === 'unattended' && elsewhere === undefined ? family : [],
+  return all.flatMap(({ family, start, wasUnattended, elsewhere }) =>
+    (start === 'unattended' || wasUnattended) && elsewhere === undefined ? family : [],
   );
 }

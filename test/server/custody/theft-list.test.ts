@@ -158,3 +158,25 @@ test('the step for a stolen key is a rotation if it can have one, and otherwise 
   assert.match(stepsFor(signing), /^Create a new key/);
   assert.match(stepsFor(managed), /^lockholm status/);
 });
+
+test('a cluster that was once unattended is listed, although no backup shows that', async () => {
+  await secure();
+  for (const [id, more] of Object.entries({
+    'once-unattended': { wasUnattended: true },
+    'never-unattended': {},
+  }))
+    await addInRegion('hsm-cluster', id, {
+      family: id,
+      state: 'ACTIVE',
+      start: 'attended',
+      hsms: [],
+      ...more,
+    });
+  for (const step of [report, rotate]) {
+    await step();
+    assert.deepEqual(
+      (await listed()).filter((name) => name.endsWith('-unattended')),
+      ['once-unattended'],
+    );
+  }
+});

@@ -146,8 +146,8 @@ export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
   ];
 }
 
-function opensCluster(theft: Theft, { family, start, elsewhere }: ClusterRecord): boolean {
-  const isUnderSeal = start === 'unattended' && elsewhere === undefined;
+function opensCluster(theft: Theft, { family, start, wasUnattended, elsewhere }: ClusterRecord): boolean {
+  const isUnderSeal = (start === 'unattended' || wasUnattended === true) && elsewhere === undefined;
   const isOld = theft.rotated === undefined || theft.families?.includes(family) === true;
   return (isUnderSeal && isOld) || theft.openedFamilies?.includes(family) === true;
 }

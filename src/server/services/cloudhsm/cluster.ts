@@ -115,6 +115,8 @@ export interface ClusterRecord extends AccountRegion {
   readonly mode: ClusterMode;
   /** How its HSMs start (docs/use/hsm.md). Once it has HSMs, this follows the mode that they report. */
   readonly start: Mode;
+  /** Set for good when it leaves unattended mode, because a thief from that time has its keys. */
+  readonly wasUnattended?: true;
   /** The device that holds its keys. All clusters of a family have the same. */
   readonly device?: string;
   /** Subnet by availability zone. */

@@ -191,6 +191,7 @@ test('a cluster is unattended until all of its active HSMs are attended', async 
     await parts.rows.commit(progressOf(await stored(), parts)?.change ?? assert.fail('no update'));
     assert.deepEqual([(await stored()).value.start, progressOf(await stored(), parts)], [mode, undefined]);
   }
+  assert.equal((await stored()).value.wasUnattended, true);
 });
 
 test('updates of the row are rationed, except those that make the cluster less safe', async (t) => {

@@ -231,7 +231,7 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
 
 /**
  * Leaves out the two records of a cluster that never expire. The newest shows until when it had HSMs. The
- * last that the server's seal opened shows that a thief from that time has its keys: seal/stolen.ts.
+ * last that the server's seal opened stands in for `wasUnattended`, which 0.3.0 did not record.
  */
 function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
   const underSeal = newestFirst.find(

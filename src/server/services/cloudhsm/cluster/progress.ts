@@ -134,7 +134,8 @@ function stepOf(
     return change('UpdateCluster', stronger, backup);
   }
   const areAllAttended = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
-  if (areAllAttended && cluster.start !== 'attended') return change('UpdateCluster', { start: 'attended' });
+  if (areAllAttended && cluster.start !== 'attended')
+    return change('UpdateCluster', { start: 'attended', wasUnattended: true });
   if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
     const lockedSince = parts.clock.now();
     return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });
