@@ -1,14 +1,7 @@
 import { type Command, Option } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
-import {
-  type Check,
-  type Checkup,
-  type DoctorParts,
-  examine,
-  type Finding,
-  problem,
-} from './doctor/check.ts';
+import { type Check, type Checkup, type DoctorParts, examine, type Finding, fault } from './doctor/check.ts';
 import { dataChecks } from './doctor/data.ts';
 import { checksOfKeyHost, checksWithKeyHost } from './doctor/key-host.ts';
 import { operationChecks } from './doctor/operation.ts';
@@ -37,7 +30,7 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
     .addOption(
       new Option(
         '--accept <checks...>',
-        'do not fail for their problems, unless something is broken',
+        'do not fail for those of their problems that can be intentional',
       ).choices(names),
     )
     .addHelpText(
@@ -61,7 +54,7 @@ export async function runChecks(
   const all: NamedFinding[] = [];
   for (const [Check, check] of Object.entries(checksFor(checkup))) {
     const found = await Promise.try(check, checkup).catch((error: unknown) =>
-      problem(`This could not be checked: ${messageOf(error)}`, `sudo ${checkup.command('doctor')}`),
+      fault(`This could not be checked: ${messageOf(error)}`, `sudo ${checkup.command('doctor')}`),
     );
     const findings = [found].flat().filter((each) => each !== false);
     if (findings.length === 0) all.push({ Check, Level: 'ok' });

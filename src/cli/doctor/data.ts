@@ -103,7 +103,7 @@ async function checkAbsentCopy({ settings, seals, command }: Checkup, copy: stri
   if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return false;
   const prove = command('backup', 'drill', '--seal', copy);
   return seals.some(hasChanged)
-    ? problem('The seal has changed, and its copy may be outdated. Connect its disk:', `${renew} && ${prove}`)
+    ? fault('The seal has changed, and its copy may be outdated. Connect its disk:', `${renew} && ${prove}`)
     : note(`${copy} is not connected, and the last drill did not prove it.`, prove);
 }
 

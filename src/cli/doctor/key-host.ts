@@ -9,7 +9,7 @@ import { isThisMachine } from '../key-host/machine.ts';
 import { quoteForShell } from '../output.ts';
 import { describeSeal, sealAdvice } from '../seal/show.ts';
 import { isWide } from './access.ts';
-import { type Check, note, problem } from './check.ts';
+import { type Check, fault, note, problem } from './check.ts';
 import { dataChecks, findDataBeside } from './data.ts';
 import { operationChecks, startLine } from './operation.ts';
 
@@ -18,7 +18,7 @@ const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set 
   const { host } = assertDefined(keyHost ?? undefined, 'key host');
   const folder = findDataBeside(keyHostKey, settings);
   return [
-    sealProblem !== undefined && problem(sealProblem, 'lockholm doctor  # on the key host'),
+    sealProblem !== undefined && fault(sealProblem, 'lockholm doctor  # on the key host'),
     (await isThisMachine(host)) &&
       problem('The key host is this machine, so root here has the seal.', set('key-host=OTHER-MACHINE:4571')),
     seals.some(({ KeyHost, KeyHostSince }) => KeyHost !== undefined && KeyHostSince === undefined) &&
@@ -50,12 +50,12 @@ export const checksWithKeyHost = { seal: sealOfServer, 'seal-copy': sealCopyOfSe
 
 const running: Check = async (checkup) => {
   const { settings, outage, command } = checkup;
-  if (!outage?.isRunning) return problem('The key host does not run.', startLine(checkup, 'key', 'host'));
+  if (!outage?.isRunning) return fault('The key host does not run.', startLine(checkup, 'key', 'host'));
   const state = await describeSeal(settings.data);
   const { Address, Connections } = await callKeyHost(settings.data, 'DescribeKeyHost');
   const KeyHost = { Address, KeyId: '', IsLocal: true };
   return [
-    state.Sealed && problem(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')),
+    state.Sealed && fault(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')),
     Connections.length === 0 && note('No server is connected.', 'lockholm doctor  # on the server'),
   ];
 };
@@ -63,9 +63,9 @@ const running: Check = async (checkup) => {
 /** Only the running key host has tried the programs of its slots. */
 const sealOfKeyHost: Check = async ({ settings, seals: [stored], sealProblem, command }) => {
   const show = command('seal', 'show');
-  if (stored === undefined) return problem(sealProblem ?? '', 'lockholm init --restore RECOVERY-FOLDER');
+  if (stored === undefined) return fault(sealProblem ?? '', 'lockholm init --restore RECOVERY-FOLDER');
   const state = await describeSeal(settings.data).catch(() => stored);
-  const level = state.Slots.some(({ Problem }) => Problem !== undefined) ? problem : note;
+  const level = state.Slots.some(({ Problem }) => Problem !== undefined) ? fault : note;
   return sealAdvice(state).map((advice) => level(`${advice}.`, show));
 };
 

@@ -10,7 +10,7 @@ import { describeLowDisks } from '../../server/operator/monitoring/disks.ts';
 import { writtenFolders } from '../../server/settings/written-folders.ts';
 import { hostAndPort } from '../../server/startup/endpoint.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, note, problem } from './check.ts';
+import { type Check, type Checkup, fault, note, problem } from './check.ts';
 
 /** Returns the properties of the service. They are empty without systemd. */
 function showUnit({ query, manager }: Checkup): Readonly<Record<string, string | undefined>> {
@@ -27,11 +27,14 @@ export const startLine = (checkup: Checkup, ...words: readonly string[]): string
 const server: Check = (checkup) => {
   const { status, outage, command } = checkup;
   if (status !== undefined)
-    return status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice }) =>
-      problem(`${Kind} (${Detail}). ${Advice}`, /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status')),
+    return status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
+      (Level === 'unready' ? fault : problem)(
+        `${Kind} (${Detail}). ${Advice}`,
+        /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status'),
+      ),
     );
-  if (outage?.isRunning) return problem(outage.reason, command('status'));
-  return problem(`${outage?.reason.split('. ')[0]}.`, startLine(checkup, 'serve'));
+  if (outage?.isRunning) return fault(outage.reason, command('status'));
+  return fault(`${outage?.reason.split('. ')[0]}.`, startLine(checkup, 'serve'));
 };
 
 const settings: Check = (checkup) => {
@@ -43,7 +46,7 @@ const settings: Check = (checkup) => {
     file,
     set,
   } = checkup;
-  const atStart = startProblems.map((text) => problem(text, command('serve', '--check')));
+  const atStart = startProblems.map((text) => fault(text, command('serve', '--check')));
   // A restart would fail. The command omits the path that the front reports, because the front may lie.
   if (keyHost === null && status !== undefined && status.Seal.Path !== seal && !existsSync(seal))
     return [

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { registerCustody } from '../../../src/cli/custody.ts';
-import { assumptionsOf, nextDeclaration } from '../../../src/server/custody/model/assumptions.ts';
+import { assumptionsOf, missingOptions } from '../../../src/server/custody/model/assumptions.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { inThisProcess } from '../../support/command-line.ts';
@@ -81,12 +81,9 @@ test("the row of an authority has a hint until each party's jurisdiction is decl
 });
 
 test("the operator's law is not asked for again because of an unnamed former administrator", () => {
-  const laws = { about: 'who is under which law', assumed: '', declare: 'its own command' };
-  assert.equal(nextDeclaration([{ ...laws, names: ['root'] }]), laws.declare);
-  assert.equal(
-    nextDeclaration([{ ...laws, names: ['root', 'staff'] }]),
-    'lockholm custody declare --law LAW',
-  );
+  const laws = { about: 'who is under which law', assumed: '', declare: '' };
+  assert.deepEqual(missingOptions([{ ...laws, names: ['root'] }]), []);
+  assert.deepEqual(missingOptions([{ ...laws, names: ['root', 'staff'] }]), ['--law LAW']);
 });
 
 test('an empty report has no assumptions', () => {

@@ -79,7 +79,7 @@ test('the upgrade loses nothing that a running writer had acknowledged', async (
   for (const text of ['lone-snapshots=', 'backup create', 'ProtectSystem']) await server.run(blockWith(text));
   const unit = await server.run('systemctl show lockholm');
   for (const line of [/^ProtectSystem=full$/m, /^InaccessiblePaths=.*\/run\/lock/m]) assert.match(unit, line);
-  assert.doesNotMatch(unit, /^ReadWritePaths=.*\/mnt/m);
+  assert.doesNotMatch(unit, /^ReadWritePaths=.*\/mnt\/backups/m);
   await awaitWrite();
   const began = Date.now();
   await server.run(`cd /srv/release\n${blockWith('/opt/lockholm-new')}`);

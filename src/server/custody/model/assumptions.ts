@@ -30,7 +30,7 @@ const ABOUT_LAWS = 'who is under which law';
  * Returns the options of `lockholm custody declare` that the main parties still need, the most important
  * first.
  */
-function missingOptions(all: readonly Assumption[]): readonly string[] {
+export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
     // Skip `root`. Once administrators are named, it stands for their predecessors, to whom a new law does
@@ -42,13 +42,6 @@ function missingOptions(all: readonly Assumption[]): readonly string[] {
   return options.flatMap(([option, parties]) =>
     parties.some((party) => lawless.includes(party)) ? option : [],
   );
-}
-
-/** Returns a command that replaces some of the assumptions, those about the main parties first. */
-export function nextDeclaration(all: readonly Assumption[]): string {
-  const options = missingOptions(all).slice(0, 2);
-  const [first] = all;
-  return options.length === 0 && first ? first.declare : [declareCommand(), ...options].join(' ');
 }
 
 /** Returns the command with these options. */

@@ -3,7 +3,7 @@
 import type { Question } from '../../../custody/judge.ts';
 import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
 import type { SubjectKind } from '../collect/found-subject.ts';
-import { nextDeclaration } from '../model/assumptions.ts';
+import { missingOptions } from '../model/assumptions.ts';
 import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
 import { namesOf } from '../words/party-names.ts';
 import { exposedText } from './exposure.ts';
@@ -101,6 +101,12 @@ export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly strin
     `  ${declare}`,
   ]);
 
+/** Without options, `custody declare` would only repeat the main questions. */
+const howToDeclare = (options: readonly string[]): string =>
+  options.length > 0
+    ? ['To declare more: lockholm custody declare', ...options.slice(0, 2)].join(' ')
+    : 'For the commands that declare the rest: lockholm custody report --details';
+
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
 export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
   unknown.length === 0
@@ -109,7 +115,7 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
         `Not fully declared, so the worst is assumed: ${namesOf(unknown.map(({ about }) => about))}.`,
         isForTenant
           ? 'Declare your own law with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
-          : `To declare more: ${nextDeclaration(unknown)}`,
+          : howToDeclare(missingOptions(unknown)),
       ];
 
 /** The line above a report that answers as if the machine were off. */
