@@ -123,6 +123,21 @@ describe('nodes that share a journal', () => {
     assert.deepEqual(ids(await entriesOf(journal)), ids([next, late, last]));
   });
 
+  it('raise no alarm on a connection whose list of partitions is out of date', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const [writer, reader] = [await open(), await open()];
+    const first = await number(writer);
+    // To such a connection the new partitions look like this: they exist, and their parents lack them.
+    for (const table of ['lockholm.log_block', 'lockholm.log_account'])
+      await database.query(`ALTER TABLE ${table} DETACH PARTITION ${table}_0`);
+    assert.deepEqual(ids(await entriesOf(reader)), [first.id]);
+    const second = await number(writer);
+    assert.deepEqual(ids(await entriesOf(reader)), [first.id, second.id]);
+    const steps = await collect(reader.readAccount(everything));
+    assert.deepEqual(ids(steps.flatMap(({ entry }) => entry ?? [])), [second.id, first.id]);
+    assert.deepEqual([writer.tamperedAt, reader.tamperedAt], [0, 0]);
+  });
+
   it('forget old writers, and still refuse their batches', async (t) => {
     const { database, clock, open } = await emptyDatabase(t, url);
     await (await open()).append(event());
@@ -180,6 +195,17 @@ describe('a writer of the database', () => {
       await assert.rejects(collect(journal.read(0)), corrupt);
       await assert.rejects(collect(journal.readAccount(everything)), corrupt);
     });
+
+  it('cannot drop a segment unnoticed', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const [writer, behind] = [await open(), await open()];
+    await number(writer);
+    await database.query('DROP TABLE lockholm.log_block_0');
+    await assert.rejects(collect(writer.read(0)), corrupt);
+    await assert.rejects(collect(writer.readAccount(everything)), corrupt);
+    await assert.rejects(behind.catchUp(), corrupt);
+    assert(behind.tamperedAt > 0);
+  });
 
   it('cannot alter, remove or put back the head, or mix two histories', async (t) => {
     const { database, open } = await emptyDatabase(t, url);

@@ -5,6 +5,7 @@
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
 import { prepare, type Queryable } from '../../database/postgres/database.ts';
+import { MissingTableError } from '../../database/postgres/failures.ts';
 import type { PostgresStore } from '../../database/postgres/store.ts';
 import { type AccountRange, JournalError, type ReadFilter } from '../contract.ts';
 import { BATCH_MAX, BLOCK_MAX } from './format.ts';
@@ -48,21 +49,29 @@ const SEGMENTS =
 
 const HEADER_COLUMNS = `first::float8, ${bounded('header', 512)}, ${MAC_COLUMN}`;
 const COLUMNS = `${HEADER_COLUMNS}, ${bounded('data', BLOCK_MAX)}`;
-const IN_SEGMENT = 'FROM lockholm.log_block b WHERE lockholm.require_primary() AND segment = $1';
-const CONTAINING = `(SELECT max(first) ${IN_SEGMENT} AND first <= $2)`;
-const pageWith = (data: string) => `SELECT ${COLUMNS} FROM (
+
+/**
+ * Statements name a segment's partition, never its parent. A connection that is busy while another attaches a
+ * partition can keep its old list of partitions, and would then find the new segment empty.
+ */
+const partitionOf = (parent: 'log_block' | 'log_account', segment: number) =>
+  `lockholm."${parent}_${segment}"`;
+/** The condition on `segment` lets PostgreSQL use the primary key. */
+const inSegment = (segment: number) =>
+  `FROM ${partitionOf('log_block', segment)} b WHERE lockholm.require_primary() AND segment = $1`;
+const containing = (segment: number) => `(SELECT max(first) ${inSegment(segment)} AND first <= $2)`;
+const blockPage = (segment: number, data: string) => `SELECT ${COLUMNS} FROM (
     SELECT *, sum(octet_length(data)) OVER (ORDER BY first) - octet_length(data) AS before
-    FROM (SELECT first, header, mac, ${data} AS data ${IN_SEGMENT}
-      AND first >= ${CONTAINING} ORDER BY first LIMIT ${BLOCK_PAGE.blocks}) AS page
+    FROM (SELECT first, header, mac, ${data} AS data ${inSegment(segment)}
+      AND first >= ${containing(segment)} ORDER BY first LIMIT ${BLOCK_PAGE.blocks}) AS page
   ) AS sized WHERE before < ${BLOCK_PAGE.bytes} ORDER BY sized.first`;
-const PAGE = pageWith('data');
 /** The verified header decides whether the data is needed. This only avoids sending it. */
-const OWN_PAGE = pageWith(`CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`);
-const indexPage = (order: 'ASC' | 'DESC') => `
+const OWN_DATA = `CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`;
+const indexPage = (segment: number, order: 'ASC' | 'DESC') => `
   SELECT count(*)::int, ${order === 'ASC' ? 'max' : 'min'}(first)::float8 AS last,
     array_agg(first::float8 ORDER BY first ${order}) FILTER (WHERE latest >= $5::float8 AND earliest <= $6::float8) AS found
-  FROM (SELECT * FROM lockholm.log_account
-    WHERE segment = $1 AND account = $4 AND first >= coalesce(${CONTAINING}, $2) AND first < $3
+  FROM (SELECT * FROM ${partitionOf('log_account', segment)}
+    WHERE segment = $1 AND account = $4 AND first >= coalesce(${containing(segment)}, $2) AND first < $3
     ORDER BY first ${order} LIMIT ${INDEX_ROWS}) AS page`;
 
 /** The reads, which also work in a transaction. */
@@ -92,24 +101,35 @@ class Reads implements BatchSource, BlockSource {
   }
 
   blocksFrom(segment: number, index: number, filter?: ReadFilter) {
-    return this.database.query<BlockRow>(filter ? OWN_PAGE : PAGE, [segment, index]);
+    return this.querySegment<BlockRow>(blockPage(segment, filter ? OWN_DATA : 'data'), [segment, index]);
   }
 
   blocksAt(segment: number, firsts: readonly number[]) {
-    const sql = `SELECT ${COLUMNS} ${IN_SEGMENT} AND first = ANY ($2) ORDER BY b.first LIMIT $3`;
-    return this.database.query<BlockRow>(sql, [segment, firsts, firsts.length]);
+    const sql = `SELECT ${COLUMNS} ${inSegment(segment)} AND first = ANY ($2) ORDER BY b.first LIMIT $3`;
+    return this.querySegment<BlockRow>(sql, [segment, firsts, firsts.length]);
   }
 
   async headerAt(segment: number, index: number) {
-    const sql = `SELECT ${HEADER_COLUMNS} ${IN_SEGMENT} AND first = ${CONTAINING}`;
-    return (await this.database.query<HeaderRow>(sql, [segment, index]))[0];
+    const sql = `SELECT ${HEADER_COLUMNS} ${inSegment(segment)} AND first = ${containing(segment)}`;
+    return (await this.querySegment<HeaderRow>(sql, [segment, index]))[0];
   }
 
   async findBlocks(segment: number, { account, from, to, since, until, newestFirst }: AccountRange) {
     type Page = { count: number; last: number; found: readonly number[] | null };
     const values = [segment, from, to, account, since, until];
-    const [page] = await this.database.query<Page>(indexPage(newestFirst ? 'DESC' : 'ASC'), values);
-    return { firsts: page?.found ?? [], ...(page?.count === INDEX_ROWS && { stoppedAt: page.last }) };
+    const [page] = await this.querySegment<Page>(indexPage(segment, newestFirst ? 'DESC' : 'ASC'), values);
+    if (page === undefined) throw this.damaged(`the segment at entry ${segment} is missing`);
+    return { firsts: page.found ?? [], ...(page.count === INDEX_ROWS && { stoppedAt: page.last }) };
+  }
+
+  /** A segment that was dropped has no rows. Only the head tells whether it has expired or is missing. */
+  protected async querySegment<T>(sql: string, values: readonly unknown[]): Promise<T[]> {
+    try {
+      return await this.database.query<T>(sql, values);
+    } catch (error) {
+      if (error instanceof MissingTableError) return [];
+      throw error;
+    }
   }
 
   damaged(what: string): JournalError {
@@ -172,13 +192,14 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   }
 
   headersAfter(segment: number, after: number, limit: number) {
-    const sql = `SELECT ${HEADER_COLUMNS} ${IN_SEGMENT} AND first > $2 ORDER BY b.first LIMIT $3`;
-    return this.database.query<HeaderRow>(sql, [segment, after, limit]);
+    const sql = `SELECT ${HEADER_COLUMNS} ${inSegment(segment)} AND first > $2 ORDER BY b.first LIMIT $3`;
+    return this.querySegment<HeaderRow>(sql, [segment, after, limit]);
   }
 
   async replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]) {
-    await this.database.query(
-      `UPDATE lockholm.log_block b SET mac = new.mac FROM unnest($2::bigint[], $3::bytea[]) AS new (first, mac)
+    await this.querySegment(
+      `UPDATE ${partitionOf('log_block', segment)} b SET mac = new.mac
+       FROM unnest($2::bigint[], $3::bytea[]) AS new (first, mac)
        WHERE segment = $1 AND b.first = new.first`,
       [segment, blocks.map(({ first }) => first), blocks.map(({ mac }) => mac)],
     );

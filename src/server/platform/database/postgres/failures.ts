@@ -3,6 +3,9 @@ import pg from 'pg';
 import { messageOf } from '../../../../base/errors.ts';
 import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.ts';
 
+/** A statement named a table that does not exist. */
+export class MissingTableError extends StoreError {}
+
 interface Rule {
   readonly code: StoreErrorCode;
   /**
@@ -12,11 +15,13 @@ interface Rule {
    */
   readonly kind: 'transient' | 'gated' | 'unprepared' | 'refused' | 'fatal';
   readonly advice?: string;
+  /** The error's class, if callers tell it from other store errors. */
+  readonly Failure?: typeof StoreError;
 }
 
-const transient: Rule = { code: 'unavailable', kind: 'transient' };
+const transient: Rule = { code: 'unavailable', kind: 'transient', Failure: DatabaseDownError };
 const refused: Rule = { code: 'unavailable', kind: 'refused' };
-const gated: Rule = { code: 'unavailable', kind: 'gated' };
+const gated: Rule = { code: 'unavailable', kind: 'gated', Failure: DatabaseDownError };
 const unprepared: Rule = { code: 'unavailable', kind: 'unprepared' };
 const badTls: Rule = { ...refused, advice: 'Check sslmode and sslrootcert in the URL' };
 const noPassword: Rule = {
@@ -36,6 +41,7 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ['3D000', { ...refused, advice: 'Create it with CREATE DATABASE' }],
   ['40', transient],
   ['42501', { ...refused, advice: 'Make the user the owner of the database' }],
+  ['42P01', { ...refused, Failure: MissingTableError }],
   ['42P05', unprepared],
   ['53', transient],
   ['53100', { code: 'full', kind: 'refused', advice: 'Give the database more disk space' }],
@@ -56,7 +62,7 @@ export function diagnose(cause: unknown, name: string): { error: StoreError; kin
     '',
   );
   const message = `database ${name}: ${detail}${rule.advice === undefined ? '' : `. ${rule.advice}`}`;
-  const Failure = rule.kind === 'transient' || rule.kind === 'gated' ? DatabaseDownError : StoreError;
+  const Failure = rule.Failure ?? StoreError;
   return { error: new Failure(rule.code, message), kind: rule.kind };
 }
 
