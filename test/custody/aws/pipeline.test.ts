@@ -129,7 +129,10 @@ test('a pipeline is red, green after one bucket has moved, and red after a key i
   };
   const red = await guard({}, '--html', 'page', '--csv', 'rows');
   assert.equal(red.code, 3);
-  assert.match(red.stdout, /Moving it costs \$1 a month for 1 key.*\n1\. S3 bucket payroll: Make an XKS key/);
+  assert.match(
+    red.stdout.replace(/\s+/g, ' '),
+    /Moving it costs \$1 a month for 1 key.* is then "Yes, for now"\. 1\. S3 bucket payroll: Make an XKS key/,
+  );
   for (const text of [red.stdout, ...['page', 'rows'].map((file) => readFileSync(join(cwd, file), 'utf8'))])
     assert.match(text, /Selected 1 of 3 resources: only tag:data=secret\.[\s\S]*Make an XKS key its default/);
 

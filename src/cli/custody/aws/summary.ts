@@ -16,7 +16,7 @@ import {
   selectionNotes,
   some,
 } from '../../../custody/aws/render/words.ts';
-import { levelWords } from '../../../custody/levels.ts';
+import { levelWords, worstLevel } from '../../../custody/levels.ts';
 import { paragraph, textTable, wrapText } from '../../text-layout.ts';
 
 const MOST_LINES = 40;
@@ -61,7 +61,9 @@ function moveLines({ plan }: AwsReport, width: number): readonly string[] {
     .flatMap(({ kind, name, step }, index) =>
       clamp(wrapText(`${index + 1}. ${kind} ${name}: ${step}`, width - 2), 2),
     );
-  return ['', ...wrapText(`${MOVES_TITLE}. ${costText(plan)}`, width), ...first];
+  const after = levelWords(worstLevel(plan.moves.map(({ becomes }) => becomes)));
+  const title = `${MOVES_TITLE}. ${costText(plan)} The answer for moved data is then "${after}".`;
+  return ['', ...wrapText(title, width), ...first];
 }
 
 function changeLines({ baseline }: AwsReport, width: number): readonly string[] {
