@@ -138,6 +138,19 @@ describe('nodes that share a journal', () => {
     assert.deepEqual([writer.tamperedAt, reader.tamperedAt], [0, 0]);
   });
 
+  it('raise no alarm if a read reaches a server that does not have the new segment yet', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    let { database: lagging } = await emptyDatabase(t, await postgres.createDatabase());
+    const reader = await open({
+      query: (sql, values) =>
+        (JSON.stringify(sql).includes('log_block_0') ? lagging : database).query(sql, values),
+    });
+    const written = await number(await open());
+    await assert.rejects(reader.catchUp(), { code: 'unavailable' });
+    lagging = database;
+    assert.deepEqual([ids(await entriesOf(reader)), reader.tamperedAt], [[written.id], 0]);
+  });
+
   it('forget old writers, and still refuse their batches', async (t) => {
     const { database, clock, open } = await emptyDatabase(t, url);
     await (await open()).append(event());
@@ -197,7 +210,7 @@ describe('a writer of the database', () => {
     });
 
   it('cannot drop a segment unnoticed', async (t) => {
-    const { database, open } = await emptyDatabase(t, url);
+    const { database, journalStore, open } = await emptyDatabase(t, url);
     const [writer, behind] = [await open(), await open()];
     await number(writer);
     await database.query('DROP TABLE lockholm.log_block_0');
@@ -205,6 +218,8 @@ describe('a writer of the database', () => {
     await assert.rejects(collect(writer.readAccount(everything)), corrupt);
     await assert.rejects(behind.catchUp(), corrupt);
     assert(behind.tamperedAt > 0);
+    // After a restart of the database, a node checks this in a transaction, which it then commits.
+    assert.equal(await database.transaction((inside) => behind.isContinuedBy(journalStore(inside))), false);
   });
 
   it('cannot alter, remove or put back the head, or mix two histories', async (t) => {
@@ -307,7 +322,7 @@ describe('upkeep', () => {
     const start = clock.time;
     for (let day = 0; day < 6; day += 1, clock.time += DAY_MS)
       await number(journal, event({ time: clock.time }));
-    const behind = await open();
+    const [behind, searching] = [await open(), await open()];
     assert.equal(await behind.indexBefore(start + 2.5 * DAY_MS), 3);
     const partitions = async () =>
       (await database.query("SELECT FROM pg_tables WHERE tablename ~ '^log_(block|account)_'")).length / 2;
@@ -325,6 +340,7 @@ describe('upkeep', () => {
     clock.time += 100 * DAY_MS;
     await journal.expire(3, 6);
     assert.deepEqual([journal.first, await partitions()], [3, 3]);
+    assert.equal(await searching.indexBefore(start), 3);
     assert.deepEqual(
       (await collect(behind.read(0))).map(({ index }) => index),
       [3, 4, 5],

@@ -228,8 +228,15 @@ export class BlockJournal implements ServerJournal {
   }
 
   /** Returns an index before which all events are older than `time`. */
-  indexBefore(time: number): Promise<number> {
-    return this.#open.reader.indexBefore(time);
+  async indexBefore(time: number): Promise<number> {
+    for (;;) {
+      const { first } = this;
+      try {
+        return await this.#open.reader.indexBefore(time);
+      } catch (error) {
+        await this.#rethrowUnlessExpired(error, first);
+      }
+    }
   }
 
   /**

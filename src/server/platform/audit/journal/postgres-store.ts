@@ -101,35 +101,54 @@ class Reads implements BatchSource, BlockSource {
   }
 
   blocksFrom(segment: number, index: number, filter?: ReadFilter) {
-    return this.querySegment<BlockRow>(blockPage(segment, filter ? OWN_DATA : 'data'), [segment, index]);
+    return this.querySegment<BlockRow>(segment, blockPage(segment, filter ? OWN_DATA : 'data'), [
+      segment,
+      index,
+    ]);
   }
 
   blocksAt(segment: number, firsts: readonly number[]) {
     const sql = `SELECT ${COLUMNS} ${inSegment(segment)} AND first = ANY ($2) ORDER BY b.first LIMIT $3`;
-    return this.querySegment<BlockRow>(sql, [segment, firsts, firsts.length]);
+    return this.querySegment<BlockRow>(segment, sql, [segment, firsts, firsts.length]);
   }
 
   async headerAt(segment: number, index: number) {
     const sql = `SELECT ${HEADER_COLUMNS} ${inSegment(segment)} AND first = ${containing(segment)}`;
-    return (await this.querySegment<HeaderRow>(sql, [segment, index]))[0];
+    return (await this.querySegment<HeaderRow>(segment, sql, [segment, index]))[0];
   }
 
   async findBlocks(segment: number, { account, from, to, since, until, newestFirst }: AccountRange) {
     type Page = { count: number; last: number; found: readonly number[] | null };
     const values = [segment, from, to, account, since, until];
-    const [page] = await this.querySegment<Page>(indexPage(segment, newestFirst ? 'DESC' : 'ASC'), values);
+    const [page] = await this.querySegment<Page>(
+      segment,
+      indexPage(segment, newestFirst ? 'DESC' : 'ASC'),
+      values,
+    );
     if (page === undefined) throw this.damaged(`the segment at entry ${segment} is missing`);
     return { firsts: page.found ?? [], ...(page.count === INDEX_ROWS && { stoppedAt: page.last }) };
   }
 
-  /** A segment that was dropped has no rows. Only the head tells whether it has expired or is missing. */
-  protected async querySegment<T>(sql: string, values: readonly unknown[]): Promise<T[]> {
+  /**
+   * A segment that was dropped has no rows. Only the head tells whether it has expired or is missing.
+   *
+   * This asks first, because a failed statement ends a transaction. It asks again after a failure: retention
+   * may have dropped the segment since, or the statement may have reached a standby that lacks it so far.
+   */
+  protected async querySegment<T>(segment: number, sql: string, values: readonly unknown[]): Promise<T[]> {
+    if (await this.#isDropped(segment)) return [];
     try {
       return await this.database.query<T>(sql, values);
     } catch (error) {
-      if (error instanceof MissingTableError) return [];
+      if (error instanceof MissingTableError && (await this.#isDropped(segment))) return [];
       throw error;
     }
+  }
+
+  async #isDropped(segment: number): Promise<boolean> {
+    const sql = 'SELECT to_regclass($1) IS NULL AS dropped WHERE lockholm.require_primary()';
+    const [row] = await this.database.query<{ dropped: boolean }>(sql, [partitionOf('log_block', segment)]);
+    return row?.dropped === true;
   }
 
   damaged(what: string): JournalError {
@@ -193,11 +212,12 @@ export class PostgresJournalStore extends Reads implements JournalStore {
 
   headersAfter(segment: number, after: number, limit: number) {
     const sql = `SELECT ${HEADER_COLUMNS} ${inSegment(segment)} AND first > $2 ORDER BY b.first LIMIT $3`;
-    return this.querySegment<HeaderRow>(sql, [segment, after, limit]);
+    return this.querySegment<HeaderRow>(segment, sql, [segment, after, limit]);
   }
 
   async replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]) {
     await this.querySegment(
+      segment,
       `UPDATE ${partitionOf('log_block', segment)} b SET mac = new.mac
        FROM unnest($2::bigint[], $3::bytea[]) AS new (first, mac)
        WHERE segment = $1 AND b.first = new.first`,
