@@ -106,6 +106,8 @@ test('a legal order appears with its approvers', async (t) => {
   await later.getByRole('dialog').getByText('ana, ben, dee').waitFor();
 
   witness.status = 500;
+  // The witness may have cosigned every entry so far, and is asked again only if there is a new one.
+  await json('kms', 'TrentService.Encrypt', encryption);
   await callOperator(server.data, 'CreateCheckpoint', {});
   const refused = await open(t, '/activity/operator');
   await refused.getByText('witness.test has not cosigned it').waitFor();
