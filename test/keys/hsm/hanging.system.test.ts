@@ -1,7 +1,6 @@
 /** An HSM that stops answering without closing its connections, as when a network drops packets. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { certificateFingerprint, parseCertificate } from '../../../src/keys/hsm/protocol/chain.ts';
 import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
 import { type KeyStoreRecord, KMS_USER } from '../../../src/server/services/kms/key-store.ts';
@@ -9,7 +8,7 @@ import { eraseKey } from '../../../src/server/services/kms/key-stores/cloudhsm/e
 import { StorePool } from '../../../src/server/services/kms/key-stores/cloudhsm/pool.ts';
 import { TestApplication, u32 } from '../../cli/hsm-bridge/application.ts';
 import { bridgeTo } from '../../cli/hsm-bridge/cluster.ts';
-import { ADMIN, ALICE, refusal, TestCluster } from '../../support/hsm-cluster.ts';
+import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 
 const cluster = new TestCluster();
 const first = await cluster.active();
@@ -53,11 +52,7 @@ test('a key of a key store is not erased everywhere while a lost HSM may have it
 test('the bridge, a key store and a member all give up on a hanging HSM, which catches up later', async () => {
   await using app = new TestApplication(bridgeTo(cluster).cluster);
   const session = await app.login();
-  // By default a client gives up at the same moment as a member. This one waits for the member's refusal.
-  const trust = { anchor: trustAnchor, clusterId, allowLocked: false };
-  const alice = await HsmConnection.connect({ address: second.address, trust, deadlineMs: 120_000 });
-  cluster.connections.push(alice);
-  await alice.call('login', { ...ALICE, alone: false });
+  const alice = await cluster.login(second);
   const usersOfPool = () =>
     Promise.all(
       hsms.map(() => pool.run(({ connection, hsmId }) => connection.call('info', {}).then(() => hsmId))),

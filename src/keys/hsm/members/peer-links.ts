@@ -25,7 +25,12 @@ import {
   peerMessages,
 } from '../protocol/peer-messages.ts';
 
-const DEADLINE_MS = 10_000;
+const HANDSHAKE_MS = 10_000;
+/**
+ * A client waits 10 seconds by default. This is shorter, so that the client learns that a member is down,
+ * instead of giving up on this HSM too.
+ */
+const DEADLINE_MS = 8_000;
 
 /** The sequence number of the last stored change from each originating HSM. */
 export type ReplicationPositions = readonly { readonly origin: string; readonly sequence: number }[];
@@ -176,7 +181,7 @@ export class PeerLinks {
       ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true })
       : connect({ ...common, socket });
     await new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error('the handshake timed out')), DEADLINE_MS);
+      const timer = setTimeout(() => reject(new Error('the handshake timed out')), HANDSHAKE_MS);
       secured.once(server ? 'secure' : 'secureConnect', () => resolve());
       secured.once('error', reject);
       secured.once('close', () => reject(new Error('closed in the handshake')));
