@@ -222,6 +222,28 @@ describe('a writer of the database', () => {
     assert.equal(await database.transaction((inside) => behind.isContinuedBy(journalStore(inside))), false);
   });
 
+  it('cannot drop the index of a segment unnoticed', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const journal = await open();
+    await number(journal);
+    await database.query('DROP TABLE lockholm.log_account_0');
+    await assert.rejects(collect(journal.readAccount(everything)), corrupt);
+    assert(journal.tamperedAt > 0);
+  });
+
+  it('cannot drop a segment unnoticed just before it is read', async (t) => {
+    const { database, open } = await emptyDatabase(t, url);
+    const reader = await open({
+      async query(sql, values) {
+        if (JSON.stringify(sql).includes('log_block_0'))
+          await database.query('DROP TABLE lockholm.log_block_0');
+        return database.query(sql, values);
+      },
+    });
+    await number(await open());
+    await assert.rejects(reader.catchUp(), corrupt);
+  });
+
   it('cannot alter, remove or put back the head, or mix two histories', async (t) => {
     const { database, open } = await emptyDatabase(t, url);
     const journal = await open();

@@ -50,12 +50,13 @@ const SEGMENTS =
 const HEADER_COLUMNS = `first::float8, ${bounded('header', 512)}, ${MAC_COLUMN}`;
 const COLUMNS = `${HEADER_COLUMNS}, ${bounded('data', BLOCK_MAX)}`;
 
+type PartitionedTable = 'log_block' | 'log_account';
+
 /**
  * Statements name a segment's partition, never its parent. A connection that is busy while another attaches a
  * partition can keep its old list of partitions, and would then find the new segment empty.
  */
-const partitionOf = (parent: 'log_block' | 'log_account', segment: number) =>
-  `lockholm."${parent}_${segment}"`;
+const partitionOf = (parent: PartitionedTable, segment: number) => `lockholm."${parent}_${segment}"`;
 /** The condition on `segment` lets PostgreSQL use the primary key. */
 const inSegment = (segment: number) =>
   `FROM ${partitionOf('log_block', segment)} b WHERE lockholm.require_primary() AND segment = $1`;
@@ -124,6 +125,7 @@ class Reads implements BatchSource, BlockSource {
       segment,
       indexPage(segment, newestFirst ? 'DESC' : 'ASC'),
       values,
+      ['log_block', 'log_account'],
     );
     if (page === undefined) throw this.damaged(`the segment at entry ${segment} is missing`);
     return { firsts: page.found ?? [], ...(page.count === INDEX_ROWS && { stoppedAt: page.last }) };
@@ -135,19 +137,26 @@ class Reads implements BatchSource, BlockSource {
    * This asks first, because a failed statement ends a transaction. It asks again after a failure: retention
    * may have dropped the segment since, or the statement may have reached a standby that lacks it so far.
    */
-  protected async querySegment<T>(segment: number, sql: string, values: readonly unknown[]): Promise<T[]> {
-    if (await this.#isDropped(segment)) return [];
+  protected async querySegment<T>(
+    segment: number,
+    sql: string,
+    values: readonly unknown[],
+    tables: readonly PartitionedTable[] = ['log_block'],
+  ): Promise<T[]> {
+    const partitions = tables.map((table) => partitionOf(table, segment));
+    if (await this.#isAnyDropped(partitions)) return [];
     try {
       return await this.database.query<T>(sql, values);
     } catch (error) {
-      if (error instanceof MissingTableError && (await this.#isDropped(segment))) return [];
+      if (error instanceof MissingTableError && (await this.#isAnyDropped(partitions))) return [];
       throw error;
     }
   }
 
-  async #isDropped(segment: number): Promise<boolean> {
-    const sql = 'SELECT to_regclass($1) IS NULL AS dropped WHERE lockholm.require_primary()';
-    const [row] = await this.database.query<{ dropped: boolean }>(sql, [partitionOf('log_block', segment)]);
+  async #isAnyDropped(partitions: readonly string[]): Promise<boolean> {
+    const sql = `SELECT bool_or(to_regclass(name) IS NULL) AS dropped
+      FROM unnest($1::text[]) AS name WHERE lockholm.require_primary()`;
+    const [row] = await this.database.query<{ dropped: boolean }>(sql, [partitions]);
     return row?.dropped === true;
   }
 
