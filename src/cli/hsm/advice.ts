@@ -6,11 +6,16 @@ import {
   HsmError,
   type HsmErrorCode,
   NEEDS_TRUSTED_KEY,
+  UNCONFIRMED,
   UNWRAPPED_TO_STAY,
 } from '../../keys/hsm/protocol/errors.ts';
 import type { HsmState } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
+
+const MISSING_MEMBER =
+  'Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
+  'Bring it back (start its machine, then lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM';
 
 const byCode: Partial<Record<HsmErrorCode, string>> = {
   'not-allowed':
@@ -19,9 +24,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
   'too-many-tries':
     'The failed logins may come from other clients, at this address or at many. A user with the unlock code need not wait: ' +
     '--with-unlock-code FILE. Nor does a user whose password has 32 characters.',
-  'members-down':
-    'Nothing was changed. Every HSM of the cluster has to take part: lockholm hsm member list shows which does not. ' +
-    'Bring it back (start its machine, then lockholm hsm unlock), or delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id MISSING_HSM',
+  'members-down': `Nothing was changed. ${MISSING_MEMBER}`,
   'not-extractable':
     'A key created without --extractable cannot be exported. Unlike in cloudhsm-cli, that is the default.',
   'not-wrappable': 'To see its attributes: lockholm hsm key list --verbose --json',
@@ -96,6 +99,8 @@ function nextStep({ code, message }: HsmError): string | undefined {
       'This address works only on the HSM’s own machine. If you are on another, see docs/use/hsms-on-your-machine.md. ' +
       byCode.unavailable
     );
+  if (message.startsWith(UNCONFIRMED))
+    return `A new key stays, so look for it before you create it again: lockholm hsm key list. ${MISSING_MEMBER}`;
   if (message === NEEDS_TRUSTED_KEY)
     return 'To mark the wrapping key: lockholm hsm key set-attribute --filter attr.label=LABEL --name trusted --value true --user admin';
   if (message === UNWRAPPED_TO_STAY)

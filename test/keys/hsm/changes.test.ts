@@ -6,10 +6,12 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { distinguishedName } from '../../../src/base/crypto/certificates.ts';
+import { adviseOnError } from '../../../src/cli/hsm/advice.ts';
 import { newKey, signingRequest, spkiOfKey } from '../../../src/keys/hsm/certificates.ts';
 import { recertifyCluster } from '../../../src/keys/hsm/client/one-time-ca.ts';
 import { approveByHost, removeMember } from '../../../src/keys/hsm/operations/cluster.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH, NOT_VALID_NOW } from '../../../src/keys/hsm/protocol/chain.ts';
+import type { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import { diskFull } from '../../../src/keys/hsm/protocol/errors.ts';
 import { MAX_EXPORTS_OF_USER, MAX_KEYS, MAX_USERS } from '../../../src/keys/hsm/protocol/values.ts';
 import {
@@ -76,7 +78,7 @@ test('while a member is down, only session keys can be created and deleted', asy
   assert.equal(receipt.length, 0);
 });
 
-test('a change that a member did not acknowledge fails, and neither half of a new pair stays', async (t) => {
+test('a change that a member did not acknowledge fails but stays, and the user is told so', async (t) => {
   const active = await activeHsm();
   const { hsm, objects } = active;
   const changes = await keyChanges(active);
@@ -84,8 +86,13 @@ test('a change that a member did not acknowledge fails, and neither half of a ne
   await addAbsentMember(active);
   t.mock.method(hsm.parts.peers, 'isLive', () => true);
   for (const change of [...Object.values(changes), () => objects.pair('prime256v1', { TOKEN: true })])
-    await assert.rejects(change, { code: 'members-down' });
-  assert.deepEqual(await objects.find({}), before);
+    await assert.rejects(change, (error: HsmError) => {
+      const advice = String(adviseOnError(error, 'the HSM'));
+      assert.match(advice, /is stored, but .* have not confirmed it/);
+      assert.doesNotMatch(advice, /Nothing was changed/);
+      return error.code === 'members-down';
+    });
+  assert.equal((await objects.find({})).length, before.length + 2, 'only the stored keys stay');
 });
 
 test('without room for a whole change, none is begun', async (t) => {

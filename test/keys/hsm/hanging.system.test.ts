@@ -1,6 +1,7 @@
 /** An HSM that stops answering without closing its connections, as when a network drops packets. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { certificateFingerprint, parseCertificate } from '../../../src/keys/hsm/protocol/chain.ts';
 import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
 import { type KeyStoreRecord, KMS_USER } from '../../../src/server/services/kms/key-store.ts';
@@ -38,6 +39,11 @@ after(() => {
 });
 const NEW_KEY = { label: 'k', usage: keyUsages.indexOf('kms'), extractable: false };
 
+async function handlesOf(connection: HsmConnection) {
+  const { keys } = await connection.call('findKeys', { label: '', after: '', limit: 10 });
+  return keys.map(({ handle }) => handle);
+}
+
 test('a key of a key store is not erased everywhere while a lost HSM may have it', async () => {
   const isErasedEverywhere = async () => {
     const { key } = await pool.run(({ connection }) => connection.call('generateKey', NEW_KEY));
@@ -59,10 +65,18 @@ test('the bridge, a key store and a member all give up on a hanging HSM, which c
     );
   await cluster.until(async () => new Set(await usersOfPool()).size === 2, 'the store uses both HSMs');
 
+  // Applications look for their key by its label, and use what they find.
+  const findNewKey = async () => {
+    const other = await cluster.login(second);
+    await cluster.until(async () => (await handlesOf(other)).length > 0, 'another client finds the key');
+    return handlesOf(other);
+  };
+
   process.kill(first.pid, 'SIGSTOP');
-  const [used, created] = await Promise.all([
+  const [used, created, seen] = await Promise.all([
     usersOfPool(),
     refusal(alice.call('generateKey', NEW_KEY)),
+    findNewKey(),
     app.call('C_GenerateRandom', session, u32(8)),
   ]);
   assert.deepEqual(used, [second.plan.hsmId, second.plan.hsmId]);
@@ -73,9 +87,13 @@ test('the bridge, a key store and a member all give up on a hanging HSM, which c
   await cluster.pair(first, second);
   await cluster.live(second, first.plan.hsmId);
   const { key } = await alice.call('generateKey', NEW_KEY);
-  const { keys } = await (await cluster.login(first)).call('findKeys', { label: '', after: '', limit: 10 });
-  assert.deepEqual(
-    keys.map(({ handle }) => handle),
-    [key.handle],
-  );
+  assert.deepEqual(await handlesOf(await cluster.login(first)), [...seen, key.handle].sort());
+});
+
+test('a member that hangs while an administrator is deleted is no longer listed as online', async () => {
+  const admin = await cluster.login(second, ADMIN);
+  await admin.call('createUser', { user: 'spare', password, role: 0 });
+  process.kill(first.pid, 'SIGSTOP');
+  assert.equal(await refusal(admin.call('deleteUser', { user: 'spare' })), 'members-down');
+  assert.deepEqual((await second.describe()).online, []);
 });

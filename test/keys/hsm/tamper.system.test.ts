@@ -106,7 +106,7 @@ test('no change is acknowledged after the log was altered, and a restart keeps t
   flip(hsm.path('log'), statSync(hsm.path('log')).size - 5);
   assert.equal(await refusal(alice.call('generateKey', made)), 'members-down');
   await cluster.reaches(hsm, 'zeroized');
-  assert.equal((await other.describe()).keys, 2);
+  assert.equal((await other.describe()).keys, 3, 'the unconfirmed key stays on the sound HSM');
   await hsm.stop();
   await hsm.start();
   assert.equal(tamperingIn((await hsm.describe()).reason), 'altered');

@@ -15,7 +15,7 @@ import { permit } from '../objects/rules.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
-import { HsmError, membersDown, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY } from '../protocol/errors.ts';
+import { HsmError, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY, unconfirmed } from '../protocol/errors.ts';
 import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
@@ -43,7 +43,12 @@ export const statedKey = ({ handle, lineage, origin, created }: HsmObject) => ({
   created,
 });
 
-/** Adds objects to the session or, with CKA_TOKEN, to all members. Adds none if it rejects. */
+/**
+ * Adds objects to the session or, with CKA_TOKEN, to all members.
+ *
+ * If a member does not confirm them, this rejects with `members-down`, but the stored objects stay. Other
+ * clients can find a key as soon as one member has it, so deleting it would lose what they have encrypted.
+ */
 export async function addObjects(
   { hsm, keys, device }: Hsm,
   session: Session,
@@ -80,13 +85,7 @@ export async function addObjects(
     const missed = await hsm.commit(() => {
       for (const each of stored) vault.put('key', each.handle, each);
     });
-    if (missed.length === 0) return;
-    for (const { handle } of stored)
-      audit.write('DELETE_KEY', { user, key: handle, details: { notAcknowledged: missed } });
-    await hsm.commit(() => {
-      for (const { handle } of stored) vault.remove('key', handle);
-    });
-    throw membersDown(missed);
+    if (missed.length > 0) throw unconfirmed(missed);
   } catch (error) {
     for (const { handle } of temporary) session.objects.delete(handle);
     throw error;
@@ -214,7 +213,7 @@ async function recordExport(
   const missed = await hsm.commit(() => {
     if (isToStore) hsm.vault.put('export', id, { receipt });
   });
-  if (missed.length > 0) throw membersDown(missed);
+  if (missed.length > 0) throw unconfirmed(missed);
   return receipt;
 }
 

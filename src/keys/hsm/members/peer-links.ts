@@ -26,6 +26,8 @@ import {
 } from '../protocol/peer-messages.ts';
 
 const HANDSHAKE_MS = 10_000;
+/** The deadline for all changes that a member lacks when it connects. */
+const CATCH_UP_MS = 10_000;
 /**
  * A client waits 10 seconds by default. This is shorter, so that the client learns that a member is down,
  * instead of giving up on this HSM too.
@@ -123,7 +125,10 @@ export class PeerLinks {
     const asked = [...this.#peers.values()].filter(({ version }) => version > OLDEST_PEER_VERSION);
     const replies = await Promise.all(
       asked.map(({ hsmId, link }) =>
-        link.call('isExclusive', {}).catch(() => Promise.reject(membersDown([hsmId]))),
+        link.call('isExclusive', {}).catch((error: Error) => {
+          link.close(error);
+          throw membersDown([hsmId]);
+        }),
       ),
     );
     return replies.some(({ isExclusive }) => isExclusive);
@@ -147,7 +152,7 @@ export class PeerLinks {
     const sends = [...this.#peers].map(async ([hsmId, peer]) => {
       if (!peer.following || !this.#isApproved(peer)) return;
       try {
-        await this.#send(peer, this.#handlers.madeSince(peer.lastSent));
+        await this.#send(peer, this.#handlers.madeSince(peer.lastSent), DEADLINE_MS);
         if (this.isLive(hsmId)) reached.add(hsmId);
       } catch (error) {
         // The member receives the missing changes when it reconnects.
@@ -311,8 +316,9 @@ export class PeerLinks {
       return;
     }
     peer.following = true;
-    const sent = this.#send(peer, this.#handlers.joining() ? [] : this.#handlers.changesMissingFrom(held));
-    const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() });
+    const missing = this.#handlers.joining() ? [] : this.#handlers.changesMissingFrom(held);
+    const sent = this.#send(peer, missing, CATCH_UP_MS);
+    const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() }, CATCH_UP_MS);
     Promise.all([sent, caughtUp]).then(
       () => {
         peer.sentAll = true;
@@ -322,8 +328,8 @@ export class PeerLinks {
   }
 
   /** Sends changes in batches that fit into frames. */
-  #send(peer: Peer, changes: readonly Change[]): Promise<unknown> {
-    const sends = batches(changes).map((batch) => peer.link.call('changes', { changes: batch }));
+  #send(peer: Peer, changes: readonly Change[], deadlineMs: number): Promise<unknown> {
+    const sends = batches(changes).map((batch) => peer.link.call('changes', { changes: batch }, deadlineMs));
     peer.lastSent = this.#ownSequence(this.#handlers.held());
     peer.stored = Promise.all([peer.stored, ...sends]);
     return peer.stored;

@@ -4,7 +4,7 @@ import { checkRenewal, keyFingerprint } from '../certificates.ts';
 import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';
 import { certificateFingerprint, identityFingerprint, parseCertificate } from '../protocol/chain.ts';
-import { HsmError, membersDown } from '../protocol/errors.ts';
+import { HsmError, unconfirmed } from '../protocol/errors.ts';
 import { MAX_PIN, modes, tamperAnswers } from '../protocol/values.ts';
 import { CODE_SIZE, formatCode } from '../unlock/code.ts';
 import { publicUnlockKey, unlockKeyOf } from '../unlock/wraps.ts';
@@ -102,7 +102,7 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
       audit.write('CONFIRM_UNLOCK_CODE', { user });
       const missed = await change({ unlockKey: hsm.cluster.unlockKey, formerUnlockKey: Buffer.alloc(0) });
       // Such a member still accepts the former code, and may have a change that restores it everywhere.
-      if (missed.length > 0) throw membersDown(missed);
+      if (missed.length > 0) throw unconfirmed(missed);
       return {};
     },
 

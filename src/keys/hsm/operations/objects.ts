@@ -29,7 +29,7 @@ import {
 import type { HsmObject } from '../objects/object.ts';
 import { changesTo, mechanismFor, newRecord, withChanges } from '../objects/rules.ts';
 import { type AttributeName, attributeName, encodeAttribute } from '../protocol/attributes.ts';
-import { HsmError, membersDown } from '../protocol/errors.ts';
+import { HsmError, unconfirmed } from '../protocol/errors.ts';
 import { schemes } from '../protocol/mechanisms.ts';
 import type { RequestOf } from '../protocol/messages.ts';
 import { keyUsages } from '../protocol/values.ts';
@@ -67,7 +67,7 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
       for (const [{ handle }, changes] of objects)
         for (const [name, value] of changes) hsm.vault.put('attribute', `${handle}/${CKA[name]}`, { value });
     });
-    if (missed.length > 0) throw membersDown(missed);
+    if (missed.length > 0) throw unconfirmed(missed);
   };
 
   return {

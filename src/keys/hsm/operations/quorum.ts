@@ -30,7 +30,6 @@ export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
         audit.write('SET_QUORUM', { user: session.user, details: { size } });
         const since = size > before.size ? Date.now() : before.since;
         const missed = await hsm.commit(() => vault.put('quorum', 'quorum', { size, since }));
-        // Clients take `members-down` to mean that nothing was changed.
         if (missed.length > 0)
           throw new HsmError(
             'refused',

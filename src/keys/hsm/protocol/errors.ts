@@ -142,6 +142,13 @@ export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
     `these members of the cluster cannot be reached: ${unreachableMembers.join(', ')}`,
   );
 
+/** The command line recognises this start of a message, and does not say that nothing was changed. */
+export const UNCONFIRMED = 'the change is stored, but these members of the cluster have not confirmed it';
+
+/** Returns the error for a change that some members missed. They receive it when they reconnect. */
+export const unconfirmed = (missed: readonly string[]): HsmError =>
+  new HsmError('members-down', `${UNCONFIRMED}: ${missed.join(', ')}`);
+
 /** The command line recognises these refusals of a wrap, and adds advice. */
 export const NEEDS_TRUSTED_KEY =
   'the key leaves only under a key that an administrator has marked as trusted';

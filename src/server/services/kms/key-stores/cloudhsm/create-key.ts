@@ -12,6 +12,7 @@ import { storeInvalidState } from '../../errors.ts';
 import { type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
 import { tooFewHsms } from '../../rules/key-stores.ts';
 import type { Connections } from './connections.ts';
+import { deleteLeftovers } from './erase-key.ts';
 import type { Login } from './login.ts';
 
 type HsmKey = ReplyOf<'generateKey'>['key'];
@@ -20,6 +21,9 @@ const USAGE = keyUsages.indexOf('kms' satisfies KeyUsage);
 
 /**
  * Generates the key and checks that the HSM reports it as never extractable. HSM errors become KMS errors.
+ *
+ * A retry never adopts the key of an earlier try. Only the reply shows that every member has a key, and an
+ * HSM that runs 0.3.0 deletes a key again if a member does not confirm it.
  */
 export async function createHsmKey(
   store: KeyStoreRecord,
@@ -30,10 +34,9 @@ export async function createHsmKey(
     const pool = await connections.pool(store);
     let begun = false;
     const key = await pool.run(async (login) => {
-      // After a lost reply the key may exist already.
-      const found = begun ? await findKey(login, keyId) : undefined;
+      if (begun) await deleteLeftovers(login, keyId);
       begun = true;
-      return found ?? (await generate(login, keyId));
+      return generate(login, keyId);
     });
     requireNeverExtractable(key);
     const { handle, lineage } = key;
@@ -47,11 +50,6 @@ export async function createHsmKey(
 
 async function generate({ connection }: Login, label: KeyId): Promise<HsmKey> {
   return (await connection.call('generateKey', { label, usage: USAGE, extractable: false })).key;
-}
-
-async function findKey({ connection }: Login, label: KeyId): Promise<HsmKey | undefined> {
-  const { keys } = await connection.call('findKeys', { label, after: '', limit: 1 });
-  return keys[0];
 }
 
 function requireNeverExtractable({ neverExtractable, owner, origin, usage }: HsmKey): void {

@@ -2,13 +2,14 @@
  * Deletes keys in the HSMs that can be reached. Material may remain in other HSMs, and remains in the backups
  * of the cluster (KMS developer guide, "Deleting KMS keys from an AWS CloudHSM key store").
  */
-import { assertDefined, parseKeyId } from '../../../../../base/ids.ts';
+import { assertDefined, type KeyId, parseKeyId } from '../../../../../base/ids.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
 import type { ErasureReceipt, HsmMaterial } from '../../backend.ts';
 import { isConnected } from '../../key-store.ts';
 import type { Keys } from '../../keys.ts';
 import type { OrphanTimer } from '../../timers.ts';
 import type { Connections } from './connections.ts';
+import type { Login } from './login.ts';
 import { readStoreReceipt } from './receipt.ts';
 import type { StoreParts } from './stores.ts';
 
@@ -58,8 +59,11 @@ export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StorePar
     return parts.rows.commit(parts.timers.dropOrphanAt(stored.value, keyId, due));
   }
   const pool = await parts.connections.pool(stored.value);
-  await pool.run(async ({ connection }) => {
-    const { keys: found } = await connection.call('findKeys', { label: keyId, after: '', limit: PAGE });
-    for (const { handle } of found) await connection.call('deleteKey', { handle });
-  });
+  await pool.run((login) => deleteLeftovers(login, id));
+}
+
+/** Deletes all keys in the HSMs that are labelled with this id. No KMS key may have the id. */
+export async function deleteLeftovers({ connection }: Login, label: KeyId): Promise<void> {
+  const { keys } = await connection.call('findKeys', { label, after: '', limit: PAGE });
+  for (const { handle } of keys) await connection.call('deleteKey', { handle });
 }

@@ -1,0 +1,49 @@
+/** CreateKey tries another HSM if one does not answer. The first may have stored a key by then. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
+import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
+import { TestKeyStore } from '../../../../support/key-store.ts';
+
+const store = new TestKeyStore();
+after(() => store.stop());
+await store.start();
+const id = await store.create();
+await store.connect(id);
+const { kms, cluster } = store;
+const [first, second] = store.hsms;
+assert.ok(first && second);
+
+const countKeys = () => Promise.all(store.hsms.map(async (hsm) => (await hsm.describe()).keys));
+
+test('after a lost reply, the HSMs have one key for the KMS key, and it works', async (t) => {
+  const { call } = HsmConnection.prototype;
+  let replies = 0;
+  const lossy: typeof call = async function (this: HsmConnection, name, request) {
+    const reply = await call.bind(this)(name, request);
+    if (name === 'generateKey' && ++replies === 1) throw new HsmError('unavailable', 'the reply was lost');
+    return reply;
+  };
+  t.mock.method(HsmConnection.prototype, 'call', lossy);
+
+  const KeyId = await store.createKey(id);
+  assert.deepEqual(await countKeys(), [1, 1]);
+  const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: Buffer.from('x') });
+  assert.equal(Buffer.from((await kms.call('Decrypt', { CiphertextBlob })).Plaintext).toString(), 'x');
+});
+
+test('while a member hangs, no KMS key is created, and what the other HSMs stored is deleted later', async () => {
+  const third = await cluster.join(first, 'hsm-third234567');
+  await cluster.pair(second, third);
+  await cluster.live(second, third.plan.hsmId);
+  const before = await countKeys();
+
+  process.kill(third.pid, 'SIGSTOP');
+  const { code } = await kms.error('CreateKey', { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: id });
+  assert.equal(code, 'CloudHsmClusterInvalidConfigurationException');
+
+  await third.kill();
+  kms.clock.time += 600_001;
+  await kms.runJobs();
+  assert.deepEqual(await countKeys(), before);
+});
