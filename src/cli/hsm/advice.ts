@@ -5,6 +5,7 @@ import { EXPIRED_AND_UNKNOWN, IS_LOCKED, NOT_PINNED, NOT_VALID_NOW } from '../..
 import {
   HsmError,
   type HsmErrorCode,
+  KEY_STAYS,
   NEEDS_TRUSTED_KEY,
   UNCONFIRMED,
   UNWRAPPED_TO_STAY,
@@ -99,8 +100,9 @@ function nextStep({ code, message }: HsmError): string | undefined {
       'This address works only on the HSM’s own machine. If you are on another, see docs/use/hsms-on-your-machine.md. ' +
       byCode.unavailable
     );
+  if (message.endsWith(KEY_STAYS)) return MISSING_MEMBER;
   if (message.startsWith(UNCONFIRMED))
-    return `A new key stays, so look for it before you create it again: lockholm hsm key list. ${MISSING_MEMBER}`;
+    return `It may have taken effect. Repeat the command when no HSM is missing. ${MISSING_MEMBER}`;
   if (message === NEEDS_TRUSTED_KEY)
     return 'To mark the wrapping key: lockholm hsm key set-attribute --filter attr.label=LABEL --name trusted --value true --user admin';
   if (message === UNWRAPPED_TO_STAY)

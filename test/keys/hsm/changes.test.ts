@@ -85,10 +85,11 @@ test('a change that a member did not acknowledge fails but stays, and the user i
   const before = await objects.find({});
   await addAbsentMember(active);
   t.mock.method(hsm.parts.peers, 'isLive', () => true);
-  for (const change of [...Object.values(changes), () => objects.pair('prime256v1', { TOKEN: true })])
+  const createPair = () => objects.pair('prime256v1', { TOKEN: true });
+  for (const [name, change] of Object.entries({ ...changes, 'a new pair': createPair }))
     await assert.rejects(change, (error: HsmError) => {
       const advice = String(adviseOnError(error, 'the HSM'));
-      assert.match(advice, /is stored, but .* have not confirmed it/);
+      assert.match(advice, /new (key|pair)/.test(name) ? /The new key stays/ : /may have taken effect/);
       assert.doesNotMatch(advice, /Nothing was changed/);
       return error.code === 'members-down';
     });

@@ -15,7 +15,13 @@ import { permit } from '../objects/rules.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
-import { HsmError, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY, unconfirmed } from '../protocol/errors.ts';
+import {
+  HsmError,
+  KEY_STAYS,
+  NEEDS_TRUSTED_KEY,
+  UNWRAPPED_TO_STAY,
+  unconfirmed,
+} from '../protocol/errors.ts';
 import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';
@@ -85,7 +91,7 @@ export async function addObjects(
     const missed = await hsm.commit(() => {
       for (const each of stored) vault.put('key', each.handle, each);
     });
-    if (missed.length > 0) throw unconfirmed(missed);
+    if (missed.length > 0) throw unconfirmed(missed, KEY_STAYS);
   } catch (error) {
     for (const { handle } of temporary) session.objects.delete(handle);
     throw error;

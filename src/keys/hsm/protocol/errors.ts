@@ -143,11 +143,13 @@ export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
   );
 
 /** The command line recognises this start of a message, and does not say that nothing was changed. */
-export const UNCONFIRMED = 'the change is stored, but these members of the cluster have not confirmed it';
+export const UNCONFIRMED = 'these members of the cluster have not confirmed the change';
+/** The end of that message, if the change added a key. */
+export const KEY_STAYS = '. The new key stays, but do not use it until every HSM has it';
 
 /** Returns the error for a change that some members missed. They receive it when they reconnect. */
-export const unconfirmed = (missed: readonly string[]): HsmError =>
-  new HsmError('members-down', `${UNCONFIRMED}: ${missed.join(', ')}`);
+export const unconfirmed = (missed: readonly string[], ending = ''): HsmError =>
+  new HsmError('members-down', `${UNCONFIRMED}: ${missed.join(', ')}${ending}`);
 
 /** The command line recognises these refusals of a wrap, and adds advice. */
 export const NEEDS_TRUSTED_KEY =

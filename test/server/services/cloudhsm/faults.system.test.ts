@@ -141,10 +141,14 @@ describe('on one server', () => {
     await waitFor('the late user', () =>
       user.login(made.id, made.hsm, { user: 'late', password: BOB.password }).catch(() => undefined),
     );
-    await waitFor('a key on both again', async () => {
+    const confirmed = handles.length;
+    const newest = await waitFor('a key on both again', async () => {
       await makeKeys(1);
-      return (await listed(made.id, made.hsm)) === handles.length || undefined;
+      return handles[confirmed];
     });
+    await hasKey(made.id, made.hsm, newest);
+    // The key of the call that the kill interrupted may stay too.
+    assert.equal(await listed(made.id, made.hsm), await listed(made.id, second));
   });
 
   test('HSMs continue to run while the front is restarted', async () => {

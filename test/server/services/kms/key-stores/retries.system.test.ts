@@ -1,9 +1,14 @@
 /** CreateKey tries another HSM if one does not answer. The first may have stored a key by then. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { newKeyId } from '../../../../../src/base/ids.ts';
 import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
 import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
-import { TestKeyStore } from '../../../../support/key-store.ts';
+import { keyUsages } from '../../../../../src/keys/hsm/protocol/values.ts';
+import { KMS_USER } from '../../../../../src/server/services/kms/key-store.ts';
+import { deleteLeftovers } from '../../../../../src/server/services/kms/key-stores/cloudhsm/erase-key.ts';
+import { ADMIN, TestCluster } from '../../../../support/hsm-cluster.ts';
+import { PASSWORD, TestKeyStore } from '../../../../support/key-store.ts';
 
 const store = new TestKeyStore();
 after(() => store.stop());
@@ -32,7 +37,7 @@ test('after a lost reply, the HSMs have one key for the KMS key, and it works', 
   assert.equal(Buffer.from((await kms.call('Decrypt', { CiphertextBlob })).Plaintext).toString(), 'x');
 });
 
-test('while a member hangs, no KMS key is created, and what the other HSMs stored is deleted later', async () => {
+test('while a member hangs, no KMS key is created, and no key is left in the other HSMs', async () => {
   const third = await cluster.join(first, 'hsm-third234567');
   await cluster.pair(second, third);
   await cluster.live(second, third.plan.hsmId);
@@ -46,4 +51,25 @@ test('while a member hangs, no KMS key is created, and what the other HSMs store
   kms.clock.time += 600_001;
   await kms.runJobs();
   assert.deepEqual(await countKeys(), before);
+});
+
+test('the deletion of leftovers leaves a key of another user alone, and accepts that one is gone already', async (t) => {
+  const cluster = new TestCluster();
+  t.after(() => cluster.remove());
+  const hsm = await cluster.active();
+  const credentials = { user: KMS_USER, password: PASSWORD };
+  await (await cluster.login(hsm, ADMIN)).call('createUser', { ...credentials, role: 1 });
+  const alice = await cluster.login(hsm);
+  const kmsUser = await cluster.login(hsm, credentials);
+  const label = newKeyId();
+  const request = { label, usage: keyUsages.indexOf('data'), extractable: false };
+  const { handle } = (await alice.call('generateKey', request)).key;
+  await alice.call('shareKey', { handle, user: KMS_USER });
+  const { key: leftover } = await kmsUser.call('generateKey', request);
+  const found = await kmsUser.call('findKeys', { label, after: '', limit: 10 });
+  await kmsUser.call('deleteKey', { handle: leftover.handle });
+  t.mock.method(kmsUser, 'call', async () => found, { times: 1 });
+
+  await deleteLeftovers(kmsUser, label);
+  assert.equal((await alice.call('describeKey', { handle })).key.label, label);
 });

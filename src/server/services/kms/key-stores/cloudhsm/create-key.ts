@@ -34,7 +34,7 @@ export async function createHsmKey(
     const pool = await connections.pool(store);
     let begun = false;
     const key = await pool.run(async (login) => {
-      if (begun) await deleteLeftovers(login, keyId);
+      if (begun) await deleteLeftovers(login.connection, keyId);
       begun = true;
       return generate(login, keyId);
     });

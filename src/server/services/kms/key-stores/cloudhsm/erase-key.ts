@@ -3,13 +3,13 @@
  * of the cluster (KMS developer guide, "Deleting KMS keys from an AWS CloudHSM key store").
  */
 import { assertDefined, type KeyId, parseKeyId } from '../../../../../base/ids.ts';
+import type { HsmConnection } from '../../../../../keys/hsm/client/connection.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
 import type { ErasureReceipt, HsmMaterial } from '../../backend.ts';
-import { isConnected } from '../../key-store.ts';
+import { isConnected, KMS_USER } from '../../key-store.ts';
 import type { Keys } from '../../keys.ts';
 import type { OrphanTimer } from '../../timers.ts';
 import type { Connections } from './connections.ts';
-import type { Login } from './login.ts';
 import { readStoreReceipt } from './receipt.ts';
 import type { StoreParts } from './stores.ts';
 
@@ -59,11 +59,15 @@ export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StorePar
     return parts.rows.commit(parts.timers.dropOrphanAt(stored.value, keyId, due));
   }
   const pool = await parts.connections.pool(stored.value);
-  await pool.run((login) => deleteLeftovers(login, id));
+  await pool.run(({ connection }) => deleteLeftovers(connection, id));
 }
 
-/** Deletes all keys in the HSMs that are labelled with this id. No KMS key may have the id. */
-export async function deleteLeftovers({ connection }: Login, label: KeyId): Promise<void> {
+/** Deletes the keys of `kmsuser` that are labelled with this id. No KMS key may have the id. */
+export async function deleteLeftovers(connection: HsmConnection, label: KeyId): Promise<void> {
   const { keys } = await connection.call('findKeys', { label, after: '', limit: PAGE });
-  for (const { handle } of keys) await connection.call('deleteKey', { handle });
+  for (const { handle } of keys.filter(({ owner }) => owner === KMS_USER))
+    await connection.call('deleteKey', { handle }).catch((error: unknown) => {
+      // An earlier try may have deleted it meanwhile.
+      if (!(error instanceof HsmError && error.code === 'not-found')) throw error;
+    });
 }
