@@ -6,6 +6,7 @@ import { DAY_MS } from '../../../../src/base/clock.ts';
 import { EngineError } from '../../../../src/keys/engine/protocol/messages.ts';
 import { granteeTable } from '../../../../src/server/services/kms/grants.ts';
 import { keyTable } from '../../../../src/server/services/kms/key.ts';
+import { externalBackend } from '../../../../src/server/services/kms/key-stores/external/backend.ts';
 import {
   destroyWhenDue,
   expireWhenDue,
@@ -15,7 +16,7 @@ import { findNamedKey } from '../../../../src/server/services/kms/operator/find-
 import { materialIdOf, OrderKeys } from '../../../../src/server/services/kms/order-keys.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, REGION, startKms } from '../../../support/kms.ts';
 import { needsOneServer } from '../../../support/one-server.ts';
-import { deleteRow } from '../../../support/rows.ts';
+import { deleteRow, overwriteRow } from '../../../support/rows.ts';
 import { FOREVER, importing, NEW } from './importing.ts';
 
 const kms = await startKms({ takesChosenIds: true });
@@ -228,4 +229,44 @@ test('a legal order states why a ciphertext is withheld', async () => {
     [{ EncryptionContext: { a: 'b' } }, /does not decrypt/],
   ] as const)
     await assert.rejects(keys.decrypt(ACCOUNT, { ...given, ...change }), reason);
+});
+
+test('a legal order never uses a key in a CloudHSM key store, and states whether it could', async () => {
+  for (const [state, reason] of [
+    ['own', /store is connected/],
+    ['discarded', /that is disconnected/],
+  ] as const) {
+    const key = { value: { origin: 'AWS_CLOUDHSM' }, store: { type: 'AWS_CLOUDHSM', credential: { state } } };
+    const keys = new OrderKeys({ keys: { get: async () => key } } as never, kms.clock);
+    const given = { KeyId, CiphertextBlob: Buffer.from(CiphertextBlob).toString('base64') };
+    await assert.rejects(keys.decrypt(ACCOUNT, given), reason);
+  }
+});
+
+test('an external key is not used outside a call, or if its store was disconnected during the call', async () => {
+  const stores = { getExternal: async () => ({ value: { state: 'DISCONNECTED' } }) };
+  const backend = externalBackend({} as never, stores as never, {} as never);
+  const material = { keyArn: KeyId, store: { id: 'cks-1' } } as never;
+  const use = { use: 'encrypt', plaintext: Plaintext, context: Buffer.of() } as const;
+  await assert.rejects(backend.use(material, use), /only a call of KMS/);
+  await assert.rejects(backend.use(material, use, {} as never), { code: 'KMSInvalidStateException' });
+});
+
+test('if a restored server destroys a primary key, its replica becomes primary and rotates', async () => {
+  const primary = await createKey({ MultiRegion: true });
+  const region = 'eu-west-1';
+  await kms.call('EnableKeyRotation', { KeyId: primary, RotationPeriodInDays: 90 });
+  await kms.call('ReplicateKey', { KeyId: primary, ReplicaRegion: region });
+  const { id, value } = await findNamedKey(primary, kms);
+  await overwriteRow(kms.rows, 'key', id, { ...value, state: 'PendingDeletion', deletionDate: 0 });
+  await destroyWhenDue(
+    { account: value.account, region: value.region, keyId: value.id },
+    kms.clock.time,
+    kms.kms,
+  );
+  await kms.passDays(91);
+  await kms.runJobs();
+  const ask = (operation: string) => kms.call(operation, { KeyId: value.id }, { region });
+  assert.equal((await ask('DescribeKey')).KeyMetadata.MultiRegionConfiguration.MultiRegionKeyType, 'PRIMARY');
+  assert.equal((await ask('ListKeyRotations')).Rotations.length, 1);
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { newKeyId } from '../../../../../src/base/ids.ts';
+import { NAME_SIZE } from '../../../../../src/keys/engine/protocol/ciphertext.ts';
 import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
 import { hsmBackend } from '../../../../../src/server/services/kms/key-stores/cloudhsm/backend.ts';
 import { markPasswordRefused } from '../../../../../src/server/services/kms/key-stores/cloudhsm/connect.ts';
@@ -108,4 +109,23 @@ test('a refused password fails the store, unless it has been disconnected or rec
     await markPasswordRefused(connected as never, new HsmError('wrong-credential', 'no'), parts as never);
     assert.equal(commit.mock.callCount(), commits);
   }
+});
+
+test('each store gets only the calls for its own key, and only that key’s ciphertexts', async () => {
+  const calls: string[] = [];
+  const pool = ({ id }: { id: string }) => {
+    const call = async (name: string, { handle }: { handle: string }) => {
+      calls.push(`${id} ${name} ${handle}`);
+      return { plaintext: Buffer.of(1), sealed: Buffer.of(2) };
+    };
+    return { run: (work: (login: object) => unknown) => work({ connection: { call } }) };
+  };
+  const backend = hsmBackend({ connections: { pool } } as never);
+  const keyIn = (n: number) =>
+    ({ store: { id: `cks-${n}` }, handle: `key-${n}`, name: Buffer.alloc(NAME_SIZE, n) }) as never;
+  const context = Buffer.of();
+  const decryption = { use: 'decrypt', ciphertext: Buffer.alloc(100, 1), context, check: false } as const;
+  await backend.reEncrypt(keyIn(1), decryption, keyIn(2), { use: 'encrypt', context }, {} as never);
+  await assert.rejects(backend.use(keyIn(2), decryption), { code: 'InvalidCiphertextException' });
+  assert.deepEqual(calls, ['cks-1 kmsDecrypt key-1', 'cks-2 kmsEncrypt key-2']);
 });

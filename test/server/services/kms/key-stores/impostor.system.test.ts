@@ -9,6 +9,7 @@ import {
   signWith,
 } from '../../../../../src/keys/hsm/certificates.ts';
 import { encodeReceipt, RECEIPT_PREFIX } from '../../../../../src/keys/hsm/protocol/receipts.ts';
+import { discardPasswordAt } from '../../../../../src/server/services/kms/key-stores/cloudhsm/discard-password.ts';
 import { readStoreReceipt } from '../../../../../src/server/services/kms/key-stores/cloudhsm/receipt.ts';
 import { ADMIN, ALICE } from '../../../../support/hsm-cluster.ts';
 import { Impostor } from '../../../../support/impostor.ts';
@@ -64,5 +65,15 @@ test('a receipt under another certificate of the CA is refused', async () => {
   assert.equal(readStoreReceipt(signed.receipt, trusted).type, 'password');
   assert.throws(() => readStoreReceipt(signed.receipt, { ...trusted, clusterId: 'cluster-other' }), {
     code: 'untrusted',
+  });
+});
+
+test('a genuine receipt about another password does not prove that KMS has discarded its own', async () => {
+  const admin = await store.cluster.login(store.hsms[0] ?? assert.fail(), ADMIN);
+  const signed = await admin.call('changePassword', ALICE);
+  const connection = { peer: admin.peer, call: async () => signed, close: () => admin.close() };
+  await assert.rejects(discardPasswordAt({ connection } as never, { credential: {} } as never), {
+    code: 'untrusted',
+    message: /about something else/,
   });
 });

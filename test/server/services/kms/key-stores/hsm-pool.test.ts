@@ -1,0 +1,77 @@
+/** How KMS spreads, repeats and ends its calls to the HSMs of a key store. The connections are stand-ins. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
+import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
+import { userRoles } from '../../../../../src/keys/hsm/protocol/values.ts';
+import { discardPasswordAtRemaining } from '../../../../../src/server/services/kms/key-stores/cloudhsm/discard-password.ts';
+import { NotConnected } from '../../../../../src/server/services/kms/key-stores/cloudhsm/failures.ts';
+import { findLogin } from '../../../../../src/server/services/kms/key-stores/cloudhsm/find-login.ts';
+import { StorePool } from '../../../../../src/server/services/kms/key-stores/cloudhsm/pool.ts';
+
+const store = { id: 'cks-1', clusterId: 'cluster-1' } as never;
+const clusters = { find: async () => ({ hsms: ['a', 'b'].map((id) => ({ id, address: id })) }) } as never;
+const busy = new HsmError('busy', 'too many calls');
+
+/** The HSMs answer logins once `accepted` resolves. */
+function openPool(t: TestContext, accepted = Promise.resolve()) {
+  const close = t.mock.fn();
+  const warn = t.mock.fn();
+  const connect = t.mock.method(HsmConnection, 'connect', async ({ address }: { address: unknown }) => ({
+    peer: { hsmId: address },
+    open: true,
+    pending: 0,
+    call: () => accepted.then(() => ({ role: userRoles.indexOf('crypto-user'), session: 1 })),
+    close,
+  }));
+  const pool = new StorePool({ store, clusters, password: 'secret', warn, refused: assert.ifError });
+  t.after(() => pool.close());
+  return { pool, connect, close, warn };
+}
+
+test('a call alternates between busy HSMs, and gives up after five tries', async (t) => {
+  const { pool } = openPool(t);
+  await turn();
+  const tried: string[] = [];
+  const call = pool.run(async ({ hsmId }) => {
+    if (tried.push(hsmId) < 10) throw busy;
+  });
+  await assert.rejects(call, busy);
+  assert.equal(tried.join(''), 'ababa');
+});
+
+test('if the store is disconnected during the last try, the caller gets that as the reason', async (t) => {
+  const { pool } = openPool(t);
+  let tries = 0;
+  const call = pool.run(async () => {
+    if (++tries === 5) pool.close();
+    throw busy;
+  });
+  await assert.rejects(call, NotConnected);
+});
+
+test('a store that is disconnected while it looks for its HSMs dials none', async (t) => {
+  const { pool, connect } = openPool(t);
+  pool.close();
+  await turn();
+  assert.equal(connect.mock.callCount(), 0);
+});
+
+test('logins that succeed after the store was disconnected are closed without a warning', async (t) => {
+  const accepted = Promise.withResolvers<void>();
+  const { pool, close, warn } = openPool(t, accepted.promise);
+  await turn();
+  pool.close();
+  accepted.resolve();
+  await turn();
+  assert.deepEqual([close.mock.callCount(), warn.mock.callCount()], [2, 0]);
+});
+
+test('a fault of the server during a login is not taken for an HSM that is down', async (t) => {
+  const fault = new RangeError('a fault of the server');
+  t.mock.method(HsmConnection, 'connect', () => Promise.reject(fault));
+  const parts = { clusters, credentials: { password: async () => 'secret' } } as never;
+  await assert.rejects(findLogin(store, parts, false), fault);
+  await assert.rejects(discardPasswordAtRemaining({ notReached: ['a'] } as never, store, parts), fault);
+});
