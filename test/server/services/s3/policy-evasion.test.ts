@@ -100,3 +100,18 @@ test('an upload under a customer key cannot name the KMS key that a policy requi
   assert.equal(status, 400);
   assert.match(text, /requires HTTP header/);
 });
+
+test('the keys of the tags that a copy inherits count as requested', async () => {
+  await bucketWithDeny('keys', 's3:PutObject', {
+    'ForAnyValue:StringEquals': { 's3:RequestObjectTagKeys': 'approved' },
+  });
+  assert.deepEqual(
+    [await copy('keys'), await copy('keys', { 'x-amz-tagging-directive': 'REPLACE' })],
+    [403, 200],
+  );
+});
+
+test('a read does not count as the creation of an object', async () => {
+  await bucketWithDeny('creation', 's3:*', { Bool: { 's3:ObjectCreationOperation': 'true' } });
+  assert.deepEqual([await copy('creation'), (await s3('GET', '/creation/a')).status], [403, 200]);
+});

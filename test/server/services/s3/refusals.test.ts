@@ -320,3 +320,33 @@ test('an object expires on the date of the rule that its size matches', async ()
 
 test('a storage check cannot be described before it is started', () =>
   assert.rejects(callUnchecked(server.data, 'DescribeStorageCheck', {}), /Nothing was checked/));
+
+test('a conditional copy of an object onto itself does not undo a change of its tags', async () => {
+  const { etag = '' } = (await send('PUT /plain/self', {}, 'text')).headers;
+  const path = `/plain/self?uploadId=${element(await call('POST /plain/self?uploads'), 'UploadId')}`;
+  await call(`PUT ${path}&partNumber=1`, { 'x-amz-copy-source': 'plain/self' });
+  await call('PUT /plain/self?tagging', {}, writeXml('Tagging', { TagSet: { Tag } }));
+  const parts = writeXml('CompleteMultipartUpload', { Part: { PartNumber: '1', ETag: etag } });
+  await refuses('ConditionalRequestConflict', `POST ${path}`, { 'If-Match': etag }, parts);
+});
+
+test('a trailer with an unknown checksum is refused, and not ignored', async () => {
+  const headers = {
+    'X-Amz-Content-Sha256': 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
+    'Content-Encoding': 'aws-chunked',
+    'x-amz-decoded-content-length': '1',
+    'x-amz-trailer': 'x-amz-checksum-adler32',
+  };
+  const body = '1\r\na\r\n0\r\nx-amz-checksum-adler32:AGIAYg==\r\n\r\n';
+  assert.match(
+    (await s3('PUT', '/plain/trailer', { headers, body })).text,
+    /x-amz-trailer header is not supported/,
+  );
+});
+
+test('a form needs a Content-Length', async () => {
+  const headers = { 'Content-Type': 'multipart/form-data; boundary=b' };
+  const body = new Blob(['--b--\r\n']).stream();
+  const reply = await fetch(`${server.endpoint}/plain`, { method: 'POST', headers, body, duplex: 'half' });
+  assert.equal(element(await reply.text(), 'Code'), 'MissingContentLength');
+});
