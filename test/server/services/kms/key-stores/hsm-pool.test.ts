@@ -68,7 +68,7 @@ test('logins that succeed after the store was disconnected are closed without a 
   assert.deepEqual([close.mock.callCount(), warn.mock.callCount()], [2, 0]);
 });
 
-test('a fault of the server during a login is not taken for an HSM that is down', async (t) => {
+test('a fault of the server during a login is not blamed on the HSM', async (t) => {
   const fault = new RangeError('a fault of the server');
   t.mock.method(HsmConnection, 'connect', () => Promise.reject(fault));
   const parts = { clusters, credentials: { password: async () => 'secret' } } as never;
