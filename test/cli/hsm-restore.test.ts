@@ -1,0 +1,143 @@
+/** What `key-store restore` and `hsm host --restore` refuse, given the backup of the vectors. */
+import assert from 'node:assert/strict';
+import { readdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import timers from 'node:timers/promises';
+import type { Command } from 'commander';
+import { decryptBytes, identitiesIn, recipientOf } from '../../src/base/crypto/age.ts';
+import { parseAccountId } from '../../src/base/ids.ts';
+import { ApiFailure } from '../../src/cli/api-client.ts';
+import { addRecoveryOptions, addRegistrationOptions } from '../../src/cli/hsm/machine/options.ts';
+import { planMachineRestore } from '../../src/cli/hsm/machine/restore.ts';
+import { registerKeyStore } from '../../src/cli/key-store.ts';
+import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
+import { tenantMachineId } from '../../src/keys/hsm-host/tenant-machine-id.ts';
+import { makeCustomerCa } from '../support/customer-ca.ts';
+import { replaceBuiltin } from '../support/replace-builtin.ts';
+import vectors from '../vectors/hsm-image.json' with { type: 'json' };
+import { assertRefused, scriptServer } from './scripted-server.ts';
+
+const { clusterId: ClusterId } = vectors;
+const account = parseAccountId('111122223333') ?? assert.fail();
+const [identity = ''] = identitiesIn(vectors.recoveryKey);
+const Recipient = await recipientOf(identity);
+const Part = Buffer.from(vectors.image, 'base64');
+const backup = checkBackup(Buffer.from((await decryptBytes(identity, Part)) ?? []), vectors.unlockCode);
+const survivor = { HsmId: 'hsm-a', State: 'ACTIVE', AvailabilityZone: 'a', EniIp: '127.0.0.1' };
+const machine = {
+  MachineId: 'other',
+  Address: 'old.test',
+  Zones: [],
+  AddedBy: `arn:aws:iam::${account}:root`,
+};
+
+/** The command `host` has the steps of `hsm host --restore`, without a running host. */
+function register(program: Command): void {
+  registerKeyStore(program);
+  addRecoveryOptions(addRegistrationOptions(program.command('host'))).action(async (options) => {
+    const folder = { data: 'data', hostId: 'own' };
+    const steps = await planMachineRestore({ ...options, data: 'data', restore: 'secrets' }, folder as never);
+    await steps.giveUp();
+    await steps.restore('127.0.0.1');
+  });
+}
+
+function setUp(t: TestContext, changes: object = {}, Machines: readonly object[] = []) {
+  const Certificates = { ClusterCertificate: backup.clusterCertificate };
+  const cluster = { ClusterId, State: 'ACTIVE', SubnetMapping: { a: 'a', b: 'b' }, Certificates, ...changes };
+  const image = { BackupId: 'backup-22222222222', Created: 0, Target: 'recovery-key', Recipient, Part };
+  const server = scriptServer(t, register, {
+    DescribeClusters: { Clusters: [cluster] },
+    DescribeCustomKeyStores: {},
+    GetHsmImage: { Image: image, KeyIds: [], NewerKeyIds: [] },
+    ListHsmMachines: { Machines },
+    TagResource: {},
+  });
+  server.write('secrets/customerCA.crt', backup.trustAnchor);
+  server.write('secrets/unlock-code.txt', vectors.unlockCode);
+  server.write('secrets/admin-password.txt', vectors.password);
+  server.write('secrets/recovery-key.txt', vectors.recoveryKey);
+  return {
+    ...server,
+    image,
+    removeSecret: (name: string) => rmSync(join(server.home, 'secrets', name), { recursive: true }),
+    restore: (...more: string[]) =>
+      server.run('key-store', 'restore', ClusterId, '--secrets', 'secrets', ...more),
+    replaceMachine: (...more: string[]) => server.run('host', '--yes', ...more),
+  };
+}
+
+test('a cluster that was never activated is not restored', async (t) => {
+  const { restore, replaceMachine } = setUp(t, { State: 'UNINITIALIZED' });
+  assertRefused(await restore(), /is UNINITIALIZED, so it has no keys/);
+  assertRefused(await replaceMachine(), /No machine of these zones had a cluster/);
+});
+
+test('a restore needs the secrets of the cluster, with its CA', async (t) => {
+  const { restore, write, removeSecret } = setUp(t, { Hsms: [survivor] });
+  write('secrets/customerCA.crt', makeCustomerCa().certificate);
+  assertRefused(await restore(), /customerCA\.crt is not the CA that \S+ has now/);
+  removeSecret('customerCA.crt');
+  assertRefused(await restore(), /does not have the secrets of/, 2);
+});
+
+test('a cluster from a tenant’s machine is not restored onto the server', async (t) => {
+  assertRefused(await setUp(t).restore(), /was on a machine of yours.*hsm host .*--restore/);
+});
+
+test('the custody report is told only of secrets that are on the machine of the server or HSMs', async (t) => {
+  const { restore, calls, removeSecret } = setUp(t, { Hsms: [survivor] });
+  const isRecorded = async (place: string): Promise<boolean> => {
+    const { stdout, stderr } = await restore('--secrets-on', place);
+    assert.equal(stdout.split('\n')[0], `The HSMs of ${ClusterId} are active.`, stderr);
+    return calls.splice(0).includes('TagResource');
+  };
+  assert.equal(await isRecorded('hsms'), true);
+  assert.equal(await isRecorded('elsewhere'), false);
+  for (const name of ['unlock-code.txt', 'admin-password.txt']) removeSecret(name);
+  assert.equal(await isRecorded('hsms'), false);
+});
+
+test('a restore tolerates a zone without a machine, but no other failure to create an HSM', async (t) => {
+  const { restore, answers } = setUp(t, { Hsms: [survivor] });
+  const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
+  answers.DescribeCustomKeyStores = { CustomKeyStores: [{ ...store, ConnectionState: 'CONNECTED' }] };
+  answers.CreateHsm = new ApiFailure(400, 'CloudHsmAccessDeniedException');
+  assertRefused(await restore(), /^lockholm: The server answered CloudHsmAccessDeniedException/m);
+  answers.CreateHsm = new ApiFailure(400, 'CloudHsmInvalidRequestException');
+  const { code, stderr } = await restore();
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /New keys need an HSM in b too/);
+});
+
+test('a lost machine is not given up without the secrets of its clusters', async (t) => {
+  const { replaceMachine, removeSecret } = setUp(t, {}, [machine]);
+  removeSecret('customerCA.crt');
+  assertRefused(await replaceMachine(), /^lockholm: \S+ is NOT restored, because secrets does not have/);
+  removeSecret('');
+  assertRefused(await replaceMachine(), /The folder secrets does not exist/);
+});
+
+test('a machine that still answers is not replaced', async (t) => {
+  let polls = 0;
+  using _ = replaceBuiltin(timers, 'setTimeout', async () => assert.ok(++polls < 1000, 'it waits for ever'));
+  const { replaceMachine } = setUp(t, {}, [{ ...machine, Connected: true }]);
+  assertRefused(await replaceMachine(), /old\.test still answers, so it is not replaced/);
+});
+
+test('a machine that was given up cannot replace another', async (t) => {
+  const own = { ...machine, MachineId: tenantMachineId(account, 'own'), GivenUp: 1 };
+  assertRefused(await setUp(t, {}, [own]).replaceMachine(), /This machine was given up/);
+});
+
+test('a hostile server cannot choose the path to which a backup is written', async (t) => {
+  const { replaceMachine, image, data } = setUp(t);
+  image.BackupId = '../planted';
+  assertRefused(await replaceMachine(), /\.\.\/planted is not the id of a backup/);
+  assert.deepEqual(readdirSync(data), []);
+});
+
+test('a cluster is not restored in a zone that the machine does not have', async (t) => {
+  assertRefused(await setUp(t).replaceMachine('--zones', 'c'), /has no subnet in the zones of this machine/);
+});

@@ -1,0 +1,70 @@
+/** The refusals of `account secure`, and of a tenant's `custody declare`. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { createIdentity, encryptToRecipient, recipientOf } from '../../src/base/crypto/age.ts';
+import { registerAccount } from '../../src/cli/account.ts';
+import { ApiFailure } from '../../src/cli/api-client.ts';
+import { registerCustody } from '../../src/cli/custody.ts';
+import { OWN_HARDWARE } from '../../src/custody/laws.ts';
+import { assertRefused, scriptServer } from './scripted-server.ts';
+
+const SECURE = ['account', 'secure', '--yes'];
+const DECLARE = ['custody', 'declare', '--endpoint-url', 'http://127.0.0.1:1'];
+const CREDENTIALS = '[default]\naws_access_key_id = OLD\naws_secret_access_key = old\n';
+const stolen = {
+  SecureAccount: new ApiFailure(400, 'StolenCredentialException'),
+  GetCheckpoint: { Account: '111122223333' },
+};
+
+test('a stolen key is not replaced if no file could store the new one', async (t) => {
+  const { run, calls } = scriptServer(t, registerAccount, stolen);
+  assertRefused(await run(...SECURE), /is in no credentials file/);
+  assert.deepEqual(calls, ['SecureAccount']);
+});
+
+test('the recovery key is used only if custodians must approve, and saved only if it decrypts', async (t) => {
+  const owner = await recipientOf(await createIdentity());
+  const { run, write, answers, openSocket } = scriptServer(t, registerAccount, {
+    ...stolen,
+    CreateAccessKey: new ApiFailure(400, 'LimitExceededException'),
+    CreateRecoveryKey: { AccessKeyId: 'NEW', EncryptedSecret: await encryptToRecipient(owner, 'new') },
+  });
+  await openSocket();
+  const file = write('credentials', CREDENTIALS);
+  const args = [...SECURE, '--identity', write('other.key', await createIdentity())];
+  assertRefused(await run(...args), /LimitExceededException/);
+  answers.CreateAccessKey = new ApiFailure(400, 'ApprovalRequiredException');
+  assertRefused(await run(...args), /other\.key has no key for the account’s recipient/);
+  assert.equal(readFileSync(file, 'utf8'), CREDENTIALS);
+});
+
+test('account secure --json lists the keys that each of its calls deactivated', async (t) => {
+  const keys = ['A', 'B'].map((AccessKeyId) => ({ AccessKeyId, UserName: 'app' }));
+  const left = [...keys];
+  const result = { IsSecured: true, Rights: [], RightsDigest: 'none', KeysToRotate: [] };
+  const { run } = scriptServer(t, registerAccount, {
+    SecureAccount: () => ({ ...result, Deactivated: left.splice(0, 1) }),
+  });
+  assert.deepEqual(JSON.parse((await run(...SECURE, '--json')).stdout), { ...result, Deactivated: keys });
+});
+
+test('a tenant cannot declare the law of a provider without naming one', async (t) => {
+  const { run } = scriptServer(t, registerCustody);
+  for (const provider of [[], ['--provider', OWN_HARDWARE]])
+    assertRefused(
+      await run(...DECLARE, '--provider-law', 'US', ...provider),
+      /needs --provider with a name/,
+      2,
+    );
+});
+
+test('a provider is declared only for exactly one machine', async (t) => {
+  const Machines: object[] = [];
+  const { run } = scriptServer(t, registerCustody, { ListHsmMachines: { Machines }, DeclareHsmMachine: {} });
+  const declare = (...more: string[]) => run(...DECLARE, '--provider', 'Hoster', ...more);
+  assertRefused(await declare(), /The account has no HSM machine/, 2);
+  Machines.push({ MachineId: 'a', Address: 'a.test' }, { MachineId: 'b', Address: 'b.test' });
+  assertRefused(await declare(), /with --machine: a \(a\.test\), b \(b\.test\)/, 2);
+  assert.deepEqual(JSON.parse((await declare('--machine', 'b.test', '--json')).stdout), { MachineId: 'b' });
+});
