@@ -242,3 +242,10 @@ test('no call asks with whom a snapshot is shared if AWS manages its key', async
     ['s1', 's1', 's1'],
   );
 });
+
+test('a Region in which most calls are denied is one gap, which points to the needed policy', async () => {
+  const { report } = await examine(({ region }) => region === FAR && refuse());
+  assert.deepEqual(reasons(report), [
+    'Most calls are denied: allow those of --print-policy, or name the allowed Regions with --region',
+  ]);
+});

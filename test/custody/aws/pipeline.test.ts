@@ -8,11 +8,12 @@ import { registerCustody } from '../../../src/cli/custody.ts';
 import { callRow } from '../../../src/custody/aws/collect/calls.ts';
 import { type AwsRequest, Recording } from '../../../src/custody/aws/collect/recording.ts';
 import { surveyAccount } from '../../../src/custody/aws/collect/survey.ts';
-import { findingKinds } from '../../../src/custody/aws/judge/findings.ts';
+import { compareReports } from '../../../src/custody/aws/judge/baseline.ts';
+import { type AwsFinding, findingKinds } from '../../../src/custody/aws/judge/findings.ts';
 import { type AwsReport, buildAwsReport, runAwsCheck } from '../../../src/custody/aws/judge/report.ts';
 import { parseSelector } from '../../../src/custody/aws/judge/selection.ts';
 import { inThisProcess } from '../../support/command-line.ts';
-import { type Answers, keyArn, OTHER, OWN, REGION, refuse } from './support.ts';
+import { type Answers, keyArn, OTHER, OWN, REGION, refuse, reportWith } from './support.ts';
 
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-aws-'));
 after(() => rmSync(cwd, { recursive: true, force: true }));
@@ -277,4 +278,20 @@ test('no refused call lets a selection pass, and unreadable tags hide no data', 
   const report = await judge(unread, { only: ['tag:data=misspelt'] });
   assert.deepEqual([report.resources.length, failing(report).public], [3, 4]);
   assert.match(report.gaps[0]?.reason ?? '', /^tag:GetResources failed/);
+});
+
+test('a baseline excuses neither new signs of the cheap way nor an earlier day of loss', async () => {
+  const report = await reportWith({});
+  const [finding = assert.fail()] = report.findings;
+  const having = (changes: Partial<AwsFinding>) => ({
+    ...report,
+    findings: [{ ...finding, text: '', ...changes }],
+  });
+  const changesOf = (was: Partial<AwsFinding>, now: Partial<AwsFinding>) =>
+    compareReports(having(was), having(now)).changes.map(({ change, text }) => `${change}: ${text}`);
+  assert.deepEqual(changesOf({ kind: 'imported' }, { kind: 'cheap-way' }), ['worse: These signs are new.']);
+  assert.deepEqual(changesOf({ due: '2030-02-01' }, { due: '2030-01-01' }), [
+    'worse: The day was 2030-02-01.',
+  ]);
+  assert.deepEqual(changesOf({ due: '2030-01-01' }, { due: '2030-02-01' }), []);
 });

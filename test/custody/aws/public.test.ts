@@ -37,3 +37,14 @@ test('no key store is offered in a partition that lacks it', () => {
   const stores = (partition: string) => remedies([partition]).flatMap(({ store }) => store ?? []);
   assert.deepEqual(['aws', 'aws-eusc', 'aws-cn'].map(stores), [['cloudhsm', 'external'], ['external'], []]);
 });
+
+test('a network limits a policy only with an operator for addresses', async () => {
+  const under = (Condition: object) =>
+    findingsOf({
+      's3:GetBucketPolicy': { Policy: JSON.stringify({ Statement: { ...allow, Condition } }) },
+      's3:GetPublicAccessBlock': block('IgnorePublicAcls'),
+    });
+  const network = { 'aws:SourceIp': '192.0.2.0/24' };
+  assert.ok(!(await under({ IpAddress: network })).includes('public'));
+  assert.deepEqual(await under({ StringEquals: network }), ['public']);
+});

@@ -12,6 +12,7 @@ import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { proxyAgent } from '../../../src/cli/proxy-agent.ts';
 import { connectToAws } from '../../../src/custody/aws/collect/connection.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { OWN, REGION } from './support.ts';
 
@@ -125,4 +126,26 @@ test('the commands that call a Lockholm server use the proxy too, except on loop
   );
   assert.match(await text(reply), /CONTAINER/);
   assert.equal(proxyAgent(new URL('https://127.0.0.1'), { HTTPS_PROXY }), undefined);
+});
+
+test('an unreadable CA bundle, or a container that returns no key, ends the sign-in', async () => {
+  const missing = { AWS_CA_BUNDLE: join(home, 'missing.pem') };
+  await assert.rejects(signIn({ ...keys, ...missing }), /missing\.pem cannot be read \(ENOENT\)/);
+  const container = { AWS_CONTAINER_CREDENTIALS_FULL_URI: 'https://aws.test/other' };
+  await assert.rejects(signIn({ ...trusting, ...container }), /answered with status 200, and no key/);
+});
+
+test('a container’s endpoint without TLS is asked without the proxy', async () => {
+  const key = { AccessKeyId: 'LOCAL', SecretAccessKey: 's', Token: 't', Expiration };
+  await using local = createServer((_request, response) => response.end(JSON.stringify(key)));
+  await once(local.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(local.address() as AddressInfo).port}/`;
+  const env = { ...trusting, HTTP_PROXY: '127.0.0.1:1', AWS_CONTAINER_CREDENTIALS_FULL_URI: url };
+  assert.equal(await signIn(env), 'LOCAL');
+});
+
+test('a blank MFA code is refused before it is sent', async () => {
+  const env = { HOME: home, AWS_CONFIG_FILE: join(home, 'config'), AWS_ENDPOINT_URL: 'http://127.0.0.1:1' };
+  const { stderr } = await lockholm(['custody', 'aws', '--profile', 'mfa'], { env, cwd: home, input: ' \n' });
+  assert.match(stderr, /needs the MFA code of device: use a terminal/);
 });
