@@ -241,3 +241,25 @@ test('a host stores a backup once all of its parts have arrived in order', async
   );
   assert.throws(() => images.read({ hsmId: 'hsm-22222222222', offset: 0 }), { code: 'not-found' });
 });
+
+test('a backup folder that cannot be written is reported without its path', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  await writeFile(join(folder.path, 'file'), '');
+  const images = new Images(
+    { kind: 'folder', folder: join(folder.path, 'file/below') },
+    new BackupFiles(folder.path),
+  );
+  const header = { clusterId: vectors.clusterId, clusterCertificate: '', wraps: [] };
+  await assert.rejects(images.copyToFolder(formatBackupHeader(header, createSecretKey(Buffer.alloc(32)))), {
+    code: 'unavailable',
+    message: 'the backup folder of its machine cannot be written (ENOTDIR)',
+  });
+});
+
+test('a spare in another version of the format is ignored', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  await writeFile(join(folder.path, 'cluster-a'), vectors.spare.file.replace('v1', 'v2'));
+  assert.equal(await new SpareImages(folder.path, Date).newerThan(undefined, 'cluster-a'), undefined);
+});

@@ -3,8 +3,11 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Field, Reader } from '../../../src/base/wire/codec.ts';
+import { pendingRequests, requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
 import { kinds } from '../../../src/keys/hsm/files/objects.ts';
 import { readSuperblock } from '../../../src/keys/hsm/files/superblock.ts';
+import { quorumOperations } from '../../../src/keys/hsm/operations/quorum.ts';
+import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import {
   MAX_REQUESTS_OF_USER,
   pendingRequest,
@@ -121,4 +124,35 @@ test('a call that could never succeed is refused at once, and needs no approval'
   assert.equal(await call('setQuorum', { size: 2 }), 'done');
   assert.equal(await call('discardPassword', {}, { ...admin, role: 'crypto-user' }), 'done');
   assert.deepEqual(quorum.list(admin, '', 100), []);
+});
+
+test('a further request is refused if all pending ones have approvals', async () => {
+  const { quorum, admin, attempt } = await withQuorum();
+  for (let i = 0; i < MAX_REQUESTS_OF_USER; i += 1)
+    quorum.approve(admin, await requestOf(attempt(`user${i}`)));
+  await assert.rejects(attempt('bob'), { code: 'full' });
+});
+
+test('a quorum is not changed beside an outdated member, and a member that missed it is named', async (t) => {
+  const active = await withQuorum();
+  const { hsm } = active;
+  const setQuorum = async (size: number) => quorumOperations(active).setQuorum({ size }, active.session);
+  const size = () => hsm.vault.get('quorum', 'quorum')?.size;
+  const outdated = t.mock.getter(hsm.parts.peers, 'outdated', () => ['hsm-old']);
+  await assert.rejects(setQuorum(1), { code: 'refused', message: /upgrade them first: hsm-old$/ });
+  assert.equal(size(), 2);
+
+  outdated.mock.restore();
+  const commit = hsm.commit.bind(hsm);
+  t.mock.method(hsm, 'commit', (...args: Parameters<typeof commit>) =>
+    commit(...args).then(() => ['hsm-away']),
+  );
+  await assert.rejects(setQuorum(1), { code: 'refused', message: /hsm-away may keep the former one/ });
+  assert.equal(size(), 1);
+  assert.deepEqual(await setQuorum(1), {}, 'the same size needs no other member');
+});
+
+test('a client finds requests neither in other errors nor on an HSM of version 0.3.0', async () => {
+  assert.equal(requestIdOf(new HsmError('refused', 'request 0123456789ab has expired')), undefined);
+  assert.deepEqual(await pendingRequests({ hasQuorums: false, call: assert.fail } as never), []);
 });
