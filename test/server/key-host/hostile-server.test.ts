@@ -5,6 +5,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
@@ -17,6 +18,7 @@ import { usersNotePath } from '../../../src/keys/seal/owner.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { nextSealPath } from '../../../src/keys/seal/server-seal.ts';
 import { connect } from '../../../src/server/key-host/connection.ts';
+import { HostedEngines } from '../../../src/server/key-host/hosted-engines.ts';
 import {
   CONTROL_IDENTITY,
   keyHostMessages,
@@ -320,4 +322,19 @@ test('the sandbox of the front treats the pre-shared key as it does a seal', () 
   const { secrets, needs } = frontPlan(loadSettings({ flags, env: {}, cwd: '/' }));
   assert.ok(secrets.includes(flags.keyHostKey));
   assert.ok(needs.every(({ path }) => path !== flags.keyHostKey));
+});
+
+test('a key host has at most 64 sessions', async () => {
+  using host = await startHost();
+  for (let i = 0; i < 64; i += 1) await openLink(host);
+  await assert.rejects(openLink(host), { code: /^(unavailable|ECONNRESET)$/ });
+  assert.equal(host.running().listener.sessions.length, 64);
+});
+
+test('a connection to an engine is closed if no server has asked for it', () => {
+  const socket = new PassThrough();
+  const startEngines = ({ onPair }: Parameters<KeyBackend['startEngines']>[0]) =>
+    onPair('fast', socket as never, 0);
+  new HostedEngines({ startEngines } as KeyBackend, () => undefined, assert.fail);
+  assert.equal(socket.destroyed, true);
 });

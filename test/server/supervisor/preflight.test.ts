@@ -1,11 +1,16 @@
 /** The folders and files with which a server, a node or a key host refuses to start. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import fs, { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
+import { openDataFolder } from '../../../src/base/files/data-folder.ts';
+import { hsmsPath } from '../../../src/keys/hsm-host/files.ts';
+import { requireSealFolder } from '../../../src/keys/seal/create.ts';
 import { lockPartialFolder } from '../../../src/server/backup/restore/partial-folder.ts';
+import { nodeName } from '../../../src/server/front/node-name.ts';
 import { serveKeys } from '../../../src/server/key-host/serve.ts';
+import { connectToStore } from '../../../src/server/platform/database/postgres/connect.ts';
 import { loadSettings, type Settings } from '../../../src/server/settings/settings.ts';
 import {
   checkEveryStart,
@@ -14,6 +19,7 @@ import {
   requireTlsFiles,
   requireWholeFolder,
 } from '../../../src/server/supervisor/preflight.ts';
+import { failingWith, replaceBuiltin } from '../../support/replace-builtin.ts';
 
 const parent = mkdtempSync(join(tmpdir(), 'lockholm-preflight-'));
 after(() => rmSync(parent, { recursive: true }));
@@ -78,4 +84,49 @@ test('one restore at a time fills a folder, whose parent must exist', () => {
   using _first = lockPartialFolder(data);
   assert.throws(() => lockPartialFolder(data), /another restore/);
   assert.throws(() => lockPartialFolder(join(data, 'below')), /its parent must exist/);
+});
+
+test('a key host refuses the data folder of a server or of HSMs', async () => {
+  for (const partOf of [(data: string) => join(data, 'journal'), hsmsPath]) {
+    const settings = settingsWith([]);
+    await openDataFolder(settings.data);
+    mkdirSync(partOf(settings.data), { mode: 0o700 });
+    await assert.rejects(
+      serveKeys(settings, () => assert.fail('it has started')),
+      { code: 'foreign', message: /of a server or of HSMs/ },
+    );
+  }
+});
+
+test('a data folder that cannot be entered does not count as an empty one', async () => {
+  const settings = settingsWith([]);
+  mkdirSync(settings.data);
+  chmodSync(settings.data, 0o750);
+  // Root can enter every folder, so the refusal is simulated.
+  using _ = replaceBuiltin(fs, 'existsSync', (path: string) => path === settings.data);
+  await assert.rejects(checkEveryStart(settings), { code: 'permissions' });
+});
+
+test('a damaged name of the node is refused', async () => {
+  await assert.rejects(nodeName(settingsWith(['data/node']).data), {
+    code: 'foreign',
+    message: /does not contain the name of a node/,
+  });
+});
+
+test('a folder in which no seal can be created is refused with the reason', () => {
+  for (const [code, reason] of Object.entries({
+    EROFS: /is on a read-only file system/,
+    EACCES: /is not writable by user/,
+  })) {
+    using _ = replaceBuiltin(fs, 'accessSync', failingWith(code));
+    assert.throws(() => requireSealFolder(join(parent, 'seal')), reason);
+  }
+});
+
+test('a missing password file is reported before the database is asked', async () => {
+  await assert.rejects(
+    connectToStore('postgres://user@localhost/lockholm', join(parent, 'password'), () => assert.fail()),
+    { code: 'unavailable', message: /a file for the database cannot be read: ENOENT/ },
+  );
 });
