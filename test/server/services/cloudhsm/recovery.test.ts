@@ -1,11 +1,15 @@
 /** The refusals of the calls that give up and restore HSMs. The cluster and the repository are stand-ins. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { HsmError } from '../../../../src/keys/hsm/protocol/errors.ts';
 import {
   getHsmImage,
   giveUpHsm,
   restoreHsm,
 } from '../../../../src/server/services/cloudhsm/machines/recovery.ts';
+import { createHsm } from '../../../../src/server/services/cloudhsm/operations/create-hsm.ts';
+import { giveUpHsmHost } from '../../../../src/server/services/cloudhsm/operator/give-up-hsm-host.ts';
+import { MAX_HSMS } from '../../../../src/server/services/cloudhsm/rules/new-cluster.ts';
 
 const cluster = {
   id: 'cluster-1',
@@ -54,4 +58,74 @@ test('a restore needs an activated cluster without HSMs, and one of its zones', 
     [{}, /no subnet in elsewhere/],
   ] as const)
     await assert.rejects(run(restoreHsm, { AvailabilityZone: 'elsewhere' }, changed), { code, message });
+});
+
+interface Situation {
+  readonly cluster?: object;
+  readonly image?: object;
+  readonly backup?: object;
+  readonly callAt?: () => Promise<object>;
+}
+
+/** Adds an HSM on a connected machine with a recovery key, in an account that has reached its limit. */
+async function add({ bind }: Pick<typeof giveUpHsm, 'bind'> | typeof createHsm, given: Situation) {
+  const machine = { machine: 'host', machineId: 'm', options: {}, backupTarget: { kind: 'recovery-key' } };
+  const cloudHsm = {
+    host: { forZone: () => machine, find: () => machine, state: () => 'active', callAt: given.callAt },
+    images: { newestOf: () => given.image },
+    backups: { get: async () => given.backup && { value: given.backup }, newestReady: async () => undefined },
+    clusters: { counted: async () => ({ hsms: MAX_HSMS }) },
+  };
+  const value = { ...cluster, subnets: { zone: 'subnet' }, elsewhere: 'm', ...given.cluster };
+  return bind({ ...cloudHsm, cloudHsm } as never, '').run(
+    { AvailabilityZone: 'zone', BackupId: 'backup-1' },
+    {} as never,
+    () => ({ value }),
+  );
+}
+
+test('a cluster is not restored from the backup of another', async () => {
+  const backup = { state: 'READY', clusterId: 'cluster-2' };
+  await assert.rejects(add(restoreHsm, { backup }), { code, message: /is of another cluster/ });
+});
+
+test('an image without a recovery key is sent only to a machine that backs up to the server', async () => {
+  const image = { backupId: 'backup-1', remote: { target: 'server', machine: 'm' } };
+  await assert.rejects(add(restoreHsm, { image }), { code, message: /with --backup-to-server/ });
+});
+
+test('an image under a recovery key is restored only if the machine confirms that it has it', async () => {
+  const image = { backupId: 'backup-1', remote: { target: 'recovery-key', machine: 'm' } };
+  for (const [callAt, message] of [
+    [async () => ({ exists: false }), /does not have the image/],
+    [() => Promise.reject(new HsmError('busy', 'it is busy')), /machine failed: it is busy/],
+  ] as const)
+    await assert.rejects(add(restoreHsm, { image, callAt }), { code, message });
+});
+
+test('a new HSM needs a source of keys, and must be within the limit of its account', async () => {
+  for (const [hsms, message] of [
+    [[], /neither an HSM with its keys nor a backup/],
+    [[{ state: 'DELETE_IN_PROGRESS' }], /is being made or deleted/],
+    [[{ state: 'ACTIVE' }], /which is the limit/],
+  ] as const)
+    await assert.rejects(add(createHsm, { cluster: { hsms } }), { code, message });
+});
+
+test('only an unreachable host can be given up, and a cluster with another keeps its keys', async () => {
+  const ids = ['lost', 'alive'];
+  const value = {
+    ...cluster,
+    elsewhere: 'lost',
+    machines: ids.map((id) => ({ id, names: [id] })),
+    hsms: ids.map((machine) => ({ machine })),
+  };
+  const operation = giveUpHsmHost({
+    clusters: { everywhere: () => [{ value }] },
+    host: { remote: [{ machineId: 'alive' }] },
+    images: { newestOf: () => undefined },
+  } as never);
+  const giveUp = async (Host: string) => operation.run({ Host, DryRun: true }, {} as never, null);
+  for (const name of ['alive', 'unknown']) await assert.rejects(giveUp(name), { code: 'NotFoundException' });
+  assert.match(JSON.stringify(await giveUp('lost')), /keeps its keys on other machines/);
 });
