@@ -33,7 +33,11 @@ async function listed(given?: Given): Promise<readonly string[]> {
   return (await theftReport(theft ?? assert.fail())).remaining.map(({ name }) => name);
 }
 
-function addInRegion(table: 'hsm-cluster' | 'volume', id: string, more: object): Promise<void> {
+function addInRegion(
+  table: 'hsm-cluster' | 'volume' | 'snapshot' | 'key-store',
+  id: string,
+  more: object,
+): Promise<void> {
   const value = { id, account: ACCOUNT, region: REGION, created: nextDay(), tags: [], ...more };
   return overwriteRow(rows, table, `${ACCOUNT}/${REGION}/${id}`, value);
 }
@@ -179,4 +183,48 @@ test('a cluster that was once unattended is listed, although no backup shows tha
       ['once-unattended'],
     );
   }
+});
+
+test('a new snapshot under stolen material is listed, but not one under a new or unknown key', async () => {
+  const newDataKey = async () => {
+    const { Arn, CurrentKeyMaterialId } = (await kms.call('CreateKey')).KeyMetadata;
+    return { keyArn: Arn, materialId: CurrentKeyMaterialId };
+  };
+  const stolen = await newDataKey();
+  await steal();
+  await secure();
+  const unknown = { ...stolen, keyArn: stolen.keyArn.replace(ACCOUNT, OTHER_ACCOUNT) };
+  for (const [pool, dataKey] of Object.entries({ stolen, unknown, fresh: await newDataKey() }))
+    await addInRegion('snapshot', `snap-${pool}`, { pool, dataKey, state: 'completed', earlier: [] });
+  const { theft } = await Collector.open(sourcesOf(kms));
+  const { remaining } = await theftReport(theft ?? assert.fail());
+  const snapshots = remaining.filter(({ name }) => name.startsWith('snap-'));
+  assert.deepEqual(
+    snapshots.map(({ name }) => name),
+    ['snap-stolen'],
+  );
+  assert.match(String(snapshots[0]?.steps), /^aws ec2 copy-snapshot .* --kms-key-id NEW_KEY/);
+});
+
+test('the list of an account has only its own proxies, and key stores with a stolen password', async () => {
+  for (const account of [ACCOUNT, OTHER_ACCOUNT]) {
+    const credentials = [{ accessKeyId: `proxy-${account}`, created: 0 }];
+    await overwriteRow(rows, 'xks-proxy', `${account}/${REGION}/a`, {
+      account,
+      region: REGION,
+      name: 'a',
+      keys: [],
+      credentials,
+    });
+  }
+  for (const [name, credential] of Object.entries({
+    'cks-stolen': { state: 'own', since: 0 },
+    'cks-renewed': { state: 'own', since: nextDay() },
+    'cks-disconnected': { state: 'none', since: 0 },
+  }))
+    await addInRegion('key-store', name, { name, credential });
+  assert.deepEqual(
+    (await listed()).filter((name) => /^(proxy|cks)-/.test(name)),
+    [`proxy-${ACCOUNT}`, 'cks-stolen'],
+  );
 });

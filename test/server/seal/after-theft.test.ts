@@ -1,0 +1,67 @@
+/** The steps after a theft, if they come too early or are repeated. */
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
+import { requireRecipient } from '../../../src/server/platform/service/custodians/recipients.ts';
+import { connectionKeyRenewer } from '../../../src/server/services/ec2/renewal.ts';
+import {
+  createRecoveryKey,
+  secureAccount,
+} from '../../../src/server/services/lockholm/theft/secure-account.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import { ignore, memoryRows } from '../backup/in-memory.ts';
+
+const account = '111122223333';
+const code = 'ValidationException';
+
+/** The theft is reported at time 2, and the rotation is at time 3. No call may change anything. */
+async function setUp(secured?: number) {
+  const rows = memoryRows();
+  await overwriteRow(rows, 'account', account, { id: account, created: 1, secured });
+  await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 5 });
+  await rows.commit(await reportTheft(rows, 2));
+  if (secured !== undefined) await recordStolenSealEnded(rows, async () => ({ rotated: 3 }));
+  const call = {
+    account,
+    caller: { type: 'Root', accessKeyId: 'key' },
+    record: {},
+    commit: () => assert.fail('it commits'),
+  };
+  return async ({ bind }: Pick<typeof secureAccount, 'bind'>) =>
+    bind({ rows, clock: Date } as never, '').run({}, call as never, () => undefined);
+}
+
+test('an account cannot be secured while the stolen seal is in use', async () => {
+  const run = await setUp();
+  for (const operation of [createRecoveryKey, secureAccount])
+    await assert.rejects(run(operation), { code, message: /stolen seal is still in use/ });
+});
+
+test('a secured account gets no recovery key, and securing it again ends no session', async () => {
+  const run = await setUp(4);
+  await assert.rejects(run(createRecoveryKey), { code, message: /secured already/ });
+  assert.partialDeepStrictEqual(await run(secureAccount), { IsSecured: true });
+});
+
+test('a mistyped recipient for new root keys is refused', async () => {
+  await assert.rejects(requireRecipient(`age1${'q'.repeat(58)}`), { code, message: /not an age recipient/ });
+});
+
+test('a repeated renewal does not cut off a volume again, but the next theft does', async (t) => {
+  const attachment = { state: 'attached', keyHolders: [], sealGeneration: 2 };
+  const stored = { id: 'row', version: 1, value: { id: 'vol-1', account, region: 'us-east-1', attachment } };
+  const commit = t.mock.fn(ignore);
+  const parts = { events: { begin: () => ({ time: 1 }), commit }, wakeJobs: ignore };
+  for (const [sealGeneration, commits] of [
+    [2, 0],
+    [3, 1],
+  ]) {
+    await connectionKeyRenewer.renew(
+      stored as never,
+      { isStolen: true, sealGeneration } as never,
+      parts as never,
+    );
+    assert.equal(commit.mock.callCount(), commits);
+  }
+});
