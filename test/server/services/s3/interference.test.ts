@@ -227,14 +227,12 @@ test('a rekey of one name leaves the uploads of longer names alone', async () =>
   assert.equal(await keyOf('/exact/key2'), undefined);
 });
 
-test('a rekey moves an object whose root key has been replaced, once', async (t) => {
+test('a rekey moves an object whose root key has been replaced, once', async () => {
   await send('PUT', '/rooted');
   await send('PUT', '/rooted/key', 'text');
   const moved = async () =>
     element((await send('POST', `/rooted?rekey&marker=${AT_VERSIONS}`)).xml, 'Rekeyed');
   assert.equal(await moved(), '0');
   await roots.renew(ACCOUNT, 2);
-  // The bucket's data key under the old root would stay in use for a second.
-  t.mock.property(shared, 'keys', shared.keys.withoutSharedDataKeys());
   assert.deepEqual([await moved(), await moved()], ['1', '0']);
 });

@@ -116,7 +116,8 @@ export class ObjectKeys {
     context: EncryptionContext,
   ): Promise<RootWrap> {
     const make = () => this.#roots.generate(account, context);
-    const { plaintext, wrapped, root } = await this.#shared.get(account, binding.bucket, make);
+    const scope = { account, bucket: binding.bucket, root: await this.#roots.current(account) };
+    const { plaintext, wrapped, root } = await this.#shared.get(scope, make);
     const objectKey = base64(key.wrap(plaintext, binding));
     return { by: 's3-root', dataKey: wrapped, objectKey, of: 'bucket', ...(root !== undefined && { root }) };
   }

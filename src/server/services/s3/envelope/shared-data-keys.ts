@@ -15,17 +15,28 @@ export interface SharedDataKey extends Pick<WrappedDataKey, 'root'> {
   readonly wrapped: string;
 }
 
+/** What the objects that share a data key have in common. */
+interface Scope {
+  /** Another account may soon own a bucket of the same name. */
+  readonly account: AccountId;
+  readonly bucket: string;
+  /** The account's current root. A thief may have the one that it replaced. */
+  readonly root: string | undefined;
+}
+
 /** Caches one data key per bucket, and erases it after LIFE_MS. */
 export class SharedDataKeys {
   readonly #keys = new Map<string, Promise<SharedDataKey>>();
 
   /**
    * Returns the data key of a bucket. If none is cached, it calls `generate` and takes ownership of the
-   * result. The cache key includes the account, because another account may soon own a bucket of the same
-   * name.
+   * result.
    */
-  get(account: AccountId, bucket: string, generate: () => Promise<WrappedDataKey>): Promise<SharedDataKey> {
-    const name = `${account}/${bucket}`;
+  get(
+    { account, bucket, root = '' }: Scope,
+    generate: () => Promise<WrappedDataKey>,
+  ): Promise<SharedDataKey> {
+    const name = `${account}/${bucket}/${root}`;
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
     const made = this.#generate(name, generate);
