@@ -13,7 +13,7 @@ import { startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { HmacAuthenticator, whileRotating } from '../database/hmac-authenticator.ts';
 import { journalSuite } from './journal-suite.ts';
-import { authenticator, emptyDatabase, FENCE } from './postgres.ts';
+import { authenticator, corrupt, emptyDatabase, everything, FENCE, number } from './postgres.ts';
 import { ACCOUNT, collect, event } from './sample.ts';
 
 await requirePrograms('postgres');
@@ -22,15 +22,6 @@ after(() => postgres.destroy());
 const url = await postgres.createDatabase();
 
 const ids = (events: readonly { readonly id: string }[]) => events.map(({ id }) => id);
-const corrupt = { name: 'JournalError', code: 'corrupt' };
-const everything = {
-  account: ACCOUNT,
-  from: 0,
-  to: 1e9,
-  since: -Infinity,
-  until: Infinity,
-  newestFirst: true,
-};
 const row = (id: string) => ({ table: 'setting', id, version: 1, content: Buffer.of(1), mac: Buffer.of(1) });
 async function entriesOf(journal: ServerJournal) {
   await journal.catchUp();
@@ -40,12 +31,6 @@ const alarmsOf = async (journal: ServerJournal) =>
   (await entriesOf(journal))
     .map(entryFacts)
     .flatMap(({ name, additionalEventData }) => (name === 'JournalTampered' ? [additionalEventData] : []));
-/** Appends one event, and gives it a block of its own. */
-async function number(journal: ServerJournal, next = event()) {
-  await journal.append(next);
-  await journal.catchUp();
-  return next;
-}
 
 journalSuite('a journal in PostgreSQL', async (t) => {
   const { store, journalStore } = await emptyDatabase(t, url);
@@ -208,41 +193,6 @@ describe('a writer of the database', () => {
       await assert.rejects(collect(journal.read(0)), corrupt);
       await assert.rejects(collect(journal.readAccount(everything)), corrupt);
     });
-
-  it('cannot drop a segment unnoticed', async (t) => {
-    const { database, journalStore, open } = await emptyDatabase(t, url);
-    const [writer, behind] = [await open(), await open()];
-    await number(writer);
-    await database.query('DROP TABLE lockholm.log_block_0');
-    await assert.rejects(collect(writer.read(0)), corrupt);
-    await assert.rejects(collect(writer.readAccount(everything)), corrupt);
-    await assert.rejects(behind.catchUp(), corrupt);
-    assert(behind.tamperedAt > 0);
-    // After a restart of the database, a node checks this in a transaction, which it then commits.
-    assert.equal(await database.transaction((inside) => behind.isContinuedBy(journalStore(inside))), false);
-  });
-
-  it('cannot drop the index of a segment unnoticed', async (t) => {
-    const { database, open } = await emptyDatabase(t, url);
-    const journal = await open();
-    await number(journal);
-    await database.query('DROP TABLE lockholm.log_account_0');
-    await assert.rejects(collect(journal.readAccount(everything)), corrupt);
-    assert(journal.tamperedAt > 0);
-  });
-
-  it('cannot drop a segment unnoticed just before it is read', async (t) => {
-    const { database, open } = await emptyDatabase(t, url);
-    const reader = await open({
-      async query(sql, values) {
-        if (JSON.stringify(sql).includes('log_block_0'))
-          await database.query('DROP TABLE lockholm.log_block_0');
-        return database.query(sql, values);
-      },
-    });
-    await number(await open());
-    await assert.rejects(reader.catchUp(), corrupt);
-  });
 
   it('cannot alter, remove or put back the head, or mix two histories', async (t) => {
     const { database, open } = await emptyDatabase(t, url);

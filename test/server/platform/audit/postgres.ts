@@ -1,6 +1,7 @@
 /** Journals on one database, as several nodes have them. */
 
 import type { TestContext } from 'node:test';
+import type { ServerJournal } from '../../../../src/server/platform/audit/contract.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { BlockJournal } from '../../../../src/server/platform/audit/journal/journal.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
@@ -9,7 +10,7 @@ import type { Database, Queryable } from '../../../../src/server/platform/databa
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import type { LogAuthenticator } from '../../../../src/server/platform/database/rows-contract.ts';
 import { HmacAuthenticator } from '../database/hmac-authenticator.ts';
-import { NODE } from './sample.ts';
+import { ACCOUNT, event, NODE } from './sample.ts';
 
 export const authenticator = new HmacAuthenticator('journal');
 /** Once this row exists, no journal appends. */
@@ -42,4 +43,21 @@ export async function emptyDatabase(t: TestContext, url: string) {
     return journal;
   };
   return { store, database: store.database, clock, closing, create, open, journalStore };
+}
+
+export const corrupt = { name: 'JournalError', code: 'corrupt' };
+export const everything = {
+  account: ACCOUNT,
+  from: 0,
+  to: 1e9,
+  since: -Infinity,
+  until: Infinity,
+  newestFirst: true,
+};
+
+/** Appends one event, and gives it a block of its own. */
+export async function number(journal: ServerJournal, next = event()) {
+  await journal.append(next);
+  await journal.catchUp();
+  return next;
 }
