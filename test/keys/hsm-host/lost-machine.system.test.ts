@@ -16,7 +16,7 @@ import { callOperator, callUnchecked } from '../../../src/cli/operator-client.ts
 import { allPages } from '../../../src/cli/task.ts';
 import { formatCode } from '../../../src/keys/hsm/unlock/code.ts';
 import { temporaryFolder } from '../../server/operator/node.ts';
-import { sealWhen } from '../../server/seal/commands.ts';
+import { awaitRotation } from '../../server/seal/commands.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';
@@ -176,7 +176,7 @@ test('a key that was seconds old outlasts a move to a bucket and a rotation, and
   await Promise.all([server.stop(), shell('server-home', `lockholm backup init ${bucket.join(' ')}`)]);
   server = await start(bucket);
   await callUnchecked(data, 'RotateSeal', {});
-  await sealWhen(data, ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await awaitRotation(data, 2);
   await waitFor(
     'the image',
     async () => (await shop.call(own, 'GetHsmImage', { ClusterId: clusterId })).Image,

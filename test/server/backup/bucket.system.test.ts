@@ -26,7 +26,7 @@ import { blockOf, ebsClient } from '../../support/ebs.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { startFaultyProxy, usualFaults } from '../../support/faulty-proxy.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { sealWhen } from '../seal/commands.ts';
+import { awaitRotation } from '../seal/commands.ts';
 import { cipherOf, startSite, survivesDisasters, until } from './site.ts';
 
 await requirePrograms('weed');
@@ -189,7 +189,7 @@ test('a restore needs only the bucket and a seal, here with a quorum, and a dril
 test('after a rotation of the seal the repository continues, and earlier points need the earlier seal', async () => {
   const at = new Date(await site.saved()).toISOString();
   await callUnchecked(path('drill'), 'RotateSeal', {});
-  await sealWhen(path('drill'), ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await awaitRotation(path('drill'), 2);
   // The front now listens on another port.
   await site.use('drill');
   await site.saved();

@@ -21,7 +21,7 @@ import { objectTable } from '../../../src/server/services/s3/model/rows.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { bucketFlags, startSeaweedFs } from '../../support/buckets.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { sealWhen } from '../seal/commands.ts';
+import { awaitRotation } from '../seal/commands.ts';
 import { cipherOf, filesIn, startSite } from './site.ts';
 
 await requirePrograms('weed');
@@ -73,7 +73,7 @@ for (const place of ['folder', 'bucket'])
       await site.use('data');
     }
     await callOperator(path('data'), 'RotateSeal', {});
-    await sealWhen(path('data'), ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+    await awaitRotation(path('data'), 2);
     await site.use('data');
     await assert.rejects(site.operator('PruneBackup'), /object files\/\w+.*nothing is pruned/);
     const { damage, losses } = await verifyBucket(backup, cipherOf(path('seal')));

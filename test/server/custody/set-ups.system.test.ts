@@ -25,7 +25,7 @@ import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { rounds, seeded } from '../../support/random.ts';
 import { startProcess } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
-import { sealWhen, sendShares, twoOfThree } from '../seal/commands.ts';
+import { awaitRotation, sendShares, twoOfThree } from '../seal/commands.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { Attacker, type Loot } from './loot.ts';
 
@@ -188,7 +188,7 @@ async function requireQuorum(data: string, seal: string): Promise<void> {
   await sendShares(data, 'ana', 'ben');
   await callOperator(data, 'RemoveSealSlot', { Id: 'file' });
   await callOperator(data, 'RotateSeal', {});
-  await sealWhen(data, ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await awaitRotation(data, 2);
   await rm(`${seal}.generation-1`);
 }
 type World = Awaited<ReturnType<typeof arrange>>;

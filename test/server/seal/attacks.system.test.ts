@@ -18,9 +18,9 @@ import { NbdClient } from '../../support/nbd-client.ts';
 import { type Site, startSite, until } from '../backup/site.ts';
 import { openStage, underKey } from '../orders/stage.ts';
 import { startVolumeSite } from '../services/ebs/site.ts';
-import { sealWhen } from './commands.ts';
+import { awaitRotation } from './commands.ts';
 
-const rotated = (data: string) => sealWhen(data, ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+const rotated = (data: string) => awaitRotation(data, 2);
 
 /** Leaves the seal as a crash does that follows the first step of a rotation. */
 async function beginRotation(path: string): Promise<void> {

@@ -33,6 +33,15 @@ export async function sealWhen(data: string, holds: (state: SealState) => unknow
   }
 }
 
+/** Waits until the server serves with this generation of the seal. Its socket answers before its API does. */
+export async function awaitRotation(data: string, generation: number): Promise<SealState> {
+  for (; ; await delay(50)) {
+    const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+    if (status === undefined || status.Endpoint === '') continue;
+    if (status.SealState.Generation === generation && !status.SealState.Rotating) return status.SealState;
+  }
+}
+
 export async function sendShares(data: string, ...names: readonly string[]): Promise<void> {
   const state = await sealWhen(data, () => true);
   for (const name of names) await callOperator(data, 'Unseal', { Share: await shareOf(name, state) });

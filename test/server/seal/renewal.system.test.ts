@@ -17,7 +17,7 @@ import { element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { until } from '../backup/site.ts';
 import { startVolumeSite } from '../services/ebs/site.ts';
-import { sealWhen } from './commands.ts';
+import { awaitRotation } from './commands.ts';
 
 const site = await startVolumeSite();
 after(() => site[Symbol.asyncDispose]());
@@ -121,7 +121,7 @@ test('the custody report has each root as a material of its own', async () => {
 test('a renewal that cannot finish is reported, survives a kill, and renews nothing twice', async () => {
   renameSync(path('repo'), path('away'));
   await site.operator('RotateSeal');
-  await sealWhen(data, ({ Generation, Rotating }) => Generation === 3 && !Rotating);
+  await awaitRotation(data, 3);
   assert.match(await run('admin', 'domain', 'show'), /not complete: .*cannot be backed up/s);
   await site.server().kill();
   renameSync(path('away'), path('repo'));

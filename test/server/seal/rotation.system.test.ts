@@ -22,7 +22,7 @@ import { approvedRequest, establishCustodians, runFile } from '../../support/cus
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { allowLoneSnapshots } from '../../support/server.ts';
 import { startSite, until } from '../backup/site.ts';
-import { sealWhen } from './commands.ts';
+import { awaitRotation, sealWhen } from './commands.ts';
 
 allowLoneSnapshots();
 
@@ -267,7 +267,7 @@ test('the authority of --tls auto is restored after a rotation', async () => {
   await using own = await startSite();
   await own.use('data', 'repo', { args: ['--tls', 'auto'] });
   await own.operator('RotateSeal');
-  await sealWhen(own.path('data'), ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await awaitRotation(own.path('data'), 2);
   await own.operator('PruneBackup');
   await own.server().stop();
   copyFileSync(own.path('data/tls/ca.pem'), own.path('ca.pem'));

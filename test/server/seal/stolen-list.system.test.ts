@@ -11,7 +11,7 @@ import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { kmsClient } from '../../system/clients/environment.ts';
 import { startSite } from '../backup/site.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
-import { sealWhen } from './commands.ts';
+import { awaitRotation } from './commands.ts';
 
 await fileNeedsOneServer('restarts the server');
 
@@ -35,7 +35,7 @@ test('an unattended cluster with its key and password is listed, and the authori
   const withTls = { args: ['--tls', 'auto'] };
   await site.use('data', 'repo', withTls);
   await callOperator(data, 'RotateSeal', { Stolen: true });
-  await sealWhen(data, ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await awaitRotation(data, 2);
 
   const names = (await remainingIn(data)).map(({ name }) => name);
   for (const name of ['certificate authority', id, store, arn]) assert.ok(names.includes(name), name);

@@ -16,7 +16,7 @@ import { establishCustodians, runApproved } from '../../../support/custodians.ts
 import { startFaultyProxy } from '../../../support/faulty-proxy.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { startSite, until } from '../../backup/site.ts';
-import { sealWhen } from '../../seal/commands.ts';
+import { awaitRotation } from '../../seal/commands.ts';
 
 await requirePrograms('age', 'tar');
 const store = await startLockholmStore();
@@ -72,7 +72,7 @@ test('objects are readable after `rekey` and `storage erase`, without their earl
 
 test('after a rotation of the seal and a restart, the server still owns its prefix', async () => {
   await site.operator('RotateSeal');
-  await sealWhen(path('data'), ({ Generation, Rotating }) => Generation === 2 && !Rotating);
+  await awaitRotation(path('data'), 2);
   await site.use('data');
   await site.saved();
   await assertReadable();
