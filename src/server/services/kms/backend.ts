@@ -166,10 +166,14 @@ export interface NewHsmMaterial {
 /** A custom key store on a cluster of HSMs. Rejects with ServiceError. */
 export interface StoreBackend extends KeyBackend<HsmMaterial> {
   /**
-   * Generates a key that never leaves the HSMs. If a reply is lost, the internal retry reuses the key already
-   * created.
+   * Generates a key that never leaves the HSMs. If a reply is lost, a retry generates another. It first
+   * deletes the earlier one, unless the caller chose the id.
    */
-  create(store: KeyStoreRecord, keyId: KeyId): Promise<NewHsmMaterial>;
+  create(
+    store: KeyStoreRecord,
+    keyId: KeyId,
+    options?: { readonly isIdChosen: boolean },
+  ): Promise<NewHsmMaterial>;
   /** Returns `length` random bytes, 1 to 1,024, from an HSM. */
   random(store: KeyStoreRecord, length: number): Promise<Uint8Array>;
   /** Seals the password with which the store will log in. */

@@ -102,7 +102,9 @@ export async function newKeyInStore(
   const id = traits.id ?? newKeyId(false);
   // Schedule the cleanup first, in case the key is created in the HSMs but its row is never committed.
   await kms.rows.commit(kms.timers.dropOrphanAt(store.value, id, when.time + ORPHAN_MS));
-  const { materialId, handle, lineage } = await kms.storeBackend.create(store.value, id);
+  const { materialId, handle, lineage } = await kms.storeBackend.create(store.value, id, {
+    isIdChosen: traits.id !== undefined,
+  });
   const record: KeyRecord = {
     id,
     ...traits,

@@ -1,11 +1,11 @@
 /** CreateKey tries another HSM if one does not answer. The first may have stored a key by then. */
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
-import { newKeyId } from '../../../../../src/base/ids.ts';
+import { after, type TestContext, test } from 'node:test';
+import { newKeyId, parseKeyId } from '../../../../../src/base/ids.ts';
 import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
 import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
 import { keyUsages } from '../../../../../src/keys/hsm/protocol/values.ts';
-import { KMS_USER } from '../../../../../src/server/services/kms/key-store.ts';
+import { KMS_USER, keyStoreTable } from '../../../../../src/server/services/kms/key-store.ts';
 import { deleteLeftovers } from '../../../../../src/server/services/kms/key-stores/cloudhsm/erase-key.ts';
 import { ADMIN, TestCluster } from '../../../../support/hsm-cluster.ts';
 import { PASSWORD, TestKeyStore } from '../../../../support/key-store.ts';
@@ -21,7 +21,7 @@ assert.ok(first && second);
 
 const countKeys = () => Promise.all(store.hsms.map(async (hsm) => (await hsm.describe()).keys));
 
-test('after a lost reply, the HSMs have one key for the KMS key, and it works', async (t) => {
+function loseNextReply(t: TestContext): void {
   const { call } = HsmConnection.prototype;
   let replies = 0;
   const lossy: typeof call = async function (this: HsmConnection, name, request) {
@@ -30,11 +30,23 @@ test('after a lost reply, the HSMs have one key for the KMS key, and it works', 
     return reply;
   };
   t.mock.method(HsmConnection.prototype, 'call', lossy);
+}
 
+test('after a lost reply, the HSMs have one key for the KMS key, and it works', async (t) => {
+  loseNextReply(t);
   const KeyId = await store.createKey(id);
   assert.deepEqual(await countKeys(), [1, 1]);
   const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: Buffer.from('x') });
   assert.equal(Buffer.from((await kms.call('Decrypt', { CiphertextBlob })).Plaintext).toString(), 'x');
+});
+
+test('a retry does not delete the key of a rival call that chose the same id', async (t) => {
+  const KeyId = await store.createKey(id);
+  const [stored] = await kms.rows.scan(keyStoreTable, '', { limit: 1 });
+  assert.ok(stored);
+  loseNextReply(t);
+  await kms.kms.storeBackend.create(stored.value, parseKeyId(KeyId) ?? assert.fail(), { isIdChosen: true });
+  assert.ok((await kms.call('Encrypt', { KeyId, Plaintext: Buffer.from('x') })).CiphertextBlob);
 });
 
 test('while a member hangs, no KMS key is created, and no key is left in the other HSMs', async () => {

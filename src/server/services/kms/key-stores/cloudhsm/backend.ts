@@ -58,7 +58,7 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
       });
     },
     destroy: (material) => eraseKey(material, connections, warn),
-    create: (store, keyId) => createHsmKey(store, keyId, connections),
+    create: (store, keyId, options) => createHsmKey(store, keyId, connections, options),
     async random(store, length) {
       try {
         const pool = await connections.pool(store);

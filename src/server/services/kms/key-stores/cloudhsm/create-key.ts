@@ -29,12 +29,14 @@ export async function createHsmKey(
   store: KeyStoreRecord,
   keyId: KeyId,
   connections: Connections,
+  { isIdChosen } = { isIdChosen: false },
 ): Promise<NewHsmMaterial> {
   try {
     const pool = await connections.pool(store);
     let begun = false;
     const key = await pool.run(async (login) => {
-      if (begun) await deleteLeftovers(login.connection, keyId);
+      // With `--dev`, a concurrent call may have chosen the same id, and its key has the same label.
+      if (begun && !isIdChosen) await deleteLeftovers(login.connection, keyId);
       begun = true;
       return generate(login, keyId);
     });
