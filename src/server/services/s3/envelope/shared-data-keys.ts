@@ -15,7 +15,7 @@ export interface SharedDataKey extends Pick<WrappedDataKey, 'root'> {
   readonly wrapped: string;
 }
 
-/** What the objects that share a data key have in common. */
+/** Objects share a data key only if they have the same scope. */
 interface Scope {
   /** Another account may soon own a bucket of the same name. */
   readonly account: AccountId;
