@@ -114,12 +114,14 @@ describe('on one server', () => {
     const bob = await user.login(made.id, second, BOB);
     const handles: string[] = [];
     let refusals = 0;
+    let unconfirmed = 0;
     const makeKeys = async (count: number) => {
       for (let i = 0; i < count; i += 1)
         await bob.call('generateKey', KEY).then(
           ({ key }) => handles.push(key.handle),
-          (error: { code: string }) => {
+          (error: { code: string; message: string }) => {
             assert.equal(error.code, 'members-down');
+            if (error.message.includes('The new key stays')) unconfirmed += 1;
             refusals += 1;
           },
         );
@@ -147,8 +149,8 @@ describe('on one server', () => {
       return handles[confirmed];
     });
     await hasKey(made.id, made.hsm, newest);
-    // The key of the call that the kill interrupted may stay too.
-    assert.equal(await listed(made.id, made.hsm), await listed(made.id, second));
+    for (const hsm of [made.hsm, second])
+      assert.equal(await listed(made.id, hsm), handles.length + unconfirmed);
   });
 
   test('HSMs continue to run while the front is restarted', async () => {
