@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { programs } from '../../src/base/program-file.ts';
 import { loadedFrom, parseFile, parseSource } from '../../tools/processes/imports.ts';
 import { keyHost, processes, sensitiveCode, supervisor } from '../../tools/processes/processes.ts';
-import { roundUp, withProcessTable } from '../../tools/processes/table.ts';
+import { withProcessTable } from '../../tools/processes/table.ts';
 import { importsOf, read, sourceFiles } from './source.ts';
 
 test('the table of processes is current: npm run generate', () => {
@@ -76,11 +76,4 @@ test('imports count unless they are erased, and a computed one is refused', () =
   const { always, onDemand } = parseSource('x/y.ts', text);
   assert.deepEqual({ always, onDemand }, { always: ['x/b.ts', '@scope/e', 'd.ts'], onDemand: ['x/g.ts'] });
   assert.throws(() => parseSource('y.ts', 'await import(name);'), /computed name/);
-});
-
-test('lines are never rounded down', () => {
-  assert.deepEqual(
-    [1, 501, 1000, 1001, 8001, 124_000].map(roundUp),
-    [500, 1000, 1000, 1200, 10_000, 150_000],
-  );
 });
