@@ -1,5 +1,6 @@
 /** Compiles policies into matchers, so that evaluating a request involves no parsing of policies. */
 
+import type { ConditionValues } from '../base/aws/call.ts';
 import type { StepBudget } from '../base/scheduling/step-budget.ts';
 import type { Condition, PolicyDocument, Statement, Values } from './document.ts';
 import { type Comparison, operatorNamed } from './operators.ts';
@@ -162,6 +163,7 @@ const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
 
 /** Whether a condition of a statement holds. All of them must. */
 type ConditionTest = (evaluation: Evaluation) => boolean;
+type Found = NonNullable<ConditionValues>;
 
 export function compileCondition(
   { operator: name, key: keyName, values }: Condition,
@@ -181,7 +183,13 @@ export function compileCondition(
   }
   const comparisons = values.map((value) => operator.compile(value, variables));
   const { negated, quantifier, ifExists } = operator;
-  const matchesOne = (value: string, evaluation: Evaluation): boolean => {
+  const matchesName = (name: string, evaluation: Evaluation): boolean =>
+    comparisons.some((compare) => {
+      evaluation.budget.spend(VALUE_STEPS + name.length);
+      return compare(name, evaluation);
+    });
+  const matchesOne = (value: string, { otherNames }: Found, evaluation: Evaluation): boolean => {
+    if (otherNames?.some((name) => matchesName(name, evaluation))) return !negated;
     let unresolved = false;
     for (const compare of comparisons) {
       evaluation.budget.spend(VALUE_STEPS + value.length);
@@ -199,16 +207,16 @@ export function compileCondition(
       const found = valuesOfKey(key, evaluation);
       if (found === undefined || found.length === 0) return ifExists || negated;
       return needsAll
-        ? found.every((value) => matchesOne(value, evaluation))
-        : found.some((value) => matchesOne(value, evaluation));
+        ? found.every((value) => matchesOne(value, found, evaluation))
+        : found.some((value) => matchesOne(value, found, evaluation));
     };
   }
   return (evaluation) => {
-    const found = valuesOfKey(key, evaluation) ?? [];
+    const found: Found = valuesOfKey(key, evaluation) ?? [];
     // An empty set always satisfies ForAllValues and never ForAnyValue, even with IfExists.
     if (found.every((value) => value === '')) return quantifier === 'ForAllValues';
     return quantifier === 'ForAllValues'
-      ? found.every((value) => matchesOne(value, evaluation))
-      : found.some((value) => matchesOne(value, evaluation));
+      ? found.every((value) => matchesOne(value, found, evaluation))
+      : found.some((value) => matchesOne(value, found, evaluation));
   };
 }

@@ -202,9 +202,12 @@ export interface Call<Change = unknown> {
 /**
  * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted`
  * are the default of a parameter that the request left out: `Null` finds the key absent, and other operators
- * compare them.
+ * compare them. A single value can have `otherNames`, such as the alias by which the request named a key: a
+ * value in a policy then matches if it matches any of the names.
  */
-export type ConditionValues = (readonly string[] & { readonly isOmitted?: true }) | undefined;
+export type ConditionValues =
+  | (readonly string[] & { readonly isOmitted?: true; readonly otherNames?: readonly string[] })
+  | undefined;
 
 /**
  * Which principal a grant of a KMS key names: the caller itself, the role or user that its session was

@@ -7,7 +7,6 @@
  * its own, so that a client without credentials cannot fill the disk.
  */
 
-import { randomUUID } from 'node:crypto';
 import type { Target } from '../../../base/aws/call.ts';
 import type { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
@@ -23,6 +22,7 @@ import { CallMemory } from './call-memory.ts';
 import { Counters } from './counters.ts';
 import { tooManyEvents, toServiceError } from './errors.ts';
 import { eventFacts } from './event-facts.ts';
+import { internalFacts } from './internal-call.ts';
 import { type Admission, partyOf } from './journal-budget.ts';
 import { atLimitOf } from './limits.ts';
 import type { CallObserver, InternalRequest, PipelineParts } from './pipeline-parts.ts';
@@ -103,13 +103,9 @@ export class Pipeline {
    * Runs an internal call, which skips only authentication, and returns its raw output. Rejects with
    * ServiceError.
    */
-  invoke({ input, ...request }: InternalRequest): Promise<unknown> {
-    const { bound, caller } = request;
-    // CloudTrail shows the calling service instead of an address and a user agent.
-    const from = caller.invokedBy ?? bound.service.eventSource;
-    const time = this.#parts.clock.now();
-    const common = { requestId: randomUUID(), time, isInternal: true };
-    const facts = { sourceIp: from, userAgent: from, tlsVersion: NEWEST_TLS, ...request, ...common };
+  invoke(request: InternalRequest): Promise<unknown> {
+    const { input } = request;
+    const facts = { tlsVersion: NEWEST_TLS, ...internalFacts(request, this.#parts.clock.now()) };
     return this.#perform(new PipelineCall(facts, this.#commit), {
       read: () => this.catchUp()?.then(() => input) ?? input,
       encode: (output) => output,

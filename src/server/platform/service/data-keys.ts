@@ -58,6 +58,13 @@ const SERVICE_NAMES = ['SecretARN', 'PARAMETER_ARN'];
 export const isServiceContext = (context: EncryptionContext): boolean =>
   Object.keys(context).some((name) => name.startsWith('aws:') || SERVICE_NAMES.includes(name));
 
+/** Returns the input of the call of GenerateDataKey that `DataKeys` makes. */
+export const dataKeyRequest = (key: string, context: EncryptionContext) => ({
+  KeyId: key,
+  KeySpec: 'AES_256',
+  EncryptionContext: context,
+});
+
 const NO_AAD = Buffer.alloc(0);
 
 /**
@@ -147,7 +154,6 @@ export class DataKeys {
       throw new TypeError(
         'the context must identify the resource, under a name that isServiceContext accepts',
       );
-    const input = { KeyId: key, KeySpec: 'AES_256', EncryptionContext: context };
-    return (await this.#invoke('GenerateDataKey', call, input)) as Generated;
+    return (await this.#invoke('GenerateDataKey', call, dataKeyRequest(key, context))) as Generated;
   }
 }

@@ -4,6 +4,7 @@ import type { Caller, Service } from '../../../base/aws/call.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { AwsJson } from '../api/aws-json.ts';
 import { AwsQuery, type QueryService } from '../api/aws-query/protocol.ts';
+import { findResource } from '../api/internal-call.ts';
 import { NEWEST_TLS, type Pipeline } from '../api/pipeline.ts';
 import type { Protocol } from '../api/protocol.ts';
 import { RpcV2Cbor } from '../api/rpc-v2-cbor/protocol.ts';
@@ -100,18 +101,22 @@ export class ServiceHost {
     // The journal caches callers by object identity, so each is marked once.
     const callers = new WeakMap<Caller, Caller>();
     const mark = (caller: Caller): Caller => Object.freeze({ ...caller, invokedBy });
-    const invoke: Platform['invoke'] = (service, [operation, input], { caller, region, tlsVersion }) =>
-      pipeline.invoke({
-        bound: this.operation(service, operation),
-        caller: callers.getOrInsertComputed(caller, mark),
-        region,
-        tlsVersion,
-        input,
-      });
+    const requestOf = (
+      ...[service, [operation, input], { caller, region, tlsVersion }]: Parameters<Platform['invoke']>
+    ) => ({
+      bound: this.operation(service, operation),
+      caller: callers.getOrInsertComputed(caller, mark),
+      region,
+      tlsVersion,
+      input,
+    });
+    const invoke: Platform['invoke'] = (...request) => pipeline.invoke(requestOf(...request));
     return {
       ...shared,
       services,
       invoke,
+      findResource: (...request) =>
+        findResource(requestOf(...request), shared.clock.now(), shared.authorizer),
       events: serviceEvents(invokedBy, events),
       // Data keys never cross the client's connection, so policies that require TLS must not refuse them.
       dataKeys: new DataKeys((operation, { caller, region }, input) =>

@@ -124,6 +124,11 @@ export interface Platform extends SharedPlatform {
     request: OperationRequest,
     call: Pick<Call, 'caller' | 'region' | 'tlsVersion'>,
   ): Promise<unknown>;
+  /**
+   * Returns the ARN of the resource that `invoke` would act on, or undefined if it is missing or the caller
+   * lacks the permission. The operation does not run.
+   */
+  findResource(...request: Parameters<Platform['invoke']>): Promise<string | undefined>;
   /** Starts another of `services` if necessary, and returns the result of its `start`. */
   use<Started>(service: {
     readonly name: string;

@@ -26,7 +26,7 @@ import { isBlocked, policyReach } from './model/buckets/public-access.ts';
 import { isPublicObject } from './model/buckets/public-object.ts';
 import { customerKeyReply } from './model/customer-key.ts';
 import type { EarlyReply } from './model/early-reply.ts';
-import { encryptionReply } from './model/encryption.ts';
+import { chooseEncryption, encryptionReply } from './model/encryption.ts';
 import { findUpload } from './model/multipart/uploads.ts';
 import { bucketArn, type ObjectName, objectArn } from './model/names.ts';
 import { ObjectReads } from './model/object-reads.ts';
@@ -77,6 +77,7 @@ interface Resolved {
   readonly s3: S3;
   readonly bucket: StoredBucket | undefined;
   readonly from: StoredBucket | undefined;
+  readonly choice?: S3Target['choice'];
   readonly refused?: ReadonlyMap<ObjectName, ServiceError>;
   readonly may: S3Target['may'];
   readonly mayFrom?: NonNullable<S3Target['mayFrom']>;
@@ -110,6 +111,8 @@ function behaviourOf(
       // No bucket policy opens S3 Control to anonymous callers or other accounts.
       if (row.on === 'account' && (account !== named || call.caller.type === 'Anonymous'))
         throw accessDenied('Access Denied');
+      const encryption = row.asked?.(input.input);
+      const choice = encryption && found && chooseEncryption(encryption, found, key, call as S3Call, s3);
       const requestConditions = conditionsOf(
         input.request,
         async (header) => {
@@ -124,7 +127,8 @@ function behaviourOf(
           tags: row.tags?.(input.input),
           bucketTags: row.bucketTags?.(input.input),
           removedBucketTags: row.removedBucketTags?.(input.input),
-          location: row.location?.(input.input),
+          location: row.location?.(input.input, call as S3Call),
+          kmsKey: choice?.requestedKey,
           encryption: row.encryption?.(input.input),
         }),
       );
@@ -162,7 +166,10 @@ function behaviourOf(
       if (source === undefined) {
         const missing = found && (await knownMissing(row, asked, found, call as S3Call, s3));
         const read: Target = missing ? { ...target, needsNoPermission: true } : target;
-        return { resolved: { s3, bucket: found, from: undefined, may, missing }, targets: [read, ...needed] };
+        return {
+          resolved: { s3, bucket: found, from: undefined, choice, may, missing },
+          targets: [read, ...needed],
+        };
       }
       const from = await requireBucket({ anyRegion: true }, source, call as S3Call, s3);
       const read = objectArn(source.bucket, source.key);
@@ -180,6 +187,7 @@ function behaviourOf(
           s3,
           bucket: found,
           from,
+          choice,
           may,
           mayFrom: (wanted) => isAllowed(call as S3Call, { ...copied, action: wanted }, s3),
         },

@@ -19,9 +19,14 @@ export const translateKmsErrors =
     try {
       return await invoke(...request);
     } catch (error) {
-      throw error instanceof ServiceError ? translated(error) : error;
+      return throwTranslated(error);
     }
   };
+
+/** Throws the error that S3 returns for one of KMS. */
+export function throwTranslated(error: unknown): never {
+  throw error instanceof ServiceError ? translated(error) : error;
+}
 
 /** Anonymous callers can never use KMS, regardless of the key policy. */
 const needsSignature = () =>

@@ -1,7 +1,9 @@
+import type { ConditionValues } from '../../../base/aws/call.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { ReplyStream } from '../../platform/api/protocol.ts';
 import type { XmlElement } from '../../platform/api/rest-xml/xml.ts';
 import type { effects, S3Action } from './model/effects.ts';
+import type { RequestedEncryption } from './model/encryption.ts';
 import type { ObjectName } from './model/names.ts';
 import type { ObjectLock } from './model/rows.ts';
 import type { S3, S3Call, S3Target, SupportedHeaders } from './model/s3.ts';
@@ -60,8 +62,10 @@ export interface S3Operation<Input = unknown> {
   objects?(input: Input): readonly ObjectName[];
   /** The lock that the request sets. */
   lock?(input: Input): ObjectLock | undefined;
-  /** The Region that the request asks for. */
-  location?(input: Input): string | undefined;
+  /** The values of `s3:LocationConstraint`. */
+  location?(input: Input, call: S3Call): ConditionValues;
+  /** The encryption that the request asks for, if it creates an object or an upload. See `S3Target.choice`. */
+  asked?(input: Input): RequestedEncryption | undefined;
   /** The encryption requested in the body, expressed as the equivalent upload headers. */
   encryption?(input: Input): Readonly<Record<string, string>>;
   /** The tags that the request puts on an object. */

@@ -6,16 +6,18 @@ import { freeSpace } from '../../../base/files/disk-space.ts';
 import { HOME_REGION } from '../../../base/ids.ts';
 import { LruCache, MIB } from '../../../base/lru-cache.ts';
 import { bucketDomains } from '../../platform/api/bucket-host.ts';
+import { NEWEST_TLS } from '../../platform/api/pipeline.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
 import { hasDeletion } from '../../platform/database/feed-listeners.ts';
+import { dataKeyRequest } from '../../platform/service/data-keys.ts';
 import type { ServiceContent } from '../../platform/service/definition.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { DiskReserve, forRowsOnly } from './content/disk-reserve.ts';
 import { AlteredObject } from './envelope/object-errors.ts';
 import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
-import { translateKmsErrors } from './kms-errors.ts';
+import { throwTranslated, translateKmsErrors } from './kms-errors.ts';
 import { startLifecycleRunner } from './model/lifecycle/lifecycle-runner.ts';
 import { startUploadExpiry } from './model/multipart/abandoned-uploads.ts';
 import { partTable } from './model/multipart/upload-rows.ts';
@@ -119,6 +121,14 @@ export async function startS3(platform: Platform) {
       toArns: (policy) => toPrincipalArns(directory, policy),
     },
     keys,
+    findKeyArn: ({ caller, region }, key, context) =>
+      platform
+        .findResource('kms', ['GenerateDataKey', dataKeyRequest(key, context)], {
+          caller,
+          region,
+          tlsVersion: NEWEST_TLS,
+        })
+        .catch(throwTranslated),
     content: store,
     partLists: new LruCache({ bytes: 16 * MIB, sizeOf: ({ parts }) => parts.length * PART_BYTES }),
     reclaimer,

@@ -87,7 +87,8 @@ export async function principalId(directory: Directory, arn: string): Promise<st
     return first === path ? `${account}:${path}` : undefined;
   if (service === 'sts' && kind === 'assumed-role') {
     const role = session === '' || more.length > 0 ? undefined : await directory.find(account, 'role', first);
-    return role && `${role.value.id}:${session}`;
+    // Roles are found in any case, but `kms:GranteePrincipal` must see the one spelling that policies use.
+    return role && sessionArn(role.value, session) === arn ? `${role.value.id}:${session}` : undefined;
   }
   if (service !== 'iam' || (kind !== 'user' && kind !== 'role')) return undefined;
   const found = await directory.find(account, kind, path.slice(path.lastIndexOf('/') + 1));

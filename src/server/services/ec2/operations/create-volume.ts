@@ -89,7 +89,11 @@ async function plan(input: CreateVolumeRequest, call: ServiceCall, ec2: Ec2, act
     if (keyId !== undefined) keyArn ??= resolveKey(ec2, call, keyId);
     return keyArn;
   };
-  const keys = { 'ec2:encrypted': keyId !== undefined, 'ec2:kmskeyid': findKeyArn };
+  // Only a caller who is authorised learns why the key cannot be resolved: `run` gets the same rejection.
+  const keys = {
+    'ec2:encrypted': keyId !== undefined,
+    'ec2:kmskeyid': () => findKeyArn().catch(() => keyId),
+  };
   return {
     resolved: () => ({ planned, source, findKeyArn }),
     targets: [

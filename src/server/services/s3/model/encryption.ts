@@ -8,12 +8,13 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument, notImplemented } from '../errors.ts';
 import { customerKeyHeaders, hasCustomerKey } from './customer-key.ts';
-import { CONTEXT_KEY } from './names.ts';
-import type { BucketEncryption, ObjectRow } from './rows.ts';
-import type { SupportedHeaders } from './s3.ts';
+import { bucketArn, CONTEXT_KEY, objectArn } from './names.ts';
+import { RequestedKey } from './requested-key.ts';
+import type { BucketEncryption, ObjectRow, StoredBucket } from './rows.ts';
+import type { S3, S3Call, SupportedHeaders } from './s3.ts';
 
 const SSE = 'x-amz-server-side-encryption';
-const KEY_ID = `${SSE}-aws-kms-key-id`;
+export const KEY_ID = `${SSE}-aws-kms-key-id`;
 const CONTEXT = `${SSE}-context`;
 const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
 /** Two layers: the outer one is under the S3 root. */
@@ -43,11 +44,37 @@ export interface RequestedEncryption {
   readonly bucketKey?: boolean;
 }
 
-/** Returns the requested encryption, falling back on the bucket's default. */
-export function chooseEncryption(asked: RequestedEncryption, byDefault: BucketEncryption): ObjectEncryption {
-  const bucketKey = asked.bucketKey ?? byDefault.bucketKey ?? false;
-  return { ...(asked.encryption ?? byDefault), bucketKey };
+/** How new content is encrypted. */
+export interface EncryptionChoice {
+  readonly encryption: ObjectEncryption;
+  readonly context: Context | undefined;
+  /** Present if a request writes under a KMS key. */
+  readonly requestedKey?: RequestedKey | undefined;
 }
+
+/** Returns the requested encryption of the object `key`, falling back on the bucket's default. */
+export function chooseEncryption(
+  asked: RequestedEncryption,
+  bucket: StoredBucket,
+  key: string,
+  call: S3Call,
+  s3: Pick<S3, 'findKeyArn'>,
+): EncryptionChoice {
+  const { context } = asked;
+  const byDefault = bucket.value.encryption;
+  const bucketKey = asked.bucketKey ?? byDefault.bucketKey ?? false;
+  const encryption = { ...(asked.encryption ?? byDefault), bucketKey };
+  if (encryption.algorithm === 'AES256' || encryption.algorithm === 'SSE-C') return { encryption, context };
+  const name = encryption.key ?? MANAGED_KEY;
+  const isOmitted = asked.encryption === undefined || encryption.key === undefined;
+  const arn = usesBucketKey(encryption) ? bucketArn(bucket.id) : objectArn(bucket.id, key);
+  const resolve = () => s3.findKeyArn(call, name, { ...context, [CONTEXT_KEY]: arn });
+  return { encryption, context, requestedKey: new RequestedKey(name, isOmitted, resolve) };
+}
+
+/** S3 ignores bucket keys under DSSE-KMS. */
+export const usesBucketKey = ({ algorithm, bucketKey }: ObjectEncryption): boolean =>
+  bucketKey === true && algorithm !== DSSE;
 
 export const MANAGED_KEY = 'alias/aws/s3';
 

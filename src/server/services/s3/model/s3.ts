@@ -1,6 +1,7 @@
 /** The call, the target and the dependencies that an S3 operation receives. */
 
 import type { Call } from '../../../../base/aws/call.ts';
+import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import type { Clock } from '../../../../base/clock.ts';
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { Region } from '../../../../base/ids.ts';
@@ -14,6 +15,7 @@ import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
 import type { EarlyReply } from './early-reply.ts';
 import type { S3Action } from './effects.ts';
+import type { EncryptionChoice } from './encryption.ts';
 import type { ObjectName } from './names.ts';
 import type { ObjectReads } from './object-reads.ts';
 import type { StoredBucket } from './rows.ts';
@@ -45,6 +47,8 @@ export interface S3 {
     toArns(policy: string): Promise<string>;
   };
   readonly keys: ObjectKeys;
+  /** Returns the ARN of the key that `key` names, or undefined unless the caller may get data keys from it. */
+  findKeyArn(call: S3Call, key: string, context: EncryptionContext): Promise<string | undefined>;
   readonly content: ContentStore;
   /** Recently read part lists, by bucket, key and generation. */
   readonly partLists: LruCache<PartList>;
@@ -79,6 +83,8 @@ export interface S3Target {
   readonly bucket: StoredBucket | undefined;
   /** Present if the response may start before the operation ends. */
   readonly early?: EarlyReply | undefined;
+  /** Present if the operation declares `asked`. */
+  readonly choice?: EncryptionChoice | undefined;
   /** The bucket that is copied from. */
   readonly from?: StoredBucket | undefined;
   /** For a batch operation, the objects for which the caller lacks permission. */

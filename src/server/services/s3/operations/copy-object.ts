@@ -6,7 +6,6 @@ import { checksumXml } from '../model/checks.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import { customerKeyReply } from '../model/customer-key.ts';
 import {
-  chooseEncryption,
   contextReply,
   encryptionHeaders,
   encryptionReply,
@@ -100,6 +99,7 @@ export const copyObject = operation<Input>('CopyObject', {
     'x-amz-copy-source': `${source.bucket}/${source.key}`,
     ...(encryption && { 'x-amz-server-side-encryption': encryption.algorithm }),
   }),
+  asked: ({ asked }) => asked,
   lock: ({ lock }) => lock,
   alsoNeeds: ({ lock, tags, conditions }) => [
     ...lockActions(lock),
@@ -111,7 +111,8 @@ export const copyObject = operation<Input>('CopyObject', {
     const { asked, conditions, lock } = input;
     const bucket = assertDefined(target.bucket, 'bucket');
     checkLockable(bucket.value.lock, lock, call.time);
-    const encryption = chooseEncryption(asked, bucket.value.encryption);
+    const choice = assertDefined(target.choice, 'encryption');
+    const { encryption } = choice;
     const { source, content } = await openSource(input.source, target.from, call, s3);
     try {
       const { size, wrap } = source.row.value;
@@ -138,8 +139,7 @@ export const copyObject = operation<Input>('CopyObject', {
           payload,
           checks: {},
           ...(isAlgorithm(checksum) && { checksum }),
-          encryption,
-          context: asked.context,
+          ...choice,
           beforeLargeBody: async (newWrap) =>
             target.early?.offer(
               [

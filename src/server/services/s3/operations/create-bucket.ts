@@ -55,7 +55,11 @@ export const createBucket = operation<Input>('CreateBucket', {
       ...(tags && { tags: parseTagList(tags, bucketTagLimit) }),
     };
   },
-  location: ({ location }) => location,
+  location: ({ location }, call) =>
+    Object.assign(
+      [regionNamedBy(location, call)],
+      location === undefined ? ({ isOmitted: true } as const) : { otherNames: [location] },
+    ),
   bucketTags: ({ tags }) => tags,
   alsoNeeds: ({ isLockable, tags, ownership }) => [
     ...(ownership === undefined ? [] : (['s3:PutBucketOwnershipControls'] as const)),
@@ -118,8 +122,7 @@ const hasSettings = (bucket: BucketRow, { isLockable, ownership, tags = {} }: In
  * call. Only a call to us-east-1 may choose another, and us-east-1 itself is not a valid constraint.
  */
 function regionOf(location: string | undefined, call: S3Call): Region {
-  const isOpen = location === undefined || location === '' || PLACEHOLDER_REGIONS.includes(location);
-  const text = isOpen ? call.region : location === 'EU' ? 'eu-west-1' : location;
+  const text = regionNamedBy(location, call);
   const region = parseRegion(text);
   if (
     region === undefined ||
@@ -129,6 +132,12 @@ function regionOf(location: string | undefined, call: S3Call): Region {
     throw wrongLocation(text, call.region === FIRST_REGION);
   }
   return region;
+}
+
+/** Returns the Region in which a request would create its bucket, as policies see it. It may be invalid. */
+function regionNamedBy(location: string | undefined, call: S3Call): string {
+  if (location === undefined || location === '' || PLACEHOLDER_REGIONS.includes(location)) return call.region;
+  return location === 'EU' ? 'eu-west-1' : location;
 }
 
 const wrongLocation = (text: string, isAnyAllowed: boolean): RestXmlError =>

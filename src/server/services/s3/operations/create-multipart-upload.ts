@@ -4,7 +4,6 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { isAlgorithm } from '../content/digests.ts';
 import { invalidRequest } from '../errors.ts';
 import {
-  chooseEncryption,
   contextReply,
   encryptionHeaders,
   encryptionReply,
@@ -61,15 +60,16 @@ export const createMultipartUpload = operation<Input>('CreateMultipartUpload', {
   audit: ({ asked: { encryption } }) => ({
     ...(encryption && { 'x-amz-server-side-encryption': encryption.algorithm }),
   }),
+  asked: ({ asked }) => asked,
   lock: ({ lock }) => lock,
   alsoNeeds: ({ lock, kept: { tags } }) => [...lockActions(lock), ...tagActions(tags)],
   tags: ({ kept }) => kept.tags,
-  async run({ asked, kept, checksum, lock }, { name, key, bucket: found }, call, s3) {
+  async run({ asked, kept, checksum, lock }, { name, key, bucket: found, choice }, call, s3) {
     const bucket = assertDefined(found, 'bucket');
     checkLockable(bucket.value.lock, lock, call.time);
     const { context } = asked;
     const id = newUploadId(call.time);
-    const how = { encryption: chooseEncryption(asked, bucket.value.encryption), context };
+    const how = assertDefined(choice, 'encryption');
     const { objectKey, wrap } = createObjectKey(how, key, id, bucket, call, s3);
     const head = { etag: '', ...kept, ...(context && { context }) };
     const bucketKey = await bucketKeyOf(bucket, s3);

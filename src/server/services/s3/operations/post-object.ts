@@ -28,6 +28,7 @@ export const postObject = operation<Input>('PostObject', {
   }),
   audit: ({ put }) => putObject.audit?.(put) ?? {},
   alsoNeeds: ({ put }) => putObject.alsoNeeds?.(put) ?? [],
+  asked: ({ put }) => putObject.asked?.(put),
   lock: ({ put }) => putObject.lock?.(put),
   tags: ({ put }) => putObject.tags?.(put),
   async run({ put, form, address, isForwardedTls }, target, call, s3) {

@@ -3,7 +3,6 @@ import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
 import { type BodyChecks, bodyChecks, checksumHeaders, checksumReply } from '../model/checks.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
 import {
-  chooseEncryption,
   contextReply,
   encryptionHeaders,
   encryptionReply,
@@ -65,6 +64,7 @@ export const putObject = operation<Input>('PutObject', {
   audit: ({ asked: { encryption } }) => ({
     ...(encryption && { 'x-amz-server-side-encryption': encryption.algorithm }),
   }),
+  asked: ({ asked }) => asked,
   lock: ({ lock }) => lock,
   alsoNeeds: ({ lock, kept: { tags }, conditions }) => [
     ...lockActions(lock),
@@ -77,17 +77,11 @@ export const putObject = operation<Input>('PutObject', {
     const bucket = assertDefined(target.bucket, 'bucket');
     checkLockable(bucket.value.lock, lock, call.time);
     if (!isForm) requireDigest('Object', bucket.value.lock, lock, checks);
-    const encryption = chooseEncryption(asked, bucket.value.encryption);
+    const choice = assertDefined(target.choice, 'encryption');
     const existed = await existsBefore(conditions, target, s3);
-    const written = await writeObject(
-      { payload, checks, encryption, context: asked.context },
-      key,
-      bucket,
-      call,
-      s3,
-    );
+    const written = await writeObject({ payload, checks, ...choice }, key, bucket, call, s3);
     const { checksum } = written.manifest;
-    const etag = etagOf(encryption.algorithm, written.manifest);
+    const etag = etagOf(choice.encryption.algorithm, written.manifest);
     const head = { etag, ...kept, ...(asked.context && { context: asked.context }) };
     const row = await putRow({ written, head, conditions, existed, lock }, target, call, s3);
     return {

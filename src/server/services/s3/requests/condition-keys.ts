@@ -5,6 +5,8 @@
 import type { ConditionValues } from '../../../../base/aws/call.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { tagCondition, tagKeys, tagValues } from '../../../platform/auth/tag-conditions.ts';
+import { KEY_ID } from '../model/encryption.ts';
+import { keyValues, type RequestedKey } from '../model/requested-key.ts';
 import type { ObjectLock } from '../model/rows.ts';
 import type { ObjectFacts } from '../model/s3.ts';
 import type { Tags } from '../model/tags.ts';
@@ -39,7 +41,8 @@ interface Requested {
   readonly tags: Tags | undefined;
   readonly bucketTags: Tags | undefined;
   readonly removedBucketTags: readonly string[] | undefined;
-  readonly location: string | undefined;
+  readonly location: ConditionValues;
+  readonly kmsKey: RequestedKey | undefined;
   readonly encryption: Readonly<Record<string, string>> | undefined;
 }
 
@@ -66,7 +69,11 @@ export const conditionsOf =
       return [`${source.bucket}/${source.key}`];
     }
     if (header?.startsWith(ENCRYPTION) && !header.startsWith(CUSTOMER) && query.has('uploadId'))
-      return uploadHeader(header).then(listOf);
+      return uploadHeader(header).then((value) => encryptionValues(header, value));
+    if (header === KEY_ID) {
+      const { kmsKey, encryption } = requested();
+      return kmsKey?.conditionValues() ?? encryptionValues(header, encryption?.[header]);
+    }
     if (header?.startsWith(ENCRYPTION)) return listOf(requested().encryption?.[header] ?? head.get(header));
     if (header !== undefined && ANY_CASE_HEADER.test(header)) return listOf(head.get(header)?.toUpperCase());
     if (header !== undefined) return listOf(head.get(header));
@@ -77,7 +84,7 @@ export const conditionsOf =
       case REQUEST_TAG_KEYS:
         return tagKeys(requested().tags);
       case 's3:locationconstraint':
-        return listOf(requested().location);
+        return requested().location;
       default: {
         const { bucketTags: added, removedBucketTags: removed } = requested();
         // Policies see the tags of a bucket only after PutBucketAbac, which is not supported.
@@ -121,11 +128,18 @@ export const withObject =
     if (key === 's3:if-match' && ifMatch !== undefined) return [ifMatch];
     if (newTags && key === REQUEST_TAG_KEYS) return tagKeys(newTags);
     if (newTags && key.startsWith(REQUEST_TAG)) return tagValues(newTags, key.slice(REQUEST_TAG.length));
-    if (encryption && key.startsWith(`s3:${ENCRYPTION}`)) return listOf(encryption[key.slice('s3:'.length)]);
+    if (encryption && key.startsWith(`s3:${ENCRYPTION}`)) {
+      const header = key.slice('s3:'.length);
+      return encryptionValues(header, encryption[header]);
+    }
     if (key === CREATES && action !== 's3:PutObject') return undefined;
     if (!key.startsWith(EXISTING_TAG) || !SEES_TAGS.test(action)) return conditions(key);
     const valuesIn = (tags: Tags | undefined) => tagValues(tags, key.slice(EXISTING_TAG.length));
     return known ? valuesIn(known) : existing().then(valuesIn);
   };
+
+/** `value` is that of an encryption header, in which a key is named by its ARN. */
+const encryptionValues = (header: string, value: string | undefined): ConditionValues =>
+  header === KEY_ID && value !== undefined ? keyValues(value) : listOf(value);
 
 const listOf = (value: string | undefined): ConditionValues => (value === undefined ? undefined : [value]);

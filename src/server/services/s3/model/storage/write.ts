@@ -24,7 +24,14 @@ import { endStream, startStream } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
 import { type BodyChecks, checkDigests, digestsFor } from '../checks.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
-import { checkKmsSignature, contextOf, MANAGED_KEY, type ObjectEncryption } from '../encryption.ts';
+import {
+  checkKmsSignature,
+  contextOf,
+  type EncryptionChoice,
+  MANAGED_KEY,
+  type ObjectEncryption,
+  usesBucketKey,
+} from '../encryption.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../names.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
@@ -44,11 +51,6 @@ export const bodyOf = (content: Content, range: Range): Body => ({
     else for await (const batch of content.read(range)) yield* batch;
   },
 });
-
-export interface EncryptionChoice {
-  readonly encryption: ObjectEncryption;
-  readonly context: Readonly<Record<string, string>> | undefined;
-}
 
 export interface ContentToWrite extends EncryptionChoice {
   readonly payload: Body;
@@ -134,7 +136,7 @@ export const reserveSpace = async (
  * settled.
  */
 export function createObjectKey(
-  { encryption, context }: EncryptionChoice,
+  { encryption, context, requestedKey }: EncryptionChoice,
   key: string,
   generation: string,
   bucket: StoredBucket,
@@ -153,8 +155,7 @@ export function createObjectKey(
   const byRoot = (wrapped: ObjectKey) =>
     keys.wrap(wrapped, binding, bucket.value.account, { [CONTEXT_KEY]: bucketArn(bucket.id) });
   const byKms = async (kmsKey = MANAGED_KEY): Promise<Wrap> => {
-    // S3 ignores bucket keys under DSSE-KMS.
-    const bucketKey = encryption.bucketKey === true && !hasTwoLayers;
+    const bucketKey = usesBucketKey(encryption);
     const made = await wrapUnderKms(
       objectKey,
       { kmsKey, bucketKey, context, generation },
@@ -163,6 +164,7 @@ export function createObjectKey(
       call,
       { keys },
     );
+    await requestedKey?.confirm(made.keyArn);
     const outer = objectKey.outer && (await byRoot(objectKey.outer));
     return { ...made, ...(outer && { outer }) };
   };
@@ -189,7 +191,7 @@ export async function wrapUnderKms(
   key: string,
   call: S3Call,
   { keys }: Pick<S3, 'keys'>,
-): Promise<Wrap> {
+): Promise<Extract<Wrap, { readonly by: 'kms' }>> {
   checkKmsSignature(call);
   const bound = contextOf(bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, key), context);
   const binding = bindingOf(bucket.id, key, generation);

@@ -1,0 +1,39 @@
+/** The calls that one service makes to another, on behalf of its caller. */
+
+import { randomUUID } from 'node:crypto';
+import type { Authorizer } from '../auth/authorizer.ts';
+import { PipelineCall } from './call.ts';
+import { toServiceError } from './errors.ts';
+import type { InternalRequest } from './pipeline-parts.ts';
+
+/** Returns what policies and the journal see of an internal call. `time` is in milliseconds since the epoch. */
+export function internalFacts({ input: _, ...request }: InternalRequest, time: number) {
+  // CloudTrail shows the calling service instead of an address and a user agent.
+  const from = request.caller.invokedBy ?? request.bound.service.eventSource;
+  return { sourceIp: from, userAgent: from, ...request, requestId: randomUUID(), time, isInternal: true };
+}
+
+/**
+ * Resolves and authorises an internal call, but neither runs nor journals it. Returns the ARN of its first
+ * target, or undefined if the call would be refused, for whatever reason. Rejects with ServiceError if the
+ * server has a fault or throttles the call.
+ */
+export async function findResource(
+  request: InternalRequest,
+  time: number,
+  authorizer: Authorizer,
+): Promise<string | undefined> {
+  const { bound, input, tlsVersion } = request;
+  const commit = () => Promise.reject(new TypeError('a call that does not run cannot commit'));
+  const call = new PipelineCall({ ...internalFacts(request, time), tlsVersion }, commit);
+  try {
+    bound.validate(input);
+    const { targets } = await bound.operation.resolve(input, call);
+    for (const target of targets) await authorizer.authorize(call, target);
+    return targets[0]?.resource;
+  } catch (thrown) {
+    const error = toServiceError(thrown, bound.faults);
+    if (error.fault === 'server' || error.code === 'ThrottlingException') throw error;
+    return undefined;
+  }
+}
