@@ -19,7 +19,12 @@ defaults:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 60
+    strategy:
+      # One run shows every failure.
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -30,10 +35,12 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba=2.9.0
       # The tests need Debian's packages, and privileges for loop devices, FUSE and namespaces.
       - name: Run .ci/run
+        env:
+          SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
         run: |
-          docker run --rm --init --privileged --shm-size 2g \
+          docker run --rm --init --privileged --shm-size 2g --env SHARD \
             --volume "$PWD:/source:ro" --volume "$RUNNER_TEMP/mamba/bin/micromamba:/usr/local/bin/micromamba:ro" \
-            docker.io/library/node:24-bookworm sh -c 'cp -R /source /checkout && /checkout/.ci/run'
+            docker.io/library/node:24-bookworm sh -c 'cp -R /source /checkout && /checkout/.ci/run --shard "$SHARD"'
 
   build:
     runs-on: ubuntu-24.04

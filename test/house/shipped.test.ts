@@ -3,6 +3,8 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { tierOf } from '../../tools/test/tiers.ts';
+import { isSelectedBy } from '../../tools/verify/subjects.ts';
 import { projectFiles, read, root } from './source.ts';
 
 const under = (folder: string, ...names: readonly string[]) => names.map((name) => `${folder}/${name}`);
@@ -82,6 +84,13 @@ test('every file of packaging/ and examples/ names the test that runs it', () =>
     Object.keys(RUN_BY).filter((path) => !existsSync(join(root, path))),
     [],
   );
+});
+
+test('a change of such a file selects its system test for `npm run verify`', () => {
+  const unselected = Object.entries(RUN_BY)
+    .filter(([file]) => tierOf(file) === 'system')
+    .flatMap(([file, paths]) => paths.filter((path) => !isSelectedBy([path], file)));
+  assert.deepEqual(unselected, []);
 });
 
 test('the package has the guides, and the examples and units that they use', () => {

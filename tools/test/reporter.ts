@@ -1,40 +1,37 @@
-/**
- * Node's `spec` reporter, with the slowest files and $TEST_NOTE before the summary. Whenever a test file
- * ends, it adds a line to the file $TEST_RESULTS: seconds, `pass` or `fail`, and the path, separated by tabs.
- *
- * For a whole tier, $TEST_FILES is the number of files. Lines of progress then replace the tests that pass.
- */
-import { appendFileSync, writeFileSync } from 'node:fs';
+/** Node's `spec` reporter, with the slowest files and a note before the summary. It also records results. */
+import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { spec, type TestEvent } from 'node:test/reporters';
+import { appendResult, type Result, saveCounts } from './results.ts';
 
-const { TEST_RESULTS = '', TEST_NOTE = '', TEST_FILES = '' } = process.env;
+export interface ReportOptions {
+  /** The file that receives the results (results.ts). */
+  readonly resultsFile: string;
+  readonly note: string;
+  /** If it is set, lines of progress towards this number of files replace the tests that pass. */
+  readonly fileCount: number | undefined;
+}
+
 const SLOWEST = 10;
 const FILES_PER_PROGRESS_LINE = 10;
 
 const text = (message: string) => ({ type: 'test:stdout', data: { message } });
 
-interface FileResult {
-  readonly seconds: number;
-  readonly file: string;
-  readonly passed: boolean;
-}
-
-function listSlowest(results: readonly FileResult[]) {
+function listSlowest(results: readonly Result[]) {
   if (results.length < 2) return '';
   const slowest = results.toSorted((a, b) => b.seconds - a.seconds).slice(0, SLOWEST);
-  const lines = slowest.map(({ seconds, file }) => `${seconds.toFixed(1).padStart(7)} s  ${file}\n`);
+  const lines = slowest.map(({ seconds, name }) => `${seconds.toFixed(1).padStart(7)} s  ${name}\n`);
   return `\nSlowest files:\n${lines.join('')}\n`;
 }
 
-function* showProgress(results: readonly FileResult[]) {
+function* showProgress(results: readonly Result[], fileCount: number) {
   const { length } = results;
   const last = results.at(-1);
-  if (last?.passed === false) yield text(`✖ ${last.file}\n`);
-  if (length % FILES_PER_PROGRESS_LINE !== 0 && length !== Number(TEST_FILES)) return;
-  const failed = results.filter(({ passed }) => !passed).length;
-  yield text(`${length} of ${TEST_FILES} files in ${process.uptime().toFixed(0)} s, ${failed} failed\n`);
+  if (last?.hasPassed === false) yield text(`✖ ${last.name}\n`);
+  if (length % FILES_PER_PROGRESS_LINE !== 0 && length !== fileCount) return;
+  const failed = results.filter(({ hasPassed }) => !hasPassed).length;
+  yield text(`${length} of ${fileCount} files in ${process.uptime().toFixed(0)} s, ${failed} failed\n`);
 }
 
 /**
@@ -55,27 +52,31 @@ async function* withoutSuccesses(events: AsyncIterable<TestEvent>): AsyncIterabl
   }
 }
 
-async function* recordFiles(events: AsyncIterable<TestEvent>) {
-  const results: FileResult[] = [];
-  writeFileSync(TEST_RESULTS, '');
+async function* recordFiles(
+  events: AsyncIterable<TestEvent>,
+  { resultsFile, note, fileCount }: ReportOptions,
+) {
+  const results: Result[] = [];
+  writeFileSync(resultsFile, '');
   for await (const event of events) {
     const { type, data } = event;
     if (type === 'test:complete' && resolve(data.name) === data.file) {
-      const seconds = data.details.duration_ms / 1000;
-      results.push({ seconds, file: data.name, passed: data.details.passed });
-      appendFileSync(
-        TEST_RESULTS,
-        `${seconds.toFixed(1)}\t${data.details.passed ? 'pass' : 'fail'}\t${data.name}\n`,
-      );
-      if (TEST_FILES) yield* showProgress(results);
+      const { duration_ms, passed } = data.details;
+      const result = { name: data.name, seconds: duration_ms / 1000, hasPassed: passed };
+      results.push(result);
+      appendResult(resultsFile, result);
+      if (fileCount !== undefined) yield* showProgress(results, fileCount);
     }
+    if (type === 'test:summary' && data.file === undefined) saveCounts(resultsFile, data.counts);
     // The plan of the whole run is the last event before the summary.
     if (type === 'test:plan' && data.nesting === 0 && data.file === undefined)
-      yield text(listSlowest(results) + TEST_NOTE);
+      yield text(listSlowest(results) + note);
     yield event;
   }
 }
 
-export default async function* report(events: AsyncIterable<TestEvent>) {
-  yield* Readable.from(recordFiles(TEST_FILES ? withoutSuccesses(events) : events)).compose(new spec());
+/** Returns the text of the report as a stream. */
+export function report(events: AsyncIterable<TestEvent>, options: ReportOptions): Readable {
+  const shown = options.fileCount === undefined ? events : withoutSuccesses(events);
+  return Readable.from(recordFiles(shown, options)).compose(new spec());
 }

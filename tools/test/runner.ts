@@ -1,29 +1,34 @@
 /**
  * The part of `npm test` that needs the pinned Node: it selects the files, builds the program, and runs them.
+ * `npm run verify` passes `--results=FILE`, which also treats the named files as a whole tier.
  */
-import { existsSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { run } from 'node:test';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { ensureBuilt } from '../bootstrap/program.mjs';
-import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { Failure, inRoot, main, pinnedNode } from '../bootstrap/project.mjs';
 import { withTestClients } from './clients.ts';
+import { longestFirst } from './durations.ts';
+import { report } from './reporter.ts';
+import { filesOfTier, findFiles, tierOf } from './tiers.ts';
 
 /** The timeout per test, far longer than any working test takes. */
 const TIMEOUT_MS = 900_000;
-/** Tests that start servers wait for disks and processes half of their time. */
-const concurrency = 2 * availableParallelism();
 /** The only programs beside Node that the first tier can start. POSIX requires them of every system. */
 const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
+/** All other options are passed to the processes of the test files. */
+const OWN_OPTIONS = ['--system', '--platforms', '--results', '--test-concurrency'];
 
-const isSystemTest = (file: string) => file.endsWith('.system.test.ts');
-const isPlatformTest = (file: string) => file.endsWith('.platform.test.ts');
+const isSystemTest = (file: string) => tierOf(file) === 'system';
+const isPlatformTest = (file: string) => tierOf(file) === 'platforms';
 /** A test names the programs that it needs: test/support/programs.ts. */
 const needsPython = (file: string) => readFileSync(file, 'utf8').includes("'python-clients'");
-const TIERS = ['--system', '--platforms'];
 
-function findFiles(pattern: string) {
-  const files = globSync(pattern).sort();
+function findNamed(pattern: string) {
+  const files = findFiles(pattern);
   if (files.length === 0) throw new Failure(`No test file matches ${pattern}.`);
   return files;
 }
@@ -31,14 +36,21 @@ function findFiles(pattern: string) {
 /** Returns the files to run, a name for the selection, and a note on what it leaves out. */
 function select(args: readonly string[]) {
   const patterns = args.filter((arg) => !arg.startsWith('--'));
-  if (patterns.length > 0) return { name: 'named', files: patterns.flatMap(findFiles), note: '' };
-  const all = findFiles('test/**/*.test.ts');
-  const system = all.filter(isSystemTest);
+  if (patterns.length > 0)
+    return { name: 'named', files: [...new Set(patterns.flatMap(findNamed))], note: '' };
+  const system = filesOfTier('system');
   if (args.includes('--system')) return { name: 'system', files: system, note: '' };
-  if (args.includes('--platforms')) return { name: 'platforms', files: all.filter(isPlatformTest), note: '' };
+  if (args.includes('--platforms')) return { name: 'platforms', files: filesOfTier('platforms'), note: '' };
   const note = `Left out: ${system.length} files that are slow or need other programs. Run them with: npm run test:system\nAlso left out: the image, the chart and the units. Run them with: npm run test:platforms\n\n`;
-  return { name: 'test', files: all.filter((file) => !isSystemTest(file) && !isPlatformTest(file)), note };
+  return { name: 'test', files: filesOfTier('quick'), note };
 }
+
+/**
+ * Tests that start servers wait for disks and processes half of their time. Each test of a platform runs
+ * whole machines or a cluster, and they share one build of the package.
+ */
+const usualConcurrency = (files: readonly string[]) =>
+  files.some(isPlatformTest) ? 1 : 2 * availableParallelism();
 
 /** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */
 async function withOnlyNode<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>) {
@@ -56,33 +68,39 @@ async function withOnlyNode<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>) {
 }
 
 function withProgramsOf<T>(files: readonly string[], body: (env?: NodeJS.ProcessEnv) => Promise<T>) {
-  if (!files.some((file) => isSystemTest(file) || isPlatformTest(file))) return withOnlyNode(body);
+  if (files.every((file) => tierOf(file) === 'quick')) return withOnlyNode(body);
   return files.some((file) => isPlatformTest(file) || needsPython(file)) ? withTestClients(body) : body();
 }
 
 await main(async () => {
   const args = process.argv.slice(2);
+  const option = (name: string) => args.findLast((arg) => arg.startsWith(`${name}=`))?.slice(name.length + 1);
+  const passedOn = args.filter(
+    (arg) => arg.startsWith('--') && !OWN_OPTIONS.includes(arg.split('=')[0] ?? ''),
+  );
   const { name, files, note } = select(args);
-  const options = [
-    '--test',
-    // Each test of a platform runs whole machines or a cluster, and they share one build of the package.
-    `--test-concurrency=${files.some(isPlatformTest) ? 1 : concurrency}`,
-    '--test-reporter=./tools/test/reporter.ts',
-    `--test-timeout=${TIMEOUT_MS}`,
-    ...args.filter((arg) => arg.startsWith('--') && !TIERS.includes(arg)),
-  ];
+  const isWholeTier = name !== 'named' || option('--results') !== undefined;
+  const resultsFile = option('--results') ?? inRoot('test', '.cache', `results-${name}.tsv`);
+  mkdirSync(dirname(resultsFile), { recursive: true });
+
   if (files.some((file) => isSystemTest(file) && file.includes('test/console/'))) await ensureConsoleBuilt();
   // Some system tests run bin/lockholm, and should not wait for its build.
-  if (name === 'system') await ensureBuilt('clone');
-  const cache = inRoot('test', '.cache');
-  mkdirSync(cache, { recursive: true });
-  const env = {
-    TESTED_PROGRAM: await ensureBuilt('test'),
-    TEST_RESULTS: join(cache, `results-${name}.tsv`),
-    TEST_NOTE: note,
-    TEST_FILES: name === 'named' ? '' : String(files.length),
-  };
-  const runTests = (more?: NodeJS.ProcessEnv) =>
-    run(pinnedNode, [...options, ...files], { env: { ...env, ...more } });
-  process.exitCode = (await withProgramsOf(files, runTests)).code;
+  if (isWholeTier && files.some(isSystemTest)) await ensureBuilt('clone');
+  const TESTED_PROGRAM = await ensureBuilt('test');
+
+  process.exitCode = 1;
+  await withProgramsOf(files, (env) => {
+    // `node --test` would sort the files by name.
+    const events = run({
+      files: longestFirst(files),
+      concurrency: Number(option('--test-concurrency') ?? usualConcurrency(files)),
+      execArgv: [`--test-timeout=${TIMEOUT_MS}`, ...passedOn],
+      env: { ...process.env, TESTED_PROGRAM, ...env },
+    });
+    events.on('test:summary', ({ file, success }) => {
+      if (file === undefined && success) process.exitCode = 0;
+    });
+    const fileCount = isWholeTier ? files.length : undefined;
+    return pipeline(report(events, { resultsFile, note, fileCount }), process.stdout, { end: false });
+  });
 });

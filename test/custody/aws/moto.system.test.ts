@@ -19,6 +19,7 @@ import { inVenv, requirePrograms } from '../../support/programs.ts';
 import { checkSample, imitateClone, readmeBlock } from '../../support/readme.ts';
 import { OTHER, refuseEachCall } from './support.ts';
 
+// Subjects: src/cli/custody
 await requirePrograms('moto', 'bash');
 
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-moto-'));

@@ -16,6 +16,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { createToken, tokenPrograms } from '../../support/tokens.ts';
 import { entryOf, foreignEntry, keysIn, shellIn, spyOn } from './fixture.ts';
 
+// Subjects: src/cli/key-store
 await requirePrograms('python-clients', 'bash', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));

@@ -3,6 +3,8 @@ import { test } from 'node:test';
 import { requirePrograms } from '../../support/programs.ts';
 import { runOnSmallDisk } from './small-disk.ts';
 
+// Subjects: src/server/platform/ src/server/services/s3/content/ src/keys/hsm-host/ src/base/files/
+// Subjects: test/system/chaos/
 await requirePrograms('unshare');
 
 test('on a full disk, calls fail, the health check explains why, a start works, and freeing space recovers without loss', async (t) => {

@@ -28,6 +28,7 @@ import { aws, clientEnvironment, readCredentials } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 import { fails } from './sdk.ts';
 
+// Subjects: src/server/services/kms/ src/keys/engine/ test/system/clients/import_life.py
 await requirePrograms('python-clients');
 
 const FOREVER = ExpirationModelType.KEY_MATERIAL_DOES_NOT_EXPIRE;

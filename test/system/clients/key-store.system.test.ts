@@ -28,6 +28,8 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { kmsClient } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
+// Subjects: src/server/services/kms/key-stores/ src/keys/hsm/ src/keys/hsm-host/
+// Subjects: test/system/clients/key_store_life.py
 await requirePrograms('python-clients');
 
 const FRONT = 'server/front/main';

@@ -10,6 +10,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment, python, root } from '../clients/environment.ts';
 
+// Subjects: src/custody/ src/server/custody/ src/cli/custody
 await requirePrograms('python-clients', 'bash');
 
 let server: TestServer;

@@ -20,6 +20,7 @@ import { startHsmMachine } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
+// Subjects: src/keys/hsm/ src/cli/hsm src/cli/key-store
 await requirePrograms('bash');
 const folder = await temporaryFolder();
 const path = (...names: string[]) => join(folder.path, ...names);

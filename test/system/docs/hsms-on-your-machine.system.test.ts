@@ -23,6 +23,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { root } from '../clients/environment.ts';
 
+// Subjects: src/keys/hsm-host/ src/cli/hsm src/cli/key-store src/server/services/cloudhsm/
 await requirePrograms('python-clients', 'bash');
 const folder = await temporaryFolder();
 const path = (name: string) => join(folder.path, name);

@@ -29,6 +29,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf } from '../../support/server.ts';
 import { root } from '../clients/environment.ts';
 
+// Subjects: tools/release/ bin/ lib/ package.json
 await requirePrograms('tar', 'sha256sum', 'ssh-keygen');
 
 const work = mkdtempSync(join(tmpdir(), 'lockholm-install-'));

@@ -23,6 +23,8 @@ import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../../support/server.ts';
 
+// Subjects: src/server/backup/ src/cli/backup src/cli/upgrade.ts docs/operate/several-nodes.md
+// Subjects: docs/operate/upgrading.md
 await requirePrograms('postgres', 'bash');
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-nodes-backup-'));
 const postgres = await startPostgres();

@@ -14,6 +14,7 @@ import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { readCredentials, root } from '../clients/environment.ts';
 
+// Subjects: src/cli/ src/server/operator/ src/server/settings/
 await requirePrograms('bash');
 
 const page = 'docs/operate/operating.md';

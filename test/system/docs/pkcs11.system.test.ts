@@ -23,6 +23,7 @@ import { clientModule, reachCluster } from '../../support/p11-kit.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 
+// Subjects: src/cli/hsm-bridge/ src/keys/hsm/ examples/hsm/ docs/use/hsm.md docs/use/custom-key-store.md
 await requirePrograms(
   'bash',
   'curl',

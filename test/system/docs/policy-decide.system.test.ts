@@ -7,6 +7,7 @@ import { runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
+// Subjects: src/policy/ src/cli/policy
 await requirePrograms('bash');
 
 let folder: string;

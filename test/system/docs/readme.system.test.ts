@@ -12,6 +12,7 @@ import { checkSample, imitateClone, readmeBlock } from '../../support/readme.ts'
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment } from '../clients/environment.ts';
 
+// Subjects: src/cli/ src/server/custody/ tools/bootstrap/ bin/
 await requirePrograms('python-clients', 'bash');
 
 let server: TestServer;

@@ -9,6 +9,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { clientEnvironment } from '../clients/environment.ts';
 
+// Subjects: src/server/services/kms/ src/keys/algorithms/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 test('a file is signed by the server and verified without it, as the page says', async () => {

@@ -23,6 +23,7 @@ import { root } from '../clients/environment.ts';
 
 allowLoneSnapshots();
 
+// Subjects: src/server/operator/ packaging/lockholm-staff.
 await requirePrograms('systemd-socket-activate', 'ssh-keygen');
 
 const NOBODY = 65534;

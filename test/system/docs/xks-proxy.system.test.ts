@@ -15,6 +15,7 @@ import { startServer } from '../../support/server.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { clientEnvironment, kmsClient, root } from '../clients/environment.ts';
 
+// Subjects: src/server/services/xks/ src/cli/xks
 await requirePrograms('python-clients', 'bash');
 
 const PAGE = 'docs/use/xks-proxy.md';

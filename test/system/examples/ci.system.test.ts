@@ -9,6 +9,7 @@ import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { python, root } from '../clients/environment.ts';
 
+// Subjects: examples/ci/ lib/ src/server/operator/dev/ src/server/operator/init/
 await requirePrograms('python-clients');
 
 const folder = join(root, 'examples', 'ci');

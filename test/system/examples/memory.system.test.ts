@@ -8,6 +8,7 @@ import { python } from '../clients/environment.ts';
 import { argumentsOf, type Job, programs } from './programs.ts';
 import { Workshop } from './workshop.ts';
 
+// Subjects: examples/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 let workshop: Workshop;

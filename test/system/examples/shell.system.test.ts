@@ -11,6 +11,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { defaultAlias, defaultContext, runProgram, shellProgram } from './programs.ts';
 import { Workshop } from './workshop.ts';
 
+// Subjects: examples/shell/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 let workshop: Workshop;

@@ -11,6 +11,7 @@ import {
 } from './programs.ts';
 import { Workshop } from './workshop.ts';
 
+// Subjects: examples/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 let workshop: Workshop;

@@ -15,6 +15,7 @@ import { findOnPath, requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 
+// Subjects: examples/terraform/ src/server/services/
 await requirePrograms('terraform', 'terraform-provider-aws');
 
 const server = await startServer();

@@ -1,0 +1,108 @@
+/** The stages of `npm run verify`, in their order. */
+import { ensureConsoleInstalled } from '../bootstrap/console.mjs';
+import { Failure, inRoot, pinnedNode, run } from '../bootstrap/project.mjs';
+import { checkGenerated } from '../generate/main.ts';
+import { filesOfTier } from '../test/tiers.ts';
+import { type Changes, isSelectedBy, touches } from './subjects.ts';
+
+/** A check of the whole project. It rejects with what is wrong. */
+export interface Check {
+  readonly name: string;
+  readonly run: () => Promise<void>;
+}
+
+/** Test files that run together. */
+export interface Tests {
+  readonly name: string;
+  /** The program that runs the files, as a path from the clone's root, and its options. */
+  readonly command: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+  readonly files: () => readonly string[];
+}
+
+export type Stage = (Check | Tests) & {
+  /** Whether the gate runs a job of this stage after these changes. A job is a test file, or a whole check. */
+  readonly selects: (changes: Changes, job: string) => boolean;
+};
+
+export const jobsOf = (stage: Stage): readonly string[] => ('files' in stage ? stage.files() : [stage.name]);
+
+async function runTool(program: string, ...args: readonly string[]) {
+  const { code, output } = await run(program, args, { capture: true });
+  if (code !== 0) throw new Failure(output);
+}
+
+const bin = (name: string) => inRoot('node_modules', '.bin', name);
+const always = () => true;
+const onlyWithAll = () => false;
+const after =
+  (...subjects: readonly string[]) =>
+  (changes: Changes) =>
+    touches(changes, subjects);
+
+const RUNNER = 'tools/bootstrap/test.mjs';
+const S3 = 'test/server/services/s3';
+
+export const stages: readonly Stage[] = [
+  { name: 'lint', selects: always, run: () => runTool(bin('biome'), 'check', '--error-on-warnings', '.') },
+  { name: 'types', selects: always, run: () => runTool(bin('tsc'), '--noEmit') },
+  {
+    name: 'console types',
+    selects: always,
+    run: async () => {
+      await ensureConsoleInstalled();
+      await runTool(bin('tsc'), '--project', 'console');
+    },
+  },
+  { name: 'generated files', selects: always, run: checkGenerated },
+  {
+    // The documentation's site builds, and has no dead link.
+    name: 'site',
+    selects: (changes) =>
+      changes.some((path) => path.endsWith('.md')) || touches(changes, ['docs/', 'site/']),
+    run: () => runTool(pinnedNode, inRoot('tools/docs/main.ts')),
+  },
+  { name: 'quick tests', selects: always, command: [RUNNER], files: () => filesOfTier('quick') },
+  { name: 'system tests', selects: isSelectedBy, command: [RUNNER], files: () => filesOfTier('system') },
+  {
+    // The rest of `npm run test:platforms` is a step of each release. Without root or namespaces, these two
+    // are skipped. Only one of them builds the package, so they can overlap.
+    name: 'image and unit',
+    selects: onlyWithAll,
+    command: [RUNNER, '--test-concurrency=2'],
+    files: () => ['image', 'production'].map((name) => `test/system/platforms/${name}.platform.test.ts`),
+  },
+  {
+    // Some tests of S3 run a second time, with the objects in a bucket.
+    name: 'objects in a bucket',
+    selects: after('src/server/platform/bucket/', 'src/server/services/s3/content/', 'tools/test/bucket.ts'),
+    command: ['tools/test/bucket.ts'],
+    files: () =>
+      ['copy', 'encryption-modes', 'multipart.system', 'versions'].map((name) => `${S3}/${name}.test.ts`),
+  },
+  {
+    // The tests of the APIs with the most shared state run again, against two nodes on PostgreSQL.
+    name: 'two nodes',
+    selects: after('src/server/platform/database/', 'src/server/front/node', 'tools/test/nodes.ts'),
+    command: ['tools/test/nodes.ts'],
+    env: { RACE_ROUNDS: '5' },
+    files: () => [
+      'test/server/platform/database/races.system.test.ts',
+      'test/server/services/acceptance.system.test.ts',
+      'test/server/services/cloudhsm/life.system.test.ts',
+      'test/server/services/ec2/attacks.system.test.ts',
+      'test/server/services/iam/iam.system.test.ts',
+      'test/server/services/kms/concurrent-changes.test.ts',
+      'test/server/services/kms/grants.test.ts',
+      'test/server/services/kms/rotation.test.ts',
+      `${S3}/endpoint.system.test.ts`,
+      `${S3}/lock.test.ts`,
+      `${S3}/multipart.system.test.ts`,
+      `${S3}/public-access.system.test.ts`,
+      `${S3}/versions.test.ts`,
+      'test/server/services/sts/sessions.test.ts',
+      'test/server/services/tagging/tagging.test.ts',
+      'test/system/clients/key-store.system.test.ts',
+    ],
+  },
+];
