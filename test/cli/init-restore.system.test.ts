@@ -25,12 +25,14 @@ import { lockholm } from '../support/command-line.ts';
 import { person, signedBy } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
+import { CLUSTER_ISSUER, newClusterKey } from '../support/oidc-issuer.ts';
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-restore-')));
 const at = (path: string): string => join(cwd, path);
 const port = await reservePorts();
 const people = ['ana', 'ben', 'cho'];
 const env = { HOME: at('home'), AWS_SHARED_CREDENTIALS_FILE: at('safe/credentials') };
+const clusterKeys = JSON.stringify({ keys: [(await newClusterKey()).jwk] });
 let server: ChildProcess | undefined;
 
 async function run(line: string, code = 0): Promise<string> {
@@ -59,8 +61,12 @@ function sign(path: string, ...names: readonly string[]): void {
 before(async () => {
   for (const name of people) writeFileSync(at(`${name}.pub`), person(name).sshKey);
   writeFileSync(at('roots.pem'), readFileSync(join(import.meta.dirname, '../../LICENSE')));
+  writeFileSync(at('cluster.json'), clusterKeys);
+  const issuers = JSON.stringify([
+    { issuer: CLUSTER_ISSUER, file: at('cluster.json'), accounts: ['000000000000'] },
+  ]);
   await run(
-    `init --folder server --backup backup --recovery-folder safe --law DE --provider nobody --public-url https://127.0.0.1:${port} ` +
+    `init --web-identity-keys ${issuers} --folder server --backup backup --recovery-folder safe --law DE --provider nobody --public-url https://127.0.0.1:${port} ` +
       '--admin-listen 127.0.0.1:0 --console-listen off --custodians ana.pub,ben.pub,cho.pub --backup-ca roots.pem',
   );
   await start();
@@ -68,7 +74,7 @@ before(async () => {
   await run('custodians run server/custodians.json');
   await run('key create papers');
   await stop();
-  for (const lost of ['server', 'home', 'roots.pem']) rmSync(at(lost), { recursive: true });
+  for (const lost of ['server', 'home', 'roots.pem', 'cluster.json']) rmSync(at(lost), { recursive: true });
 });
 after(async () => {
   await stop();
@@ -113,6 +119,7 @@ test('an interrupted restore and an interrupted promotion both complete when the
   rmSync(at('home'));
   const printed = await run('init --folder server --restore safe');
   assert.ok(existsSync(at('roots.pem')));
+  assert.equal(readFileSync(at('cluster.json'), 'utf8'), clusterKeys);
   await start();
   await run('admin wait');
 
@@ -127,6 +134,14 @@ test('an interrupted restore and an interrupted promotion both complete when the
   rmSync(at('backup/partial'));
   assert.match(await run(`custodians run ${request}`), /All accounts are resumed/);
   assert.match(await run('key list'), /alias\/papers|papers/);
+});
+
+test("doctor finds a damaged file of an issuer's keys, and that its copy differs", async (t) => {
+  writeFileSync(at('cluster.json'), '{}');
+  t.after(() => writeFileSync(at('cluster.json'), clusterKeys));
+  const findings = await run('doctor', 1);
+  assert.match(findings, /cluster\.json\s+cannot\s+be\s+used/);
+  assert.match(findings, /safe\/web-identity-keys-kubernetes\.default\.svc-0{12}\s+differs/);
 });
 
 test('data that has survived is never replaced', async () => {

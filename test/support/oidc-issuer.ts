@@ -92,3 +92,22 @@ function redeemCode(form: URLSearchParams): JWTPayload | undefined {
     ? { aud: request.get('client_id') ?? '', nonce: request.get('nonce') }
     : undefined;
 }
+
+/** The issuer that Kubernetes clusters share unless they are given their own. */
+export const CLUSTER_ISSUER = 'https://kubernetes.default.svc';
+
+export type ClusterKey = Awaited<ReturnType<typeof newClusterKey>>;
+
+/** Returns the public key of an issuer that cannot be reached, and a function that signs a pod's token. */
+export async function newClusterKey(kid: string = crypto.randomUUID()) {
+  const { publicKey, privateKey } = await newKey();
+  return {
+    jwk: { ...(await exportJWK(publicKey)), kid },
+    token: () =>
+      new SignJWT({ iss: CLUSTER_ISSUER, aud: ['lockholm'], sub: 'system:serviceaccount:default:app' })
+        .setProtectedHeader({ alg: 'ES256', kid })
+        .setIssuedAt()
+        .setExpirationTime('5m')
+        .sign(privateKey),
+  };
+}

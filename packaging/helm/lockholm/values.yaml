@@ -24,7 +24,7 @@ tls:
 
 # Further settings by their names. S3 needs `objects`, and volumes need `volume-host`, because pods keep nothing on disk.
 settings: {}
-# The content of files in /etc/lockholm by their names, for settings such as `facts` and `init`.
+# The content of files in /etc/lockholm by their names, for settings such as `facts`, `init` and `web-identity-keys`.
 files: {}
 # Further Secrets, each mounted at /secrets/extra/NAME, for settings such as `objects-credentials`.
 extraSecrets: []

@@ -3,6 +3,7 @@
  * certificate, key and password that the settings name. `lockholm init` copies them to the recovery folder,
  * `lockholm doctor` compares the copies, and `lockholm init --restore` puts them back.
  */
+import { providerName } from '../../base/aws/issuers.ts';
 import { findUntrustedPart } from '../../base/files/trusted-path.ts';
 import { namedFilesByName, type Settings } from '../../server/settings/settings.ts';
 import { settingRows } from '../../server/settings/table.ts';
@@ -48,6 +49,11 @@ export function recoveryFiles(settings: Settings): readonly NamedFile[] {
     ...settings.hsmHosts.map(({ address: { host, port }, key }) => ({
       copy: `hsm-host-key-${host.replace(/[^\w.-]/g, '_')}-${port}`,
       path: key,
+    })),
+    // An account has one file for each issuer, so these names are distinct.
+    ...settings.webIdentityKeys.map(({ issuer, accounts: [first], file }) => ({
+      copy: `web-identity-keys-${encodeURIComponent(providerName(issuer))}-${first}`,
+      path: file,
     })),
   ];
 }

@@ -97,6 +97,7 @@ function withCopies(settings: Settings, recovery: string, missing: readonly Name
 const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings => ({
   ...settings,
   ...Object.fromEntries(files.flatMap(({ setting }) => (setting ? [[setting, null]] : []))),
+  webIdentityKeys: settings.webIdentityKeys.filter(({ file }) => files.every(({ path }) => path !== file)),
 });
 
 function requireBackup({ backup }: Settings): string {

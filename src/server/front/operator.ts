@@ -60,6 +60,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     data: settings.data,
     seal: front.seal,
     facts: () => live.current.facts,
+    issuerFiles: () => live.current.webIdentityKeys,
     access: () => ({ ...live.current, dev: front.custodians.isDev }),
     sandbox: () => describeSandbox(live.current),
     ...(settings.objects !== null && { objectBucket: `${settings.objects} at ${settings.objectsEndpoint}` }),

@@ -1,5 +1,6 @@
 /** The parts of the server that the operator's operations use. */
 
+import type { IssuerFile } from '../../base/aws/issuers.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { FreeSpace } from '../../base/files/disk-space.ts';
 import type { Engine } from '../../keys/engine/protocol/messages.ts';
@@ -58,6 +59,8 @@ export interface ServerFacts {
   readonly seal: CallSeal;
   /** Returns the currently declared facts. */
   readonly facts: () => readonly Declared[];
+  /** The items of `web-identity-keys` that are in force. */
+  readonly issuerFiles: () => readonly IssuerFile[];
   /** Returns the values that are in force. */
   readonly access?: () => AccessSettings;
   readonly sandbox?: () => Promise<SandboxStatus>;

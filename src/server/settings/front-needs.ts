@@ -48,6 +48,7 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   seal: 'none',
   sealCommand: 'none',
   sealPkcs11: 'none',
+  webIdentityKeys: 'none',
   xksAllowList: 'none',
 
   backupEndpoint: 'none',

@@ -1,16 +1,11 @@
 /** The settings that say where HSMs run (docs/use/hsms-on-several-machines.md). */
 
 import { join } from 'node:path';
-import { parse } from 'yaml';
-import { parseAccountId, parseRegion } from '../../base/ids.ts';
-import { didYouMean } from '../../base/text/did-you-mean.ts';
-import { listenAddress, networks, type Parser, path } from './parsers.ts';
+import { parseRegion } from '../../base/ids.ts';
+import { accountId, listenAddress, networks, type Parser, path, records } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { HsmHostSetting, Settings } from './values.ts';
-
-const KEYS = ['address', 'key', 'zones', 'account', 'peer-address'];
-const ALLOWED = 'a YAML list of hosts, each with address and key';
 
 const zones: Parser<readonly string[]> = (raw) => {
   const isZone = (zone: unknown): boolean =>
@@ -19,45 +14,20 @@ const zones: Parser<readonly string[]> = (raw) => {
   throw new NotAllowed('a list of availability zones, such as [us-east-1a]');
 };
 
-const account: Parser<string> = (raw) => {
-  // YAML reads digits as a number, which loses leading zeros.
-  if (typeof raw === 'string' && parseAccountId(raw) !== undefined) return raw;
-  throw new NotAllowed('the 12 digits of an account, in quotes');
-};
-
-function parseHost(raw: unknown, folder: string, index: number): HsmHostSetting {
-  if (typeof raw !== 'object' || raw === null) throw new NotAllowed(ALLOWED, [index]);
-  const given: Readonly<Record<string, unknown>> = { ...raw };
-  const unknown = Object.keys(given).find((key) => !KEYS.includes(key));
-  if (unknown !== undefined)
-    throw new NotAllowed(`a host has no "${unknown}"${didYouMean(unknown, KEYS)}`, [index, unknown]);
-  const member = <T>(key: string, parser: Parser<T>): T => {
-    try {
-      return parser(given[key], folder);
-    } catch (error) {
-      throw new NotAllowed(`${key} of a host must be ${(error as Error).message}`, [index]);
-    }
-  };
-  return {
+const hostList: Parser<readonly HsmHostSetting[]> = records(
+  {
+    noun: 'a host',
+    keys: ['address', 'key', 'zones', 'account', 'peer-address'],
+    allowed: 'a YAML list of hosts, each with address and key',
+  },
+  (member, given) => ({
     address: member('address', listenAddress),
     key: member('key', path),
     ...('zones' in given && { zones: member('zones', zones) }),
-    ...('account' in given && { account: member('account', account) }),
+    ...('account' in given && { account: member('account', accountId) }),
     ...('peer-address' in given && { peerAddress: member('peer-address', listenAddress) }),
-  };
-}
-
-/** A flag or a variable has the list as YAML text. */
-const hostList: Parser<readonly HsmHostSetting[]> = (raw, folder) => {
-  let list = raw;
-  try {
-    if (typeof raw === 'string') list = parse(raw, { logLevel: 'error' }) ?? [];
-  } catch {
-    throw new NotAllowed(ALLOWED);
-  }
-  if (!Array.isArray(list)) throw new NotAllowed(ALLOWED);
-  return list.map((host, index) => parseHost(host, folder, index));
-};
+  }),
+);
 
 export const hsmHostRows: readonly SettingRow[] = [
   row('hsmHost', {

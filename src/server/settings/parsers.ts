@@ -1,10 +1,12 @@
 /** Parsers of settings, from the value of a flag, a variable or YAML. Each throws NotAllowed. */
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
+import { parse } from 'yaml';
 import { messageOf } from '../../base/errors.ts';
-import { parseRegion, type Region } from '../../base/ids.ts';
+import { parseAccountId, parseRegion, type Region } from '../../base/ids.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { isNetwork } from '../../base/net/trusted-proxies.ts';
+import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { type Device, readDevices } from '../../keys/hsm-host/devices.ts';
 import { NotAllowed } from './problems.ts';
 
@@ -128,6 +130,48 @@ export function list(raw: unknown, allowed: string): readonly string[] {
   if (!Array.isArray(items)) throw new NotAllowed(allowed);
   return items.map(String);
 }
+
+/**
+ * Returns a parser for a list of records, which a flag or a variable has as YAML text. `noun` names one
+ * record in errors, such as `a host`. `build` parses each of its members with `member`.
+ */
+export const records =
+  <T>(
+    { noun, keys, allowed }: { noun: string; keys: readonly string[]; allowed: string },
+    build: (member: <M>(key: string, parser: Parser<M>) => M, given: object) => T,
+  ): Parser<readonly T[]> =>
+  (raw, folder) =>
+    yamlList(raw, allowed).map((item, index) => {
+      if (typeof item !== 'object' || item === null) throw new NotAllowed(allowed, [index]);
+      const given: Readonly<Record<string, unknown>> = { ...item };
+      const unknown = Object.keys(given).find((key) => !keys.includes(key));
+      if (unknown !== undefined)
+        throw new NotAllowed(`${noun} has no "${unknown}"${didYouMean(unknown, keys)}`, [index, unknown]);
+      return build((key, parser) => {
+        try {
+          return parser(given[key], folder);
+        } catch (error) {
+          throw new NotAllowed(`${key} of ${noun} must be ${messageOf(error)}`, [index]);
+        }
+      }, given);
+    });
+
+function yamlList(raw: unknown, allowed: string): readonly unknown[] {
+  let items = raw;
+  try {
+    if (typeof raw === 'string') items = parse(raw, { logLevel: 'error' }) ?? [];
+  } catch {
+    throw new NotAllowed(allowed);
+  }
+  if (!Array.isArray(items)) throw new NotAllowed(allowed);
+  return items;
+}
+
+/** Parses the id of an account. It must be a string, because a number of YAML loses leading zeros. */
+export const accountId: Parser<string> = (raw) => {
+  if (typeof raw === 'string' && parseAccountId(raw) !== undefined) return raw;
+  throw new NotAllowed('the 12 digits of an account, in quotes');
+};
 
 /** Validates a list of IP addresses and CIDR networks, and returns them as written. */
 export const networks: Parser<readonly string[]> = (raw) => {

@@ -7,6 +7,7 @@ import { isLoopback } from '../../base/net/loopback.ts';
 import { backupSettingProblems } from './backup.ts';
 import { consoleProblems, widestHost } from './console.ts';
 import { hsmHostProblems } from './hsm-hosts.ts';
+import { issuerFileProblems } from './issuer-files.ts';
 import { keyHostProblems } from './key-host.ts';
 import { objectProblems } from './objects.ts';
 import { NotAllowed, SettingsError } from './problems.ts';
@@ -78,7 +79,7 @@ export function loadSettings(sources: SettingSources): Settings {
   const settings = { ...values, dev, s3Domain } as unknown as Settings;
   refuseOpenDev(settings);
   problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
-  problems.push(...volumeProblems(settings), ...keyHostProblems(settings));
+  problems.push(...volumeProblems(settings), ...keyHostProblems(settings), ...issuerFileProblems(settings));
   if (problems.length > 0) throw new SettingsError(problems);
   return freezeSettings(settings);
 }
@@ -113,9 +114,11 @@ export const namedFilesByName = (settings: Settings) => ({
   attestationRoots: settings.attestationRoots,
 });
 
-/** Returns the paths of `namedFilesByName` that are set. */
-export const namedFiles = (settings: Settings): readonly string[] =>
-  Object.values(namedFilesByName(settings)).filter((path) => path !== null);
+/** Returns the paths of `namedFilesByName` that are set, and the files with the keys of issuers. */
+export const namedFiles = (settings: Settings): readonly string[] => [
+  ...Object.values(namedFilesByName(settings)).filter((path) => path !== null),
+  ...settings.webIdentityKeys.map(({ file }) => file),
+];
 
 /** Deep-freezes the settings in place and returns them. */
 export function freezeSettings(settings: Settings): Settings {

@@ -8,6 +8,7 @@ import { backupRows } from './backup.ts';
 import { consoleRows } from './console.ts';
 import { declaredFacts } from './facts.ts';
 import { hsmHostRows } from './hsm-hosts.ts';
+import { issuerFiles } from './issuer-files.ts';
 import { keyHostRows } from './key-host.ts';
 import { objectRows } from './objects.ts';
 import {
@@ -313,6 +314,16 @@ export const settingRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: issuers,
+    reloads: true,
+    needsApproval: true,
+    isShared: true,
+  }),
+  row('webIdentityKeys', {
+    takes: '<yaml>',
+    description: 'more such issuers, each with its keys in a file and its accounts: docs/use/pods-and-ci.md',
+    default: '[]',
+    defaultText: 'none',
+    parse: issuerFiles,
     reloads: true,
     needsApproval: true,
     isShared: true,

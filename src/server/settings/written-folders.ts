@@ -80,6 +80,7 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
   trustedProxies: 'none',
   volumeHostKey: 'none',
   webIdentityIssuers: 'none',
+  webIdentityKeys: 'none',
   witnesses: 'none',
   xksAllowList: 'none',
   xksClientCa: 'none',

@@ -9,6 +9,7 @@ import { messageOf } from '../../base/errors.ts';
 import { quoteForShell } from '../../base/text/printable.ts';
 import { checkServerFiles } from '../operator/tls/tls.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
+import { withIssuerKeys } from '../settings/issuer-files.ts';
 import { namedFiles, type Settings } from '../settings/settings.ts';
 import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
 
@@ -26,6 +27,7 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
     () => checkSeal(settings),
     () => checkServerFiles(settings),
     () => checkRepository(settings),
+    () => withIssuerKeys(settings),
     ...files.map((path) => () => requireReadable(path, data)),
   ];
   const results = await Promise.allSettled(checks.map(async (check) => check()));

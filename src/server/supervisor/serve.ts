@@ -20,6 +20,7 @@ import { prepareSocketFolder } from '../operator/socket.ts';
 import { authorityPath } from '../operator/tls/authority-files.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { backupBucket } from '../settings/backup.ts';
+import { withIssuerKeys } from '../settings/issuer-files.ts';
 import type { Reloaded } from '../settings/live.ts';
 import { reloadSettings } from '../settings/reload.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -70,11 +71,12 @@ export const frontProgram = (settings: Settings, plan: (current: Settings) => La
  * check fails, rejects with advice for the operator before any process is started.
  */
 export async function serve(
-  settings: Settings,
+  given: Settings,
   read: () => Settings,
   settingsFile: () => string | undefined,
   openKeys: OpenKeyBackend,
 ): Promise<RunningServer> {
+  const settings = withIssuerKeys(given);
   const { initFiles } = await checkEveryStart(settings);
   requireTlsFiles(settings);
   await checkFirstStart(settings);
@@ -189,7 +191,7 @@ function reloader(
   let running = started;
   return () => {
     try {
-      const { settings, ...names } = reloadSettings(running, read());
+      const { settings, ...names } = reloadSettings(running, withIssuerKeys(read()));
       const file = settingsFile();
       running = settings;
       return {

@@ -58,6 +58,7 @@ export function sourcesOf({ rows, clock }: TestKms, given: Given = {}): Reporter
     domainKeys: async () => [1],
     sessionKeysSince: () => 0,
     isDevFolder: () => false,
+    suppliedIssuers: () => [],
     erasurePending: async () => false,
     isBucketKeyOpen: () => false,
     isMaterialWithheld: () => false,

@@ -33,6 +33,10 @@
   {{- end }}
   {{- $_ := set $paths (printf "settings.%s" $name) (toString $value) }}
 {{- end }}
+{{- $issuers := get .Values.settings "web-identity-keys" | default list }}
+{{- range $index, $item := kindIs "slice" $issuers | ternary $issuers list }}
+  {{- $_ := set $paths (printf "settings.web-identity-keys[%d].file" $index) (toString $item.file) }}
+{{- end }}
 {{- range regexFindAll "ssl[a-z]+=/[^&]+" .Values.database.url -1 }}
   {{- $_ := set $paths (printf "%s of database.url" (splitList "=" . | first)) (splitList "=" . | last) }}
 {{- end }}

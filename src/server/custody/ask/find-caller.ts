@@ -6,6 +6,7 @@ import { userOrRoleArn } from '../../platform/auth/caller-sets.ts';
 import { entityTable, idPrefixes } from '../../platform/auth/directory/entity.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { SubjectError } from '../collect/found-subject.ts';
+import { Issuers } from '../collect/issuers.ts';
 import type { NamedCaller } from '../collect/question.ts';
 import type { Sources } from '../collect/sources.ts';
 import { isActorKind } from '../rate/find-actors.ts';
@@ -35,9 +36,19 @@ export async function findCaller(sources: Sources, who: string): Promise<NamedCa
   return onlyOne(who, found);
 }
 
-async function findByName({ rows }: Sources, who: string): Promise<NamedCaller | undefined> {
-  for await (const { value } of scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider']))
-    if (who === `issuer ${value.name}`) return { origin: who };
+async function findByName({ rows, suppliedIssuers }: Sources, who: string): Promise<NamedCaller | undefined> {
+  const issuers = new Issuers(await suppliedIssuers());
+  const origins = new Set<string>();
+  for await (const { value } of scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider'])) {
+    const origin = issuers.originIn(value.name, value.account);
+    if (who === origin) return { origin };
+    if (who === `issuer ${value.name}`) origins.add(origin);
+  }
+  if (origins.size > 0)
+    return onlyOne(
+      who,
+      [...origins].map((origin) => ({ origin })),
+    );
   return onlyOne(
     who,
     (await listAccounts(rows)).flatMap(({ id, name }) => (name === who ? { origin: id } : [])),

@@ -54,6 +54,9 @@ const tiedByKind: readonly string[] = [
   XKS_PROVIDER,
 ] satisfies readonly PartyKind[];
 
+const SUPPLIER =
+  'whoever supplied the file of web-identity-keys can sign tokens; that is staff, unless supplied-by names a declared party';
+
 export class Callers {
   readonly #parts: CallersParts;
   /** The accounts and issuers that a declared party is named after. */
@@ -158,13 +161,22 @@ export class Callers {
     );
   }
 
-  /** Every party that is declared under the name of an account has that account's credentials. */
+  /**
+   * Every party that is declared under the name of an account has that account's credentials. Whoever has
+   * supplied an issuer's keys has the issuer's, and needs no approval to use them.
+   */
   keeperFacts(origins: readonly string[]): readonly Fact[] {
-    return origins.flatMap((origin) =>
-      this.#declaredAs(origin).flatMap((party) =>
-        withBasis(recorded('store'), { fact: 'keeper', party, secret: credentialName(origin) }),
-      ),
-    );
+    return origins.flatMap((origin) => {
+      const keeper = (party: string) => ({ fact: 'keeper', party, secret: credentialName(origin) }) as const;
+      return [
+        ...withBasis(recorded('store'), ...this.#declaredAs(origin).map(keeper)),
+        ...withBasis(assumed(SUPPLIER), ...this.#suppliersOf(origin).map(keeper)),
+      ];
+    });
+  }
+
+  #suppliersOf(origin: string): readonly string[] {
+    return this.reach.issuers.suppliersOf(origin, this.#parts.people);
   }
 
   /** Returns who besides the owner may have received plaintext or data keys. `others` have access now. */
@@ -218,9 +230,12 @@ export class Callers {
 
   #unproven(origin: string, doubt: Doubt): readonly FactWithoutBasis[] {
     const declared = this.#declaredAs(origin);
-    if (declared.length > 0) return declared.map((party) => ({ fact: 'unproven', party, ...doubt }));
-    const party = this.partyOf(origin);
-    return [outsiderParty(party), { fact: 'unproven', party, ...doubt }];
+    const placeholders = declared.length > 0 ? [] : [this.partyOf(origin)];
+    const parties = [...declared, ...placeholders, ...this.#suppliersOf(origin)];
+    return [
+      ...placeholders.map(outsiderParty),
+      ...parties.map((party) => ({ fact: 'unproven', party, ...doubt }) as const),
+    ];
   }
 
   /** Returns the party of the caller that a question names. The owner's account is the tenant. */
@@ -279,6 +294,7 @@ export class Callers {
     if (candidates.length === 0) return [];
     const tied = new Set([
       ...this.#declared.flatMap((origin) => this.#declaredAs(origin)),
+      ...this.reach.issuers.namedSuppliers,
       ...facts.flatMap((fact) =>
         'party' in fact && !['party', 'law', 'confined', 'net'].includes(fact.fact) ? fact.party : [],
       ),

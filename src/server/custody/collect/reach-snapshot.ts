@@ -16,9 +16,13 @@ import { CallerPermissions } from '../../platform/auth/permissions.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import type { Permit } from './access-path.ts';
 import { Issued, originOf } from './issued.ts';
+import { Issuers } from './issuers.ts';
 import type { Sources } from './sources.ts';
 
-export type GraphSources = Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
+export type GraphSources = Pick<
+  Sources,
+  'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince' | 'suppliedIssuers'
+>;
 
 /** The rows and journal entries from which the graph is built. */
 export interface Snapshot {
@@ -27,6 +31,7 @@ export interface Snapshot {
   readonly accounts: readonly AccountId[];
   readonly entities: ReadonlyMap<string, User | Role>;
   readonly providers: readonly OidcProvider[];
+  readonly issuers: Issuers;
   readonly issued: Issued;
   /**
    * The credentials that are still valid. The outer key is the id of the node that they act as, and the inner
@@ -42,6 +47,7 @@ export async function readSnapshot({
   deliveries,
   viewer,
   sessionKeysSince,
+  suppliedIssuers,
 }: GraphSources): Promise<Snapshot> {
   const openedAt = now();
   const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
@@ -52,9 +58,10 @@ export async function readSnapshot({
     all('role'),
     all('oidc-provider'),
   ]);
+  const issuers = new Issuers(await suppliedIssuers());
   // Read the journal after the roles. If a trust is removed in between, the sessions that it allowed are then
   // still found.
-  const issued = new Issued(await deliveries(ISSUED));
+  const issued = new Issued((await deliveries(ISSUED)).map((each) => issuers.withOrigin(each)));
   const oldestSessionKey = sessionKeysSince();
   const held = new Map<string, Map<string, Permit[]>>();
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
@@ -81,6 +88,7 @@ export async function readSnapshot({
     accounts: accounts.map(({ id }) => id),
     entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),
     providers,
+    issuers,
     issued,
     held,
     permissions: new CallerPermissions(rows),

@@ -32,6 +32,7 @@ import { type AccessStep, type Cuts, isCut } from './access-path.ts';
 import { SubjectError } from './found-subject.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import type { Issued } from './issued.ts';
+import type { Issuers } from './issuers.ts';
 import { NodeIndex } from './node-index.ts';
 import { type GraphSources, readSnapshot, type Snapshot } from './reach-snapshot.ts';
 import { MAX_STEPS, SearchBudget, unexaminedStep } from './search-budget.ts';
@@ -97,7 +98,7 @@ export class Reach {
       });
     }
     for (const provider of snapshot.providers) {
-      const id = `issuer ${provider.name}`;
+      const id = snapshot.issuers.originIn(provider.name, provider.account);
       const bearer = { account: provider.account, callers: tokenBearers(provider) };
       this.#origins.push(
         { ...bearer, kind: 'issuer', id, name: id },
@@ -144,13 +145,17 @@ export class Reach {
     return this.#snapshot.issued;
   }
 
+  get issuers(): Issuers {
+    return this.#snapshot.issuers;
+  }
+
   /** The ids of the existing accounts and issuers. */
   get registered(): readonly string[] {
-    const { accounts, providers, viewer } = this.#snapshot;
+    const { accounts, providers, issuers, viewer } = this.#snapshot;
     return [
       ...accounts,
       ...(viewer ? [HIDDEN_ACCOUNT] : []),
-      ...providers.map(({ name }) => `issuer ${name}`),
+      ...providers.map(({ name, account }) => issuers.originIn(name, account)),
     ];
   }
 

@@ -14,6 +14,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Declared, DeclaredSince } from '../records/declarations.ts';
 import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsm-facts.ts';
+import type { SuppliedIssuer } from './issuers.ts';
 
 /** The secrets that files of the settings can have, other than the seal. */
 export type FileSecret =
@@ -155,6 +156,8 @@ export interface Sources {
   readonly sessionKeysSince: () => number;
   /** Whether the data folder was created with `--dev`. */
   readonly isDevFolder: () => boolean;
+  /** Returns the issuers whose keys come from files. A tenant sees those of its own account. */
+  readonly suppliedIssuers: () => MaybePromise<readonly SuppliedIssuer[]>;
   /** Returns warnings about the server, which every viewer may read. */
   readonly warnings: () => Promise<readonly string[]>;
   /** Whether rows that were deleted are still to be erased from the store's files. */

@@ -60,6 +60,10 @@ export async function tenantSources(
     domainKeys: all.domainKeys,
     sessionKeysSince: all.sessionKeysSince,
     isDevFolder: all.isDevFolder,
+    suppliedIssuers: async () =>
+      (await all.suppliedIssuers())
+        .filter(({ accounts }) => accounts.includes(account))
+        .map((each) => ({ ...each, accounts: [account] })),
     warnings: all.warnings,
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,

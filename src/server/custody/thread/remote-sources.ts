@@ -57,6 +57,7 @@ export function remoteSources(
     declarationsEntries: later('declarationsEntries'),
     backups: later('backups'),
     domainKeys: later('domainKeys'),
+    suppliedIssuers: later('suppliedIssuers'),
     warnings: later('warnings'),
     erasurePending: later('erasurePending'),
     keyOutputs: later('keyOutputs'),

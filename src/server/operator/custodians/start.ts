@@ -65,13 +65,14 @@ export async function openCustodians(
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
       const { settings: signed = {}, serial } = stored.value;
-      // Rules from before these settings existed have approved no device, no host or address, and the default
-      // grace period.
+      // Rules from before these settings existed have approved no device, no host or address, no keys of an
+      // issuer, and the default grace period.
       const settings: JsonObject = {
         devices: [],
         'volume-host': null,
         'objects-grace-days': DEFAULT_GRACE_DAYS,
         'public-url': null,
+        'web-identity-keys': [],
         ...signed,
       };
       approved = settings;

@@ -1,5 +1,7 @@
 /** Describes rules and settings for the people who approve them. */
 
+import { hash } from 'node:crypto';
+import type { IssuerFile } from '../../../base/aws/issuers.ts';
 import { sshFingerprint } from '../../../base/crypto/ssh-signature.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
@@ -36,7 +38,17 @@ export const rulesInWords = ({
 export const settingsInWords = (settings: JsonObject = {}): readonly string[] =>
   Object.keys(settings)
     .sort()
-    .map((key) => `The setting ${key} is ${canonicalJson(settings[key])}.`);
+    .map((key) => {
+      const value = settings[key];
+      const shown = key === 'web-identity-keys' && Array.isArray(value) ? value.map(withFingerprint) : value;
+      return `The setting ${key} is ${canonicalJson(shown)}.`;
+    });
+
+/** An approver can compare the fingerprint with what `sha256sum` prints for the issuer's own keys. */
+const withFingerprint = ({ content = '', ...rest }: IssuerFile) => ({
+  ...rest,
+  sha256: hash('sha256', content, 'hex'),
+});
 
 /** Returns the sentences that a change removes and adds. */
 export const changesInWords = (before: readonly string[], after: readonly string[]): readonly string[] => [

@@ -53,6 +53,7 @@ const settingFiles = {
   backupCa: 'public',
   objectsCa: 'public',
   tlsCert: 'public',
+  webIdentityKeys: 'public',
   xksClientCa: 'public',
   xksTlsCert: 'public',
   backupEndpoint: 'no file',

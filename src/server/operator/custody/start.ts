@@ -1,5 +1,6 @@
 /** Connects the custody report with the services of this front. */
 
+import { providerName } from '../../../base/aws/issuers.ts';
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { replacedWarnings } from '../../backup/recover/replace-data.ts';
 import type { SharedApi } from '../../custody/api.ts';
@@ -110,6 +111,10 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
+    suppliedIssuers: () =>
+      server
+        .issuerFiles()
+        .map(({ issuer, accounts, suppliedBy }) => ({ name: providerName(issuer), accounts, suppliedBy })),
     warnings: async () => [
       ...(await rowWarnings(front.freshRows, rows)),
       ...(await newLogWarnings(rows)),

@@ -1,6 +1,7 @@
 /** What a server gives to each service when it starts. */
 
 import type { Call } from '../../../base/aws/call.ts';
+import type { IssuerFile } from '../../../base/aws/issuers.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { FreeSpace } from '../../../base/files/disk-space.ts';
 import type { Region } from '../../../base/ids.ts';
@@ -189,6 +190,8 @@ export interface ServiceSettings {
   readonly requestQuotas: 'off' | 'aws';
   /** OpenID Connect issuers whose tokens AssumeRoleWithWebIdentity accepts. */
   readonly webIdentityIssuers: readonly string[];
+  /** More such issuers, whose keys are not fetched. */
+  readonly webIdentityKeys: readonly IssuerFile[];
   readonly xksAllowList: readonly AllowedProxy[];
   /** The networks in which tenants may add HSM machines. */
   readonly hsmAllowList: readonly string[];

@@ -47,8 +47,7 @@ function start({ rows, engine, clock, sessionKeys, audit: { refusals }, live }: 
     regions: [region = HOME_REGION],
   } = live.current;
   const directory = new Directory(rows);
-  const allowedIssuers = () => live.current.webIdentityIssuers;
-  const unsigned = unsignedOperations({ directory, clock, region, allowedIssuers });
+  const unsigned = unsignedOperations({ directory, clock, region, settings: () => live.current });
   return { rows, engine, sessionKeys, directory, refusals, rootMayAssumeRoles: dev, unsigned };
 }
 

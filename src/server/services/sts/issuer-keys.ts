@@ -1,9 +1,12 @@
 /**
- * Fetches the public keys of OpenID Connect issuers (OpenID Connect Discovery 1.0, section 4). An issuer may
- * misbehave, so response time and size are limited and redirects are refused.
+ * Finds the public keys of OpenID Connect issuers: in the operator's files, or at the issuer (OpenID Connect
+ * Discovery 1.0, section 4). An issuer may misbehave, so response time and size are limited and redirects are
+ * refused.
  */
-import { createRemoteJWKSet, customFetch, type JWTVerifyGetKey } from 'jose';
+import { createLocalJWKSet, createRemoteJWKSet, customFetch, errors, type JWTVerifyGetKey } from 'jose';
+import type { IssuerFile } from '../../../base/aws/issuers.ts';
 import type { Clock } from '../../../base/clock.ts';
+import type { ServiceSettings } from '../../platform/service/platform.ts';
 import { invalidToken, issuerFailed } from './errors.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -15,6 +18,8 @@ const DISCOVERY_MS = 3_600_000;
  */
 const COOLDOWN_MS = 1_000;
 
+export type IssuerSettings = Pick<ServiceSettings, 'webIdentityIssuers' | 'webIdentityKeys'>;
+
 interface Discovered {
   readonly keys: Promise<JWTVerifyGetKey>;
   readonly until: number;
@@ -24,16 +29,31 @@ interface Discovered {
 export class IssuerKeys {
   readonly #clock: Clock;
   readonly #known = new Map<string, Discovered>();
+  /** A reload replaces the items of the setting, and with them these keys. */
+  readonly #fromFiles = new WeakMap<IssuerFile, JWTVerifyGetKey>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /**
-   * `issuer` MUST be one that the operator allows. Rejects with IDPCommunicationError or
-   * InvalidIdentityToken.
+   * Returns a function that loads the keys which the operator trusts for an issuer in an account, or
+   * undefined if there are none. That function rejects with IDPCommunicationError or InvalidIdentityToken.
    */
-  get(issuer: string): Promise<JWTVerifyGetKey> {
+  find(
+    { webIdentityIssuers, webIdentityKeys }: IssuerSettings,
+    issuer: string,
+    account: string | undefined,
+  ): (() => Promise<JWTVerifyGetKey>) | undefined {
+    const isIssuer = (url: string) => withoutSlash(url) === withoutSlash(issuer);
+    const file = webIdentityKeys.find(
+      (each) => isIssuer(each.issuer) && each.accounts.includes(account ?? ''),
+    );
+    if (file !== undefined) return async () => this.#fromFiles.getOrInsertComputed(file, keysOfFile);
+    return webIdentityIssuers.some(isIssuer) ? () => this.#fetch(issuer) : undefined;
+  }
+
+  #fetch(issuer: string): Promise<JWTVerifyGetKey> {
     const now = this.#clock.now();
     const known = this.#known.get(issuer);
     if (known !== undefined && known.until > now) return known.keys;
@@ -44,8 +64,22 @@ export class IssuerKeys {
   }
 }
 
+const withoutSlash = (url: string): string => url.replace(/\/$/, '');
+
+function keysOfFile({ issuer, content }: IssuerFile): JWTVerifyGetKey {
+  const keys = createLocalJWKSet(content === undefined ? { keys: [] } : JSON.parse(content));
+  return (header, token) =>
+    keys(header, token).catch((error: unknown) => {
+      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
+      throw invalidToken(
+        `The token's key is not in this account's file for ${issuer}. If the issuer has a new key, ask the ` +
+          'operator to replace the file of web-identity-keys, and to run lockholm admin reload.',
+      );
+    });
+}
+
 async function discover(issuer: string): Promise<JWTVerifyGetKey> {
-  const discoveryUrl = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
+  const discoveryUrl = `${withoutSlash(issuer)}/.well-known/openid-configuration`;
   const response = await boundedFetch(discoveryUrl, { signal: AbortSignal.timeout(TIMEOUT_MS) });
   const found = (await response.json().catch(() => undefined)) as
     | { readonly issuer?: unknown; readonly jwks_uri?: unknown }

@@ -2,8 +2,9 @@
  * Verifies the token that authenticates AssumeRoleWithWebIdentity. The operator must allow its issuer, the
  * role's account must have a provider for that issuer, and the provider must list the token's audience.
  */
-import { decodeJwt, errors, type JWTPayload, jwtVerify } from 'jose';
+import { decodeJwt, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from 'jose';
 import type { WebIdentity } from '../../../base/aws/call.ts';
+import { providerName } from '../../../base/aws/issuers.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { type AccountId, accountInArn, parseAccountId, type Region } from '../../../base/ids.ts';
@@ -11,15 +12,14 @@ import type { Authenticated } from '../../platform/auth/authenticator.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
 import { providerArn } from '../iam/index.ts';
 import { invalidToken } from './errors.ts';
-import { IssuerKeys } from './issuer-keys.ts';
+import { IssuerKeys, type IssuerSettings } from './issuer-keys.ts';
 
 export interface WebIdentityParts {
   readonly directory: Directory;
   readonly clock: Clock;
   /** The Region for journal entries, because the request names none. */
   readonly region: Region;
-  /** URLs that tokens may name as their `iss`. */
-  readonly allowedIssuers: () => readonly string[];
+  readonly settings: () => IssuerSettings;
 }
 
 /** The accepted signature algorithms (IAM user guide, "Create an OpenID Connect identity provider"). */
@@ -48,25 +48,29 @@ export class WebIdentityVerifier {
 
   /** Rejects with InvalidIdentityToken, ExpiredIdentityToken, IDPRejectedClaim or IDPCommunicationError. */
   async authenticate(token: string, roleArn: string): Promise<Authenticated> {
-    const { directory, region, allowedIssuers } = this.#parts;
+    const { directory, region, settings } = this.#parts;
     const issuer = issuerOf(token);
-    if (!allowedIssuers().some((allowed) => withoutSlash(allowed) === withoutSlash(issuer)))
-      throw invalidToken(`The operator of this server does not allow the issuer ${issuer.slice(0, 255)}.`);
     const account = parseAccountId(accountInArn(roleArn));
-    const provider = withoutSlash(issuer).replace(/^https?:\/\//, '');
+    const loadKeys = this.#keys.find(settings(), issuer, account);
+    if (loadKeys === undefined)
+      throw invalidToken(
+        `The operator of this server does not allow the issuer ${issuer.slice(0, 255)} for the role's account.`,
+      );
+    const provider = providerName(issuer);
     const found = account && (await directory.find(account, 'oidc-provider', provider));
     // The directory lookup ignores case, but an issuer's path is case-sensitive.
     if (account === undefined || found?.value.name !== provider)
       throw invalidToken(`No OpenIDConnect provider found in your account for ${issuer}`);
-    const identity = await this.#verify(token, { issuer, provider, audiences: found.value.clientIds });
+    const audiences = found.value.clientIds;
+    const identity = await this.#verify(token, await loadKeys(), { issuer, provider, audiences });
     return { caller: callerOf(account, identity), region };
   }
 
   async #verify(
     token: string,
+    keys: JWTVerifyGetKey,
     { issuer, provider, audiences }: { issuer: string; provider: string; audiences: readonly string[] },
   ): Promise<WebIdentity> {
-    const keys = await this.#keys.get(issuer);
     const now = Math.floor(this.#parts.clock.now() / 1000);
     const { payload } = await jwtVerify(token, keys, {
       issuer,
@@ -124,8 +128,6 @@ function comparable(payload: JWTPayload): WebIdentity['claims'] {
   }
   return claims.set('oaud', claims.get('aud') ?? []);
 }
-
-const withoutSlash = (url: string): string => url.replace(/\/$/, '');
 
 function issuerOf(token: string): string {
   let payload: JWTPayload | undefined;
