@@ -104,6 +104,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       data,
       seal: describedSeal(join(data, 'seal')),
       facts: () => options.facts ?? [],
+      issuerFiles: () => [],
       adminEndpoint: undefined,
       problems: async () => [],
       certificates: () => [],

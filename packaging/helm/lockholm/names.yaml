@@ -104,6 +104,7 @@ settings:
   - request-quotas
   - attestation-roots
   - web-identity-issuers
+  - web-identity-keys
   - xks-allow-list
   - hsm-network
   - hsm-port

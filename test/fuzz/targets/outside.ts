@@ -59,7 +59,7 @@ const newVerifier = () =>
     } as unknown as Directory,
     clock,
     region,
-    allowedIssuers: () => [ISSUER],
+    settings: () => ({ webIdentityIssuers: [ISSUER], webIdentityKeys: [] }),
   });
 const sharedVerifier = newVerifier();
 

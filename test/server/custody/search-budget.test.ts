@@ -33,7 +33,13 @@ test('if an account’s search budget is spent, access counts as possible, but o
     await overwriteRow(kms.rows, 'iam', id, { ...bare, id, account: ACCOUNT, name: `link${role}`, trust });
     last = id;
   }
-  const sources = { rows: kms.rows, now: () => 0, sessionKeysSince: () => 0, deliveries: async () => [] };
+  const sources = {
+    rows: kms.rows,
+    now: () => 0,
+    sessionKeysSince: () => 0,
+    deliveries: async () => [],
+    suppliedIssuers: () => [],
+  };
   for (const maxSteps of [1000, 5]) {
     const reach = await Reach.open(sources, maxSteps);
     const key = keyOf(ACCOUNT, last);

@@ -99,6 +99,9 @@ test('defaults need no file', () => {
   });
 });
 
+const issuerFile = (name: string) =>
+  `[{issuer: 'https://a.test', file: ${name}, accounts: ['000000000000']}]`;
+
 function devicesFile(name: string, more = ''): string {
   const path = join(folder, `devices-${name}.yaml`);
   writeFileSync(path, `${name}: {module: /m.so, token: t, account: 000000000007${more}}`);

@@ -159,9 +159,9 @@ test('a reload reads the file again, and keeps the old keys if the file is damag
 test('under custodians, staff count as the issuer unless a declared party has supplied the file', async () => {
   await establishCustodians(data);
   assert.match(await verdict('staff', shopArn), /Yes/, 'the access key is older than the rules');
-  const recipient = await call('iam:ListAccessKeys', {});
-  succeeded(await call('iam:DeleteAccessKey', { AccessKeyId: credentialsIn(recipient.text).accessKeyId }));
-  await runApproved(data, 'RotateDomainKey', { EndSessions: true });
+  const { accessKeyId } = credentialsIn(succeeded(await call('iam:ListAccessKeys', {})));
+  succeeded(await call('iam:DeleteAccessKey', { AccessKeyId: accessKeyId }));
+  await callOperator(data, 'RevokeSessions', {});
   assert.match(await verdict('staff', shopArn), /^Only/);
   for (const supplier of [undefined, 'misspelt team']) {
     configure(item('shop.json', SHOP, supplier));
