@@ -28,7 +28,7 @@ const accounts: Parser<readonly string[]> = (raw, folder) => {
 
 const party: Parser<string> = (raw) => {
   if (typeof raw === 'string' && /^\P{C}{1,500}$/u.test(raw)) return raw;
-  throw new NotAllowed('the name of a declared party');
+  throw new NotAllowed('a name from the declared facts');
 };
 
 /** Parses the list, and reads no file: a restore loads the settings before it has put their files back. */

@@ -55,7 +55,7 @@ const tiedByKind: readonly string[] = [
 ] satisfies readonly PartyKind[];
 
 const SUPPLIER =
-  'whoever supplied the file of web-identity-keys can sign tokens; that is staff, unless supplied-by names a declared party';
+  'whoever supplied the file of web-identity-keys can sign tokens; that is staff, unless supplied-by has a declared name';
 
 export class Callers {
   readonly #parts: CallersParts;

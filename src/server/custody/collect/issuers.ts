@@ -8,14 +8,7 @@
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import { originOf } from './issued.ts';
 import type { People } from './people.ts';
-
-/** What the report needs of an item of `web-identity-keys`. */
-export interface SuppliedIssuer {
-  /** The issuer's URL without its scheme. */
-  readonly name: string;
-  readonly accounts: readonly string[];
-  readonly suppliedBy: string | undefined;
-}
+import type { SuppliedIssuer } from './sources.ts';
 
 export class Issuers {
   readonly #files: readonly SuppliedIssuer[];

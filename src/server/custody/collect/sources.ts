@@ -14,7 +14,6 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { Declared, DeclaredSince } from '../records/declarations.ts';
 import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsm-facts.ts';
-import type { SuppliedIssuer } from './issuers.ts';
 
 /** The secrets that files of the settings can have, other than the seal. */
 export type FileSecret =
@@ -131,6 +130,14 @@ export interface Credentials {
   readonly account: AccountId;
   readonly accessKeyId: string;
   readonly created: number;
+}
+
+/** What the report needs of an item of `web-identity-keys`. */
+export interface SuppliedIssuer {
+  /** The issuer's URL without its scheme. */
+  readonly name: string;
+  readonly accounts: readonly string[];
+  readonly suppliedBy: string | undefined;
 }
 
 export interface Sources {
