@@ -4,7 +4,8 @@
  */
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Row } from './contract.ts';
-import { type MacFacts, RowError, type Stored } from './rows-contract.ts';
+import { RowError } from './row-error.ts';
+import type { MacFacts, Stored } from './rows-contract.ts';
 
 /** Returns the bytes that are stored, and that the row MAC covers. */
 export const encodeContent = (value: object): Uint8Array => Buffer.from(canonicalJson(value));

@@ -143,7 +143,5 @@ export interface FrontRows extends Rows, ChangeFeed {
   clearCache(): void;
 }
 
-/** Thrown for a stored row that is not authentic or has malformed content. */
-export class RowError extends Error {
-  override readonly name = 'RowError';
-}
+// The supervisor needs only this class, and so does not load this file.
+export { RowError } from './row-error.ts';
