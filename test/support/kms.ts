@@ -13,7 +13,7 @@ import type { ServiceError } from '../../src/base/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { coalesceRuns } from '../../src/base/scheduling/coalesce-runs.ts';
-import { Pipeline } from '../../src/server/platform/api/pipeline.ts';
+import { Pipeline, type PipelineParts } from '../../src/server/platform/api/pipeline.ts';
 import { bindOperations } from '../../src/server/platform/api/services.ts';
 import type { JournalEntry } from '../../src/server/platform/audit/contract.ts';
 import { createEncoder } from '../../src/server/platform/audit/event.ts';
@@ -100,6 +100,7 @@ type Given = Partial<
     readonly attestationRoots: string;
     readonly limitsRequests: () => boolean;
     readonly takesChosenIds: boolean;
+    readonly checkCredential: PipelineParts['checkCredential'];
     /** Returns the row ids of the key material that the backup lacks. */
     readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
   }
@@ -111,6 +112,7 @@ export async function startKms({
   limitsRequests = () => false,
   takesChosenIds = false,
   withheldMaterial = () => undefined,
+  checkCredential = () => undefined,
   ...given
 }: Given = {}): Promise<TestKms> {
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-kms-'));
@@ -153,6 +155,7 @@ export async function startKms({
       journal,
       encodeEvent,
       authorizer: kms.authorizer,
+      checkCredential,
       clientOf: ({ sourceIp }) => ({ sourceIp, tlsVersion: undefined }),
       clock,
       log,

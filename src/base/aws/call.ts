@@ -39,6 +39,8 @@ export interface Caller {
    * (server/platform/auth/console-sessions.ts).
    */
   readonly consoleKey?: string;
+  /** The id of that key's row, which is deleted when its user signs out. */
+  readonly consoleKeyRow?: string;
   /** The path of a session's role, which the session's ARN omits. The default is `/`. */
   readonly rolePath?: string;
   /** The token of an OpenID Connect provider. Its bearer can only exchange it for a role. */
@@ -195,8 +197,14 @@ export interface Call<Change = unknown> {
   /**
    * Commits a state change and this call's success event in one transaction. MUST be the last thing that can
    * fail in an operation. It may be called a second time only after it rejected with StoreError `conflict`.
+   * Rejects with ServiceError, and writes nothing, if the caller has lost its credential or its permission.
    */
   readonly commit: Commit<Change>;
+  /**
+   * Commits a change without an event, after the same checks of the caller. It is for the step before an
+   * effect that a refusal of `commit` would not undo, such as a write to the volume host.
+   */
+  readonly commitStep: Commit<Change>;
 }
 
 /**
@@ -227,7 +235,12 @@ export interface Target {
   /** Every authenticated caller is allowed, regardless of policies. */
   readonly needsNoPermission?: true;
   /** The resource's own policy, where it has one. */
-  readonly policy?: string;
+  readonly policy?: string | undefined;
+  /**
+   * Reads `policy` again, for the decision before the commit. It is needed unless a change of the policy
+   * makes the commit conflict and the call start again.
+   */
+  readonly currentPolicy?: () => Promise<string | undefined>;
   /** If true, identity policies apply only as far as the resource's policy delegates to them. */
   readonly policyIsRequired?: boolean;
   /**

@@ -8,7 +8,7 @@ import { JournalBudget } from '../platform/api/journal-budget.ts';
 import { Ledger } from '../platform/api/ledger.ts';
 import { Pipeline } from '../platform/api/pipeline.ts';
 import { PolicyAuthorizer } from '../platform/auth/policy-authorizer.ts';
-import { refuseShutOut } from '../platform/auth/shut-out.ts';
+import { checkCredential } from '../platform/auth/revocation.ts';
 import { RowSpace } from '../platform/database/row-space.ts';
 import { getBucket } from '../services/s3/index.ts';
 import type { CallPath, JoinedFront } from './stages.ts';
@@ -18,7 +18,7 @@ export async function openPipeline(
   suspension: Suspension,
   handOver: HandOver,
 ): Promise<CallPath> {
-  const { settings, live, log, clock, rows, events, freshRows, membership } = front;
+  const { settings, live, log, clock, rows, events, freshRows, membership, domain } = front;
   const authorizer = suspension.guard(new PolicyAuthorizer(rows));
   const databaseWatch = await membership.watchDatabase();
   const budget = new JournalBudget({
@@ -38,6 +38,7 @@ export async function openPipeline(
       return bucket instanceof Promise ? bucket.then((found) => found?.value.account) : bucket.value.account;
     },
   });
+  const credentials = { rows, sessionKeys: () => domain.inForce.sessionKeys, isDev: settings.dev };
   const pipeline = new Pipeline({
     catchUp: databaseWatch.catchUp,
     ...events,
@@ -52,9 +53,11 @@ export async function openPipeline(
       membership.checkCall(call);
       return suspension.check(call);
     },
-    // With --dev, an access key needs no row.
-    beforeCommit: ({ isInternal, caller, record }) =>
-      isInternal || settings.dev ? undefined : refuseShutOut(rows, caller, record.owners),
+    // Jobs and init files have no credential. A service that calls for a user passes the user's on.
+    checkCredential: ({ isInternal, caller, record }) =>
+      isInternal && caller.accessKeyId === undefined
+        ? undefined
+        : checkCredential(credentials, caller, record.owners),
     // A call that began before a hand-over may have committed after the last point.
     beforeAnswer: (call) =>
       membership.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),

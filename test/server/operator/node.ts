@@ -323,6 +323,7 @@ async function perform(node: TestNode, service: Service, name: string, caller: C
     operation: name,
     record,
     commit,
+    commitStep: (change) => node.rows.commit(change),
   };
   const { resolved } = await operation.resolve(request, context);
   return operation.run(request, context, resolved);

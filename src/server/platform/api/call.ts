@@ -1,6 +1,6 @@
 /** The state of one call in the pipeline. */
 
-import type { Call, Caller, CallRecord, Signature } from '../../../base/aws/call.ts';
+import type { Call, Caller, CallRecord, Signature, Target } from '../../../base/aws/call.ts';
 import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { AccountId, Region } from '../../../base/ids.ts';
 import { StepBudget } from '../../../base/scheduling/step-budget.ts';
@@ -32,8 +32,12 @@ export interface CallFacts {
   readonly isInternal?: boolean;
 }
 
-/** Commits a change together with the success event of the call. */
-export type CommitCall = (call: PipelineCall, change: RowsChange) => Promise<CommitEvent>;
+/** The pipeline's side of a call's commits. */
+export interface Committer {
+  /** Commits a change together with the success event of the call. */
+  commit(call: PipelineCall, change: RowsChange): Promise<CommitEvent>;
+  commitStep(call: PipelineCall, change: RowsChange): Promise<void>;
+}
 
 const emptyRecord = (): CallRecord => ({
   owners: [],
@@ -73,6 +77,8 @@ export class PipelineCall implements Call<RowsChange> {
   budget: StepBudget;
   /** Set once the input is decoded and valid. */
   input: Fields | undefined;
+  /** Set once the input is resolved. */
+  targets: readonly Target[] = [];
   /** `refused` until the call has been authorised. A `throttled` call does not run and has no event. */
   admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
@@ -84,10 +90,10 @@ export class PipelineCall implements Call<RowsChange> {
   commitBegun = false;
   /** The rows that are locked for this call until it ends; set once it commits a change. */
   held: HeldRows | undefined;
-  readonly #commit: CommitCall;
+  readonly #committer: Committer;
   readonly #stream: RequestBody | undefined;
 
-  constructor(facts: CallFacts, commit: CommitCall) {
+  constructor(facts: CallFacts, committer: Committer) {
     this.bound = facts.bound;
     this.requestId = facts.requestId;
     this.time = facts.time;
@@ -108,7 +114,7 @@ export class PipelineCall implements Call<RowsChange> {
     // An internal call is a step of work that was already admitted, so it is never throttled.
     this.admission = facts.isInternal ? 'authorised' : 'refused';
     this.#stream = facts.stream;
-    this.#commit = commit;
+    this.#committer = committer;
   }
 
   /** Whether the call can run again from its beginning. */
@@ -119,8 +125,17 @@ export class PipelineCall implements Call<RowsChange> {
   /** Clears what the last run recorded. */
   restart(): void {
     this.record = emptyRecord();
-    this.budget = budgetOf(this.caller);
+    this.renewBudget();
     this.commitBegun = false;
+  }
+
+  /** Gives a repetition of the call's policy decisions as many steps as the first time. */
+  renewBudget(): void {
+    this.budget = budgetOf(this.caller);
+  }
+
+  commitStep(change: RowsChange): Promise<void> {
+    return this.#committer.commitStep(this, change);
   }
 
   async commit(change: RowsChange): Promise<void> {
@@ -129,7 +144,7 @@ export class PipelineCall implements Call<RowsChange> {
       throw new TypeError(`${this.operation} commits before it read its body`);
     this.commitBegun = true;
     try {
-      this.committed = await this.#commit(this, change);
+      this.committed = await this.#committer.commit(this, change);
       this.change = change;
     } catch (error) {
       // After a conflict nothing took effect. An operation that cannot run again may read the rows and commit

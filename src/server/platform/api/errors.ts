@@ -51,6 +51,10 @@ export function toServiceError(error: unknown, names: FaultNames): ServiceError 
   return new ServiceError(names.internal, message, 'server', error);
 }
 
+/** Whether a call's commit that failed with this error has certainly written nothing. */
+export const isRefusedCommit = (error: unknown): boolean =>
+  error instanceof ServiceError || error instanceof QuotaError || isConflict(error);
+
 const statuses: ReadonlyMap<string, number> = new Map([
   ['RequestEntityTooLargeException', 413],
   ['DependencyTimeoutException', 503],

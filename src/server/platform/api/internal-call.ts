@@ -25,7 +25,8 @@ export async function findResource(
 ): Promise<string | undefined> {
   const { bound, input, tlsVersion } = request;
   const commit = () => Promise.reject(new TypeError('a call that does not run cannot commit'));
-  const call = new PipelineCall({ ...internalFacts(request, time), tlsVersion }, commit);
+  const facts = { ...internalFacts(request, time), tlsVersion };
+  const call = new PipelineCall(facts, { commit, commitStep: commit });
   try {
     bound.validate(input);
     const { targets } = await bound.operation.resolve(input, call);

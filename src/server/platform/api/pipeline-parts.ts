@@ -8,7 +8,7 @@ import type { HttpHead } from '../../../base/net/http-head.ts';
 import type { Client } from '../../../base/net/trusted-proxies.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
-import type { Rows } from '../database/rows-contract.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import type { PipelineCall } from './call.ts';
 import type { JournalBudget } from './journal-budget.ts';
 import type { Ledger } from './ledger.ts';
@@ -30,8 +30,11 @@ export interface PipelineParts {
   readonly catchUp?: (() => Promise<void>) | undefined;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
-  /** Rejects if the caller has been shut out since it was authenticated (auth/shut-out.ts). */
-  readonly beforeCommit?: (call: PipelineCall) => Promise<void> | undefined;
+  /**
+   * Runs before each commit, and returns conditions for it. Rejects if the caller's credential has ended
+   * since it was authenticated (auth/revocation.ts).
+   */
+  readonly checkCredential?: (call: PipelineCall) => Promise<RowsChange> | undefined;
   /**
    * Holds back a successful response until what it depends on is backed up. If it rejects, the call fails.
    */

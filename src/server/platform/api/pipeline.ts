@@ -7,7 +7,6 @@
  * its own, so that a client without credentials cannot fill the disk.
  */
 
-import type { Target } from '../../../base/aws/call.ts';
 import type { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import { EventLoopBatch } from '../../../base/scheduling/event-loop-batch.ts';
@@ -17,7 +16,7 @@ import type { EncodedEvent } from '../audit/contract.ts';
 import type { Authenticated } from '../auth/authenticator.ts';
 import { isConflict, retryConflicts } from '../database/conflict.ts';
 import type { RowsChange } from '../database/rows-contract.ts';
-import { PipelineCall } from './call.ts';
+import { type Committer, PipelineCall } from './call.ts';
 import { CallMemory } from './call-memory.ts';
 import { Counters } from './counters.ts';
 import { tooManyEvents, toServiceError } from './errors.ts';
@@ -30,6 +29,7 @@ import type { Protocol, Reply } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
 import type { Fields } from './services.ts';
 import { discard, ExternalSource, type Request, type Source } from './source.ts';
+import { authorise, authoriseAgain, recordOwners } from './targets.ts';
 import { ThrottledCalls } from './throttled-calls.ts';
 
 export type { CallObserver, InternalRequest, PipelineParts, Request };
@@ -69,6 +69,10 @@ export class Pipeline {
     const caughtUp = this.catchUp();
     for (const arrival of arrivals) void this.#answer(arrival, caughtUp);
   });
+  readonly #committer: Committer = {
+    commit: (call, change) => this.#commit(call, change),
+    commitStep: async (call, change) => this.#parts.rows.commit(await this.#checkRights(call, change)),
+  };
   #unwritable: string | undefined;
 
   constructor(parts: PipelineParts) {
@@ -106,7 +110,7 @@ export class Pipeline {
   invoke(request: InternalRequest): Promise<unknown> {
     const { input } = request;
     const facts = { tlsVersion: NEWEST_TLS, ...internalFacts(request, this.#parts.clock.now()) };
-    return this.#perform(new PipelineCall(facts, this.#commit), {
+    return this.#perform(new PipelineCall(facts, this.#committer), {
       read: () => this.catchUp()?.then(() => input) ?? input,
       encode: (output) => output,
     });
@@ -215,24 +219,11 @@ export class Pipeline {
     // Other parties may be waiting for the rows that the call holds.
     const waiting = call.held?.size ? undefined : yieldIfBusy();
     if (waiting !== undefined) await waiting;
-    await this.#authorise(call, targets);
+    call.targets = targets;
+    await authorise(this.#parts.authorizer, call);
     if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
-    recordOwners(call, targets);
+    recordOwners(call);
     return operation.run(input, call, resolved);
-  }
-
-  /**
-   * Throws or rejects with AccessDeniedException at the first target that is not allowed. Most decisions are
-   * made from memory, and then there is no promise to wait for.
-   */
-  #authorise(call: PipelineCall, targets: readonly Target[], from = 0): Promise<void> | undefined {
-    if (targets.length === 0) throw new TypeError(`${call.operation} names nothing to authorise`);
-    for (const [i, target] of targets.entries()) {
-      if (i < from) continue;
-      const deciding = this.#parts.authorizer.authorize(call, target);
-      if (deciding !== undefined) return deciding.then(() => this.#authorise(call, targets, i + 1));
-    }
-    return undefined;
   }
 
   /**
@@ -297,21 +288,31 @@ export class Pipeline {
       signature,
       stream,
     };
-    return new PipelineCall(facts, this.#commit);
+    return new PipelineCall(facts, this.#committer);
   }
 
-  readonly #commit = async (call: PipelineCall, change: RowsChange): Promise<EncodedEvent> => {
+  async #commit(call: PipelineCall, change: RowsChange): Promise<EncodedEvent> {
     call.held ??= new Set();
     // Another change came first, so what the call read may be out of date.
     if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
-    const checking = this.#parts.beforeCommit?.(call);
-    if (checking !== undefined) await checking;
+    // The credential's rows are added after the locks, because all calls of one credential share them.
+    const checked = await this.#checkRights(call, change);
     const event = this.#parts.encodeEvent(eventFacts(call));
     const { rows, ledger } = this.#parts;
-    await (ledger?.commit({ ...change, event }, atLimitOf(call.bound.service, call)) ??
-      rows.commit({ ...change, event }));
+    await (ledger?.commit({ ...checked, event }, atLimitOf(call.bound.service, call)) ??
+      rows.commit({ ...checked, event }));
     return event;
-  };
+  }
+
+  /**
+   * Rejects with ServiceError if the caller has lost its credential or its permission since the call began.
+   * Otherwise returns the change, with the condition that the credential has not changed.
+   */
+  async #checkRights(call: PipelineCall, change: RowsChange): Promise<RowsChange> {
+    const unchanged = await this.#parts.checkCredential?.(call);
+    await authoriseAgain(this.#parts.authorizer, call);
+    return { ...change, expect: [...(change.expect ?? []), ...(unchanged?.expect ?? [])] };
+  }
 
   /** Journals a failed call unless it is throttled, and returns the error for the client. */
   async #fail(call: PipelineCall, thrown: unknown, protocol?: Protocol): Promise<ServiceError> {
@@ -369,13 +370,4 @@ function authenticate(
 ): Authenticated | Promise<Authenticated> {
   const { authenticator = protocol.authenticator } = route;
   return authenticator.authenticate(head, route.bound.service.name, payloadHash, signedAt);
-}
-
-/**
- * Records the other accounts that own the call's targets. Each gets a copy of the event
- * (server/platform/audit/event.ts).
- */
-function recordOwners({ account, record: { owners } }: PipelineCall, targets: readonly Target[]): void {
-  for (const { account: owner } of targets)
-    if (owner !== account && !owners.includes(owner)) owners.push(owner);
 }

@@ -89,7 +89,7 @@ export class ConsoleSessions {
   }
 
   /** The caller MUST have been authorised. */
-  create(kind: Kind, { consoleKey: _, ...caller }: Caller): Promise<ConsoleKey> {
+  create(kind: Kind, { consoleKey: _key, consoleKeyRow: _row, ...caller }: Caller): Promise<ConsoleKey> {
     const { rows, clock, sessionKeys } = this.#parts;
     const id = `ASIA${caller.account}${takeRandom(16).toString('hex').toUpperCase()}`;
     return retryConflicts(async () => {
@@ -126,9 +126,9 @@ export class ConsoleSessions {
     if (row === undefined || clock.now() >= row.expires) return undefined;
     if (!sessionKeys().some((each) => each.id === row.sessionKey)) return undefined;
     const caller = await this.#reload(row.caller);
-    return (
-      caller && { ...row, id, secret: await this.#secretOf(id, row), caller: { ...caller, consoleKey: id } }
-    );
+    if (caller === undefined) return undefined;
+    const secret = await this.#secretOf(id, row);
+    return { ...row, id, secret, caller: { ...caller, consoleKey: id, consoleKeyRow: this.#rowId(id) } };
   }
 
   async #get(id: string): Promise<Stored<KeyRow> | undefined> {

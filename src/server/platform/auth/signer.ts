@@ -8,7 +8,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { type AccessKey, callerOf } from './access-keys.ts';
-import { accountTable } from './accounts.ts';
+import { type Account, accountTable } from './accounts.ts';
 import { userOrRoleTable, userTable } from './directory/entity.ts';
 import { type SessionKeys, sessionCaller } from './session.ts';
 
@@ -42,13 +42,17 @@ export async function findSessionSigner(
 ): Promise<Signer | undefined> {
   if (claims.accessKeyId !== accessKeyId) return undefined;
   const account = await rows.get(accountTable, claims.account);
-  if (claims.issued * 1000 < (account?.value.sessionsSince ?? 0)) return undefined;
+  if (hasSessionEnded(claims, account?.value)) return undefined;
   const accountMac = account?.mac;
   if (claims.source === '') return { caller: sessionCaller(claims, undefined), accountMac };
   const source = await rows.get(userOrRoleTable, claims.source);
   if (source?.value.account !== claims.account) return undefined;
   return { caller: sessionCaller(claims, source.value), userMac: source.mac, accountMac };
 }
+
+/** Whether the account has ended its sessions since this one was issued. */
+export const hasSessionEnded = ({ issued }: SessionClaims, account: Account | undefined): boolean =>
+  issued * 1000 < (account?.sessionsSince ?? 0);
 
 /** The parts that the verifiers of both signature versions use. */
 export interface SignatureParts {

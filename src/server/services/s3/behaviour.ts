@@ -273,22 +273,41 @@ async function checkMayKnow(
 }
 
 /**
+ * Returns a target's bucket policy, and the way to read it again. On nodes, that read sees what was
+ * acknowledged while a body arrived, because each write reads its object or upload first, and `PinnedRows`
+ * then catches up.
+ */
+async function policyFor(
+  row: Pick<S3Operation, 'action'>,
+  bucket: StoredBucket,
+  caller: Caller,
+  s3: S3,
+): Promise<Pick<Target, 'policy' | 'currentPolicy'>> {
+  const currentPolicy = async () => {
+    const now = await getBucket(s3.rows, bucket.id);
+    // The policy of another bucket that has taken the name must not decide.
+    return applicablePolicy(row, now?.value.key === bucket.value.key ? now : bucket, caller, s3);
+  };
+  return { policy: await applicablePolicy(row, bucket, caller, s3), currentPolicy };
+}
+
+/**
  * Returns the bucket policy if it applies to this call. The owner's root user can always read, replace and
  * delete the policy, which prevents a permanent lockout (S3 user guide, "Bucket policies"). With
  * RestrictPublicBuckets, a public policy grants other accounts nothing ("Blocking public access").
  */
-async function policyFor(
+async function applicablePolicy(
   { action }: Pick<S3Operation, 'action'>,
   { value }: StoredBucket,
   caller: Caller,
   { rows }: S3,
-): Promise<Pick<Target, 'policy'>> {
+): Promise<string | undefined> {
   const { policy, account } = value;
-  if (policy === undefined) return {};
+  if (policy === undefined) return undefined;
   if (caller.account === account)
-    return caller.type === 'Root' && POLICY_ACTIONS.has(action) ? {} : { policy };
+    return caller.type === 'Root' && POLICY_ACTIONS.has(action) ? undefined : policy;
   const isRestricted = policyReach(value).isPublic && (await isBlocked('RestrictPublicBuckets', value, rows));
-  return isRestricted ? {} : { policy };
+  return isRestricted ? undefined : policy;
 }
 /** No policy can grant these actions to another account (S3 API reference, "PutBucketPolicy"). */
 const POLICY_ACTIONS: ReadonlySet<string> = new Set([

@@ -165,7 +165,7 @@ async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
   await rows.commit(snapshotTable.insert(rowId(value, value.id), value));
   const found = (await rows.get(snapshotTable, rowId(value, value.id))) ?? assert.fail();
   const commit: ServiceCall['commit'] = async (change) => void (await rows.commit(change));
-  const call = { ...scope, time: 1, record: {}, commit } as unknown as ServiceCall;
+  const call = { ...scope, time: 1, record: {}, commit, commitStep: commit } as unknown as ServiceCall;
   const depsOf = (onMessage: () => Promise<unknown> = async () => undefined) =>
     ({ rows, clock, ledger, volumeHost: { call: onMessage, callIf: onMessage } }) as unknown as Ec2;
   const run = async (row: OperationRow<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>

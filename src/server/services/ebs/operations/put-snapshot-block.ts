@@ -36,7 +36,9 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
       // content.
       const begun = { salt: randomUUID(), time: call.time };
       const before = await rows.get(blockTable, rowId);
-      await rows.commit(joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)));
+      await call.commitStep(
+        joinChanges(snapshotTable.expect(found), blockTable.upsert(rowId, before, begun)),
+      );
       const findOwn = async () => {
         await peers?.catchUp();
         const row = await rows.get(blockTable, rowId);

@@ -1,9 +1,8 @@
 /** Encrypts and stores one part of an upload, for UploadPart and UploadPartCopy. */
 
 import { assertDefined } from '../../../../../base/ids.ts';
-import { QuotaError } from '../../../../platform/api/limits.ts';
-import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
-import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import { isRefusedCommit } from '../../../../platform/api/errors.ts';
+import { retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import type { Algorithm } from '../../content/digests.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
@@ -67,8 +66,7 @@ export async function putPart(
   } catch (error) {
     // After any other error the commit may have succeeded, so the file is left to the sweep at the next
     // start.
-    if (error instanceof RestXmlError || error instanceof QuotaError || isConflict(error))
-      s3.content.remove([generation]);
+    if (isRefusedCommit(error)) s3.content.remove([generation]);
     throw error;
   }
   return withChecksum(asked?.algorithm ?? checks.checksum?.algorithm);

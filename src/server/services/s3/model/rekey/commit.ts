@@ -1,7 +1,7 @@
 /** Commits one page of a rekey together with its event. */
 
 import type { JsonObject } from '../../../../../base/text/json.ts';
-import { QuotaError } from '../../../../platform/api/limits.ts';
+import { isRefusedCommit } from '../../../../platform/api/errors.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -48,7 +48,7 @@ export async function commitReplacements(
   } catch (error) {
     call.record.additionalEventData = before;
     // After any other error the commit may have succeeded. The sweep at the next start then decides.
-    if (!isConflict(error) && !(error instanceof QuotaError)) keep(replacements);
+    if (!isRefusedCommit(error)) keep(replacements);
     if (!isConflict(error)) throw error;
     await s3.catchUp?.();
     throw (await getBucket(s3.rows, bucket.id))?.mac === bucket.mac ? error : overtaken();

@@ -1,9 +1,8 @@
 /** Commits the row that makes written content the current version of its key. */
 
 import { isDiskFull } from '../../../../../base/outage.ts';
-import { QuotaError } from '../../../../platform/api/limits.ts';
-import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
-import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
+import { isRefusedCommit } from '../../../../platform/api/errors.ts';
+import { retryConflicts } from '../../../../platform/database/conflict.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
@@ -70,13 +69,7 @@ export async function putRow(
   } catch (error) {
     // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start.
     // Packed content is always safe to discard, because compaction checks the rows first.
-    if (
-      written.packed !== undefined ||
-      error instanceof RestXmlError ||
-      error instanceof QuotaError ||
-      isConflict(error)
-    )
-      discard(written, s3);
+    if (written.packed !== undefined || isRefusedCommit(error)) discard(written, s3);
     if (isDiskFull(error)) void s3.reclaimer.freeDiskSpace();
     throw error;
   } finally {

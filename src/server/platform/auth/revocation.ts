@@ -1,0 +1,100 @@
+/**
+ * Stops a change at its commit, if its credential has ended since the call was authenticated.
+ *
+ * A client can stretch that time at will, for example by holding back the body of an upload. So each commit
+ * reads the rows that the credential depends on again, and requires that they are unchanged. The store checks
+ * that in the commit's transaction. A revocation therefore stops every later commit, even one that waits for
+ * the disk, or whose node has a stale cache: the commit conflicts, and its next attempt is refused here.
+ *
+ * Expiry is not checked again, so that a long upload can outlast its session or its presigned URL.
+ */
+
+import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
+import { accessDenied } from '../../../base/errors.ts';
+import type { Rows, RowsChange } from '../database/rows-contract.ts';
+import { joinChanges } from '../database/table.ts';
+import { accessKeyTable } from './access-keys.ts';
+import { type Account, accountTable } from './accounts.ts';
+import { consoleKeyTable } from './console-sessions.ts';
+import { userOrRoleTable } from './directory/entity.ts';
+import type { SessionKeys } from './session.ts';
+import { expired, unrecognized } from './signature-errors.ts';
+import { hasSessionEnded } from './signer.ts';
+import { accessEnded, getTheft, isRecoveryKey, stolenBefore } from './theft.ts';
+
+export interface RevocationParts {
+  readonly rows: Rows;
+  readonly sessionKeys: () => SessionKeys;
+  /** With `--dev`, a root access key needs no row. */
+  readonly isDev: boolean;
+}
+
+/**
+ * Returns the conditions that the caller's commit MUST include. Rejects with ServiceError if the caller may
+ * not commit. `owners` are other accounts that it acts in.
+ */
+export async function checkCredential(
+  parts: RevocationParts,
+  caller: Caller,
+  owners: readonly string[],
+): Promise<RowsChange> {
+  const { rows } = parts;
+  const { session, consoleKeyRow } = caller;
+  if (caller.type === 'Operator') return {};
+  const unchanged = await (session ? checkSession(parts, session) : checkAccessKey(parts, caller));
+  // Accounts are cached, but looking up one that does not exist would cost a statement for each commit.
+  for (const id of caller.type === 'Anonymous' ? owners : [caller.account, ...owners]) {
+    const account = (await rows.get(accountTable, id))?.value;
+    if (account?.sessionsSince !== undefined && (await isReservedForOwner(rows, caller, account)))
+      throw accessDenied(
+        `Account ${id} accepts changes only from its new access keys, until its owner has finished: lockholm account secure`,
+      );
+  }
+  return consoleKeyRow === undefined
+    ? unchanged
+    : joinChanges(unchanged, await checkConsoleKey(rows, consoleKeyRow));
+}
+
+async function checkAccessKey({ rows, isDev }: RevocationParts, caller: Caller): Promise<RowsChange> {
+  const { type, accessKeyId, principalId } = caller;
+  if (accessKeyId === undefined || (type !== 'Root' && type !== 'IAMUser')) return {};
+  const key = await rows.get(accessKeyTable, accessKeyId);
+  if (key === undefined && isDev && type === 'Root') return {};
+  // An init file can create a key with the id of a deleted one.
+  if (key?.value.status !== 'Active' || (key.value.user ?? key.value.account) !== principalId)
+    throw unrecognized();
+  return accessKeyTable.expect(key);
+}
+
+async function checkSession(
+  { rows, sessionKeys }: RevocationParts,
+  claims: SessionClaims,
+): Promise<RowsChange> {
+  if (!sessionKeys().some(({ id }) => id === claims.key)) throw expired();
+  const account = await rows.get(accountTable, claims.account);
+  if (hasSessionEnded(claims, account?.value)) throw unrecognized();
+  const sameAccount = account === undefined ? {} : accountTable.expect(account);
+  if (claims.source === '') return sameAccount;
+  const source = await rows.get(userOrRoleTable, claims.source);
+  if (source === undefined) throw unrecognized();
+  return joinChanges(sameAccount, userOrRoleTable.expect(source));
+}
+
+async function checkConsoleKey(rows: Rows, rowId: string): Promise<RowsChange> {
+  const key = await rows.get(consoleKeyTable, rowId);
+  if (key === undefined) throw unrecognized();
+  return consoleKeyTable.expect(key);
+}
+
+/**
+ * Whether the owner is checking the rights after a theft, and the caller does not descend from its recovery
+ * key. A thief whom a role still admits could otherwise hide that right while the owner lists the rights
+ * (docs/internals/decisions/theft.md).
+ */
+async function isReservedForOwner(rows: Rows, { operatorCredential }: Caller, account: Account) {
+  const theft = await getTheft(rows);
+  if (theft === undefined || Number.isFinite(accessEnded(theft, account))) return false;
+  if ((account.sessionsSince ?? 0) < stolenBefore(theft)) return false;
+  const origin = operatorCredential && (await rows.get(accessKeyTable, operatorCredential));
+  return !(origin && origin.value.account === account.id && isRecoveryKey(theft, origin));
+}
