@@ -274,10 +274,13 @@ test('a joining HSM is approved only by its identity', async () => {
     [hsm.plan.hsmId, true],
     [joining.plan.hsmId, true],
   ]);
+  const joined = identityFingerprint((await joining.describe()).identity);
   assert.match(
     await commands.admin('member', 'list'),
-    new RegExp(`${joining.plan.hsmId} +yes +admin .*${fingerprint}`),
+    new RegExp(`${joining.plan.hsmId} +yes +admin .*${joined}`),
   );
+  // Its key is in its files now.
+  await commands.fails(1, /not waiting to join/, ...approve, ...login, '--identity', joined);
 });
 
 test('zeroizing needs confirmation, and zeroizing a cluster needs all its HSMs', async () => {

@@ -30,7 +30,7 @@ import {
 import { withAnyHsm } from '../hsm/connect.ts';
 import { sendPin } from '../hsm/device/login.ts';
 import { credentials, login } from '../hsm/login.ts';
-import { joiningIdentity } from '../hsm/member/approve.ts';
+import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
 import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../hsm/recovery-key.ts';
 import { parseAddress, readAnchor } from '../hsm/selection.ts';
 import { printNotice } from '../output.ts';
@@ -247,12 +247,12 @@ async function addSecondHsm(setup: Setup): Promise<void> {
   const hsmId = joining.HsmId;
   const address = trustedAddress(joining, host);
   showStep(`Approving ${hsmId} at ${addressText(address)}`);
-  const identity = await joiningIdentity({ address }, hsmId);
+  const candidate = await findCandidate({ address }, hsmId);
   await updateClusterProfile(clusterId, { hsms: [...new Set([...hsms, addressText(address)])] });
   await asAdmin(async ({ connection }) => {
     const { members } = await connection.call('listMembers', {});
     if (!members.some((member) => member.hsmId === hsmId))
-      await connection.call('approveMember', { hsmId, identity });
+      await connection.call('approveMember', { hsmId, identity: requireJoining(candidate) });
   });
   await awaitCluster(api, clusterId, hasTwoHsms);
 }

@@ -15,7 +15,7 @@ import { adviseOnError } from '../hsm/advice.ts';
 import { anchorPath } from '../hsm/cluster-profile.ts';
 import { connectToHsm } from '../hsm/connect.ts';
 import { lastSeenGeneration } from '../hsm/generations.ts';
-import { joiningIdentity } from '../hsm/member/approve.ts';
+import { findCandidate, requireJoining } from '../hsm/member/approve.ts';
 import { parseAddress } from '../hsm/selection.ts';
 import { fetchUnverifiedIdentity } from '../hsm/unverified-identity.ts';
 import { poll, showStep } from '../task.ts';
@@ -114,10 +114,10 @@ async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: O
 async function approveHsm(hsm: cloudhsm.Hsm, { hsmsOn, asAdmin }: Opening): Promise<void> {
   const [hsmId = '', address] = [hsm.HsmId, trustedAddress(hsm, hsmsOn)];
   showStep(`Approving ${hsmId} at ${addressText(address)}`);
-  const identity = await joiningIdentity({ address }, hsmId);
+  const candidate = await findCandidate({ address }, hsmId);
   await asAdmin(async ({ connection }) => {
     const { members } = await connection.call('listMembers', {});
     if (!members.some((member) => member.hsmId === hsmId))
-      await connection.call('approveMember', { hsmId, identity });
+      await connection.call('approveMember', { hsmId, identity: requireJoining(candidate) });
   });
 }

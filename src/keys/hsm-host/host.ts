@@ -12,6 +12,7 @@ import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { type Route, routesOf } from '../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { identityFingerprint } from '../hsm/protocol/chain.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { HsmLink } from '../hsm/protocol/link.ts';
 import { modes } from '../hsm/protocol/values.ts';
@@ -62,6 +63,8 @@ export class Host {
   readonly #work = new TaskQueue();
   /** Polls for the approval of an HSM that joins, keyed by cluster. */
   readonly #approvalPolls = new Map<string, NodeJS.Timeout>();
+  /** The fingerprint of the identity that this host last approved for an HSM. */
+  readonly #approved = new WeakMap<HostedHsm, string>();
   /** Keyed by cluster. Its HSMs share a broker, so that a PIN is tried once for all of them. */
   readonly #brokers = new Map<string, BrokerProcess>();
   /**
@@ -216,7 +219,9 @@ export class Host {
 
   #run(asked: RunRequest): Record<string, never> {
     if (this.#removed.has(asked.hsmId)) return {};
-    const request = { ...asked, address: this.#options.machine?.address ?? asked.address };
+    const { machine } = this.#options;
+    // No cluster spans the server's machine and another. A route would only let the front pose as a member.
+    const request = machine === undefined ? { ...asked, peers: [] } : { ...asked, address: machine.address };
     const running = this.#hsms.get(request.hsmId);
     if (running !== undefined) {
       if (request.clusterId !== running.request.clusterId)
@@ -326,9 +331,13 @@ export class Host {
         await hsm.link().call('removeMember', { hsmId: id });
     if (modes[known.mode] !== 'unattended') return;
     for (const other of members) {
-      if (other.state !== 'joining' || known.members.includes(other.id)) continue;
-      const identity = other.described?.identity ?? Buffer.alloc(0);
+      const identity = other.state === 'joining' ? other.described?.identity : undefined;
+      if (identity === undefined) continue;
+      // An HSM that restarts before it has joined has a new identity, and needs another approval.
+      const fingerprint = identityFingerprint(identity);
+      if (known.members.includes(other.id) && this.#approved.get(other) === fingerprint) continue;
       await hsm.link().call('approveMember', { hsmId: other.id, identity });
+      this.#approved.set(other, fingerprint);
       await hsm.refresh();
     }
   }

@@ -4,11 +4,18 @@
  */
 
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
-import { checkClusterCertificate, newKey, signingRequest, spkiOfKey } from './certificates.ts';
+import {
+  type CertificateSubject,
+  checkClusterCertificate,
+  newKey,
+  signingRequest,
+  spkiOfKey,
+} from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
-import type { ValueOf } from './files/objects.ts';
+import { kinds, OWN_KINDS, type ValueOf } from './files/objects.ts';
 import type { Facts } from './files/store.ts';
 import type { Change, Vault } from './files/vault.ts';
+import { signHandover } from './members/approval.ts';
 import { newUnlockCode } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
@@ -98,7 +105,7 @@ function createLockedIdentity(ids: HsmIds, cluster: NewCluster, hostSecret: KeyO
   };
 }
 
-const identityFor = (ids: HsmIds, cluster: NewCluster, key: KeyObject) => ({
+const identityFor = (ids: CertificateSubject, cluster: NewCluster, key: KeyObject) => ({
   key,
   certificate: certify(key, ids, 'active', cluster),
 });
@@ -191,16 +198,16 @@ export async function activate(
 
 /**
  * Creates the store from the objects that a member sent. Throws `refused` unless the cluster approved this
- * HSM.
+ * HSM. The peer chose the credentials of this store, so `approvedKey` MUST NOT get into it.
  */
 export function joinCluster(
   vault: Vault,
   ids: HsmIds,
   changes: readonly Change[],
-  identity: KeyObject,
+  approvedKey: KeyObject,
   hostSecret: KeyObject,
 ): void {
-  for (const change of changes) vault.draftReceived(change);
+  draftShared(vault, changes);
   const cluster = vault.get('cluster', 'cluster');
   const approved = vault.get('member', ids.hsmId)?.identity;
   const whole =
@@ -209,10 +216,11 @@ export function joinCluster(
     !whole ||
     modes[cluster.mode] === undefined ||
     approved === undefined ||
-    !spkiOfKey(identity).equals(approved)
+    !spkiOfKey(approvedKey).equals(approved)
   )
     throw new HsmError('refused', 'the cluster that was received has not approved this HSM');
-  draftIdentity(vault, ids, cluster, identity);
+  const key = newKey();
+  draftIdentity(vault, { ...ids, handover: signHandover(approvedKey, cluster.key, key) }, cluster, key);
   vault.rewrite(
     factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
     wrapsFor(cluster, hostSecret),
@@ -221,21 +229,27 @@ export function joinCluster(
 
 /**
  * Creates the store from the objects of a backup, with this HSM as the only member. Calls `load` once the
- * objects are in the vault. Throws `refused` if the backup contains no cluster.
+ * objects are in the vault. Throws `refused` unless the backup contains an activated cluster.
+ *
+ * The server chooses the backup, and can forge one. So the HSM gets a new identity, because another cluster
+ * may have approved the one that it has shown. And a cluster that is not activated is refused, because a
+ * tenant would activate it as a new one, with the forger's users in it.
  */
 export function restoreFromBackup(
   vault: Vault,
   ids: HsmIds,
   changes: readonly Change[],
-  identity: KeyObject,
   hostSecret: KeyObject,
   load: () => UnlockedHsm,
 ): void {
-  for (const change of changes) vault.draftReceived(change);
+  draftShared(
+    vault,
+    changes.filter(({ kind }) => kind !== kinds.member.number),
+  );
   const cluster = vault.get('cluster', 'cluster');
-  if (cluster === undefined || modes[cluster.mode] === undefined)
-    throw new HsmError('refused', 'the backup does not contain a cluster');
-  draftIdentity(vault, ids, cluster, identity);
+  if (cluster === undefined || modes[cluster.mode] === undefined || cluster.unlockKey.length === 0)
+    throw new HsmError('refused', 'the backup does not contain a cluster that is activated');
+  draftIdentity(vault, ids, cluster, newKey());
   admitSelf(load(), 'restore');
   vault.rewrite(
     factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
@@ -248,7 +262,15 @@ export function recordIdentity({ identity, audit }: UnlockedHsm): void {
   audit.write('IDENTITY', { details: { identity: spkiOfKey(identity.key).toString('base64') } });
 }
 
-function draftIdentity(vault: Vault, ids: HsmIds, cluster: NewCluster, key: KeyObject): void {
+/** Drafts the objects of a cluster. Neither a peer nor a backup may supply this HSM's own, such as its identity. */
+function draftShared(vault: Vault, changes: readonly Change[]): void {
+  for (const change of changes) {
+    if (change.kind >= OWN_KINDS) throw new HsmError('refused', 'a change has an unknown kind');
+    vault.draftReceived(change);
+  }
+}
+
+function draftIdentity(vault: Vault, ids: CertificateSubject, cluster: NewCluster, key: KeyObject): void {
   vault.draft('identity', 'identity', identityFor(ids, cluster, key));
 }
 

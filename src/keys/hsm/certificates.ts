@@ -6,8 +6,17 @@
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr';
-import { AsnConvert } from '@peculiar/asn1-schema';
-import { AlgorithmIdentifier, Certificate, type Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
+import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
+import {
+  AlgorithmIdentifier,
+  Certificate,
+  Extension,
+  GeneralName,
+  id_ce_subjectAltName,
+  type Name,
+  SubjectAlternativeName,
+  SubjectPublicKeyInfo,
+} from '@peculiar/asn1-x509';
 import { DAY_MS } from '../../base/clock.ts';
 import {
   distinguishedName,
@@ -35,6 +44,8 @@ import { HsmError } from './protocol/errors.ts';
 export interface CertificateSubject {
   readonly clusterId: string;
   readonly hsmId: string;
+  /** The subject's alternative name, in the first certificate after a join (members/approval.ts). */
+  readonly handover?: string;
 }
 
 /** Generates a P-256 private key. */
@@ -71,13 +82,20 @@ export function signingRequest(key: KeyObject, clusterId: string): string {
 export function selfSigned(key: KeyObject, { clusterId, hsmId }: CertificateSubject): string {
   const name = distinguishedName({ CN: hsmId, O: clusterId, OU: 'self-signed' });
   const now = Date.now();
-  return issue(key, name, name, key, new Date(now - DAY_MS), new Date(now + 10 * 365 * DAY_MS));
+  return issueCertificate({
+    spki: spkiOfKey(key),
+    subject: name,
+    issuer: name,
+    issuerKey: key,
+    from: new Date(now - DAY_MS),
+    to: new Date(now + 10 * 365 * DAY_MS),
+  });
 }
 
 /** Returns a certificate in PEM. It expires with the cluster's certificate, or with its `renewal`. */
 export function hsmCertificate(
   key: KeyObject,
-  { clusterId, hsmId }: CertificateSubject,
+  { clusterId, hsmId, handover }: CertificateSubject,
   use: CertificateUse,
   clusterKey: KeyObject,
   clusterCertificate: string,
@@ -85,7 +103,7 @@ export function hsmCertificate(
 ): string {
   const renewed = renewal && { description: renewalHash(renewal) };
   const name = distinguishedName({ CN: hsmId, O: clusterId, OU: use, ...renewed });
-  return issueUnder(key, name, clusterKey, clusterCertificate, renewal?.certificate);
+  return issueUnder(key, name, clusterKey, clusterCertificate, renewal?.certificate, handover);
 }
 
 /** Returns the certificate in PEM by which a cluster's key names `key` as its successor. */
@@ -107,10 +125,28 @@ function issueUnder(
   clusterKey: KeyObject,
   issuer: string,
   datesOf = issuer,
+  uri?: string,
 ): string {
   const { subject } = AsnConvert.parse(new X509Certificate(issuer).raw, Certificate).tbsCertificate;
   const { validFrom, validTo } = new X509Certificate(datesOf);
-  return issue(key, name, subject, clusterKey, new Date(validFrom), new Date(validTo));
+  return issueCertificate({
+    spki: spkiOfKey(key),
+    subject: name,
+    issuer: subject,
+    issuerKey: clusterKey,
+    from: new Date(validFrom),
+    to: new Date(validTo),
+    ...(uri !== undefined && { extensions: [alternativeName(uri)] }),
+  });
+}
+
+/** RFC 5280, section 4.2.1.6. */
+function alternativeName(uri: string): Extension {
+  const names = new SubjectAlternativeName([new GeneralName({ uniformResourceIdentifier: uri })]);
+  return new Extension({
+    extnID: id_ce_subjectAltName,
+    extnValue: new OctetString(AsnConvert.serialize(names)),
+  });
 }
 
 /** Throws `refused` unless the certificate matches the cluster's key and the trust anchor has signed it. */
@@ -177,15 +213,4 @@ function requireUsableInTls(first: string, cluster: X509Certificate): void {
     );
   const pem = key.export({ type: 'pkcs8', format: 'pem' });
   createSecureContext({ key: pem, cert: example + cluster.toString(), minVersion: 'TLSv1.3' });
-}
-
-function issue(
-  key: KeyObject,
-  subject: Name,
-  issuer: Name,
-  issuerKey: KeyObject,
-  from: Date,
-  to: Date,
-): string {
-  return issueCertificate({ spki: spkiOfKey(key), subject, issuer, issuerKey, from, to });
 }

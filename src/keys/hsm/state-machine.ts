@@ -18,7 +18,7 @@ import {
   rewriteForNewCredentials,
   wrapsFor,
 } from './bootstrap.ts';
-import { newKey } from './certificates.ts';
+import { keyFingerprint, newKey } from './certificates.ts';
 import type { HostReply, HostRequest } from './client/host-link.ts';
 import { AuditLog } from './files/audit-log.ts';
 import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './files/open-store.ts';
@@ -62,8 +62,8 @@ export class HsmStateMachine {
   hasReplica = false;
   readonly #options: HsmStateMachineOptions;
   readonly #lifecycle: Lifecycle;
-  /** Identifies this HSM until it has a stored identity. It is never stored itself. */
-  readonly #temporaryKey = newKey();
+  /** Identifies this HSM until it has a stored identity. It is never stored (members/approval.ts). */
+  #temporaryKey = newKey();
   #stopped = false;
   readonly #wrongKeys = new WrongCredentials('UNLOCK', () => this.audit);
 
@@ -165,8 +165,7 @@ export class HsmStateMachine {
   /** Creates the first administrator. Resolves with the unlock code. */
   async activate(user: string, password: string): Promise<string> {
     checkCredentials(user, password);
-    const { hsm } = this.unlocked;
-    const code = await activate(hsm, user, password, this.#options.hostSecret);
+    const code = await activate(this.unlocked.hsm, user, password, this.#options.hostSecret);
     recordIdentity(this.unlocked.hsm);
     await this.#flushMark();
     this.#lifecycle.enter('active');
@@ -201,8 +200,8 @@ export class HsmStateMachine {
   }
 
   attachPeer(socket: Socket, hsmId: string, isServer: boolean): void {
-    const isReady = this.state === 'active' || this.state === 'behind' || this.state === 'joining';
-    if (isReady) this.#lifecycle.parts?.peers.attach(socket, hsmId, isServer);
+    if (['active', 'behind', 'joining'].includes(this.state))
+      this.#lifecycle.parts?.peers.attach(socket, hsmId, isServer);
     else socket.destroy();
   }
 
@@ -334,10 +333,9 @@ export class HsmStateMachine {
   #restoreFrom(sealed: SealedBackup, key: KeyObject): void {
     const { store, audit } = this.#lifecycle.requireParts();
     const vault = new Vault(this.place.hsmId, store);
-    const changes = openBackup(sealed, key);
     this.#lifecycle.opening(() => {
       const load = (): UnlockedHsm => this.#lifecycle.load(vault).hsm;
-      restoreFromBackup(vault, this.place, changes, this.#temporaryKey, this.#options.hostSecret, load);
+      restoreFromBackup(vault, this.place, openBackup(sealed, key), this.#options.hostSecret, load);
       recordIdentity(this.unlocked.hsm);
       audit.write('RESTORE', { details: { cluster: sealed.header.clusterId } });
       this.#lifecycle.enter('active');
@@ -366,9 +364,11 @@ export class HsmStateMachine {
   #join(changes: readonly Change[]): void {
     const { store, audit } = this.#lifecycle.requireParts();
     const vault = new Vault(this.place.hsmId, store);
+    const approved = keyFingerprint(this.#temporaryKey);
     joinCluster(vault, this.place, changes, this.#temporaryKey, this.#options.hostSecret);
+    this.#temporaryKey = newKey();
     recordIdentity(this.#lifecycle.load(vault).hsm);
-    audit.write('MEMBER_JOINED');
+    audit.write('MEMBER_JOINED', { details: { approved } });
     this.#lifecycle.enter('active');
   }
 

@@ -1,10 +1,11 @@
 /** The connections of an HSM in this process: first those of clients, then those of other members. */
 import assert from 'node:assert/strict';
-import crypto from 'node:crypto';
+import crypto, { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { syncBuiltinESMExports } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
+import { newKey, selfSigned } from '../../../src/keys/hsm/certificates.ts';
 import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { ClientConnections } from '../../../src/keys/hsm/client-connections.ts';
 import { encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
@@ -137,9 +138,9 @@ const handlersWith = (hooks: Partial<ReplicaHooks> = {}) =>
  */
 function linksWithPeer(t: TestContext) {
   const peer = new UntrustedPeer(OTHER_HSM, machine.place.clusterId);
-  const approved = t.mock.fn((): Buffer | undefined => peer.identity);
+  const isApproved = t.mock.fn(() => true);
   const hooks = { rolledBack: t.mock.fn(), lost: t.mock.fn() };
-  const handlers = { ...handlersWith(hooks), approved };
+  const handlers = { ...handlersWith(hooks), isApproved };
   const log = t.mock.fn();
   const links = new PeerLinks(handlers, log);
   t.after(() => links.close());
@@ -150,12 +151,16 @@ function linksWithPeer(t: TestContext) {
     log,
     handlers,
     attach: () => peer.connect({ send: (_, socket) => links.attach(socket, OTHER_HSM, true) }),
-    revoke: () => approved.mock.mockImplementation(() => undefined),
+    revoke: () => isApproved.mock.mockImplementation(() => false),
   };
 }
 
 const HELLO = { ...machine.place, hsmId: OTHER_HSM, version: PEER_VERSION, joining: true, held: [] };
-const SENDER = { hsmId: OTHER_HSM, identity: Buffer.alloc(0) };
+const SENDER = {
+  hsmId: OTHER_HSM,
+  identity: Buffer.alloc(0),
+  certificate: new X509Certificate(selfSigned(newKey(), { clusterId: 'a', hsmId: 'a' })),
+};
 const REMOVAL = { origin: OTHER_HSM, sequence: 1, clock: 1000, removed: true, content: Buffer.alloc(0) };
 
 test('an HSM that is not approved is disconnected before any message', async (t) => {

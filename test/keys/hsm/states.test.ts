@@ -173,7 +173,7 @@ test('no store is created from an empty backup, or from a cluster that approved 
   const ids = { ...machine.place, hsmId: OTHER_HSM };
   const empty = () => new Vault(OTHER_HSM, hsm.vault.store);
   assert.throws(
-    () => restoreFromBackup(empty(), ids, [], newKey(), LocalHsm.hostSecret, () => hsm),
+    () => restoreFromBackup(empty(), ids, [], LocalHsm.hostSecret, () => hsm),
     /does not contain a cluster/,
   );
   for (const changes of [[], hsm.vault.changesMissingFrom(new Map())])

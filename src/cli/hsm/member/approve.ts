@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
+import { type HsmState, hsmStates } from '../../../keys/hsm/protocol/values.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import type { OptionsOf } from '../../options.ts';
 import { adviseOnError } from '../advice.ts';
@@ -29,7 +30,7 @@ export function registerApprove(member: Command): void {
   setAnswerAction(defineCommand(member), async (options, hsmId = '') => {
     const target =
       options.joining === undefined ? await findMember(options, hsmId) : { address: options.joining };
-    const identity = await joiningIdentity(target, hsmId);
+    const identity = requireJoining(await findCandidate(target, hsmId));
     const shown = identityFingerprint(identity);
     const who = await credentials(options);
     await confirmIdentity(options, hsmId, shown);
@@ -47,8 +48,26 @@ export function registerApprove(member: Command): void {
   });
 }
 
-/** Returns the public key (SPKI, DER) of the HSM at the address, if it has the expected id. */
-export async function joiningIdentity({ address, identity: told }: Target, hsmId: string): Promise<Buffer> {
+export interface Candidate {
+  readonly hsmId: string;
+  readonly state: HsmState | undefined;
+  /** Its public key (SPKI, DER). */
+  readonly identity: Buffer;
+}
+
+/**
+ * Returns the identity to approve. An HSM that has a store keeps its key there, perhaps under the unlock code
+ * of a cluster that the server chose, so only a joining one is approved.
+ */
+export function requireJoining({ hsmId, state, identity }: Candidate): Buffer {
+  if (state === 'joining') return identity;
+  throw new Failure(
+    `${hsmId} is ${state ?? 'in an unknown state'}, and not waiting to join: nothing was approved.`,
+  );
+}
+
+/** Describes the HSM at the address. Rejects with a Failure unless it has the expected id. */
+export async function findCandidate({ address, identity: told }: Target, hsmId: string): Promise<Candidate> {
   const where = addressText(address);
   try {
     const identity = await fetchUnverifiedIdentity(address);
@@ -57,7 +76,7 @@ export async function joiningIdentity({ address, identity: told }: Target, hsmId
       throw new Failure(`The HSM at ${where} is not the server’s ${hsmId}: nothing was approved.`);
     const connection = await HsmConnection.connect({ address, trust: { identity: shown } });
     const info = await connection.call('info', {}).finally(() => connection.close());
-    if (info.hsmId === hsmId) return identity;
+    if (info.hsmId === hsmId) return { hsmId, state: hsmStates[info.state], identity };
     throw new Failure(`The HSM at ${where} is ${info.hsmId}, not ${hsmId}: nothing was approved.`);
   } catch (error) {
     throw adviseOnError(error, where);

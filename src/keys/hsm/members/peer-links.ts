@@ -43,6 +43,7 @@ export type ReplicationPositions = readonly { readonly origin: string; readonly 
 export interface Sender {
   readonly hsmId: string;
   readonly identity: Buffer;
+  readonly certificate: X509Certificate;
 }
 
 /** What the links need from the HSM. */
@@ -51,8 +52,10 @@ export interface PeerLinkHandlers {
   readonly hsmId: string;
   /** Key and certificate (PEM) that authenticate this HSM. */
   identity(): { readonly key: KeyObject; readonly certificate: string };
-  /** The public key (SPKI) that was approved for a member. */
-  approved(hsmId: string): Uint8Array | undefined;
+  /** Whether the sender's identity is that of a member, or has taken over its approval. */
+  isApproved(sender: Sender): boolean;
+  /** The sender's identity once these changes are applied. A member replaces its own when it has joined. */
+  identityAfter(changes: readonly Change[], from: Sender): Buffer;
   /** Whether the HSM that sent these certificates has joined this cluster. */
   isCertified(identity: Uint8Array, chain: readonly X509Certificate[]): boolean;
   readonly joining: () => boolean;
@@ -79,6 +82,7 @@ export interface PeerLinkHandlers {
 
 type PeerLink = HsmLink<typeof peerMessages>;
 interface Peer extends Sender {
+  identity: Buffer;
   readonly link: PeerLink;
   /** The newest version of the protocol that the other end supports. */
   version: number;
@@ -150,7 +154,7 @@ export class PeerLinks {
   async broadcast(): Promise<ReadonlySet<string>> {
     const reached = new Set<string>();
     const sends = [...this.#peers].map(async ([hsmId, peer]) => {
-      if (!peer.following || !this.#isApproved(peer)) return;
+      if (!peer.following || !this.#handlers.isApproved(peer)) return;
       try {
         await this.#send(peer, this.#handlers.madeSince(peer.lastSent), DEADLINE_MS);
         if (this.isLive(hsmId)) reached.add(hsmId);
@@ -165,7 +169,7 @@ export class PeerLinks {
 
   /** Closes the links to HSMs that are not members, or not any more. */
   closeUnapproved(): void {
-    for (const peer of [...this.#peers.values()]) if (!this.#isApproved(peer)) peer.link.close();
+    for (const peer of [...this.#peers.values()]) if (!this.#handlers.isApproved(peer)) peer.link.close();
   }
 
   close(): void {
@@ -199,9 +203,9 @@ export class PeerLinks {
   #accept(socket: TLSSocket, hsmId: string): void {
     const chain = peerChain(socket);
     const [shown] = chain;
-    const sender = shown === undefined ? undefined : { hsmId, identity: spkiOf(shown) };
+    const sender = shown === undefined ? undefined : { hsmId, identity: spkiOf(shown), certificate: shown };
     // A joining HSM has no member list yet, so the check is deferred to `#caughtUp`.
-    if (sender === undefined || !(this.#handlers.joining() || this.#isApproved(sender))) {
+    if (sender === undefined || !(this.#handlers.joining() || this.#handlers.isApproved(sender))) {
       socket.destroy();
       this.#handlers.lost(hsmId);
       return;
@@ -223,7 +227,10 @@ export class PeerLinks {
       changes: async ({ changes }) => {
         // Bytes in a request are views of the frame.
         const copied = changes.map((made) => ({ ...made, content: Buffer.from(made.content) }));
-        await this.#applyOrClose(peer, () => this.#handlers.receive(copied, peer));
+        await this.#applyOrClose(peer, () => {
+          peer.identity = this.#handlers.identityAfter(copied, peer);
+          return this.#handlers.receive(copied, peer);
+        });
         return {};
       },
       caughtUp: async ({ held }) => {
@@ -277,18 +284,13 @@ export class PeerLinks {
     throw new HsmError('state', 'this HSM was rolled back');
   }
 
-  #isApproved({ hsmId, identity }: Sender): boolean {
-    const approved = this.#handlers.approved(hsmId);
-    return approved !== undefined && identity.equals(approved);
-  }
-
   /**
    * A change that fails closes the link at once, because later changes must not be applied without it. The
    * member reconnects.
    */
   #applyOrClose(peer: Peer, apply: () => Promise<void>): Promise<void> {
     try {
-      if (!(this.#handlers.joining() || this.#isApproved(peer)))
+      if (!(this.#handlers.joining() || this.#handlers.isApproved(peer)))
         throw new HsmError('refused', 'the other end is not a member');
       return apply();
     } catch (error) {
@@ -311,7 +313,7 @@ export class PeerLinks {
 
   /** Changes are sent in order on each link: first the missing ones, then new ones. */
   #follow(peer: Peer, held: ReadonlyMap<string, number>): void {
-    if (!this.#handlers.joining() && !this.#isApproved(peer)) {
+    if (!this.#handlers.joining() && !this.#handlers.isApproved(peer)) {
       peer.link.close();
       return;
     }

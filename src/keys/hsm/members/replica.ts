@@ -9,6 +9,7 @@ import { identityFingerprint, isUnder } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { CHANGE_OVERHEAD } from '../protocol/peer-messages.ts';
 import type { HsmIds, UnlockedHsm } from '../unlocked-hsm.ts';
+import { hasHandover, spendApproval } from './approval.ts';
 import type { PeerLinkHandlers, Sender } from './peer-links.ts';
 
 /**
@@ -46,7 +47,17 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       const key = hooks.identity();
       return { key, certificate: hooks.hsm()?.identity.certificate || selfSigned(key, hooks.ids) };
     },
-    approved: (hsmId) => hooks.hsm()?.vault.get('member', hsmId)?.identity,
+    isApproved({ hsmId, identity, certificate }) {
+      const hsm = hooks.hsm();
+      const approved = hsm?.vault.get('member', hsmId)?.identity;
+      if (hsm === undefined || approved === undefined) return false;
+      return identity.equals(approved) || hasHandover(certificate, approved, hsm.cluster.key);
+    },
+    identityAfter(changes, from) {
+      // Until the join, the sender is not known to be a member, and so may not speak for one.
+      const own = hooks.isJoining() ? [] : changes.filter(({ origin }) => origin === from.hsmId);
+      return Buffer.from(identityIn(own, from.hsmId) ?? from.identity);
+    },
     isCertified(identity, chain) {
       const cluster = hooks.hsm()?.cluster;
       if (cluster === undefined) return false;
@@ -77,6 +88,7 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       // Do not acknowledge a deletion that is not erased on disk, or its receipt would list this HSM as
       // erased.
       if (hsm.vault.unerased > before) throw new HsmError('full', 'the disk is too full to erase a key');
+      if (changes.some(({ kind }) => kind === kinds.member.number)) spendApproval(hsm);
       return hsm.parts.flushMark();
     },
     caughtUp(held, from) {
@@ -88,6 +100,7 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       }
       const hsm = unlocked();
       hsm.vault.advanceSequences(held);
+      spendApproval(hsm);
       hooks.caughtUp();
       return hsm.parts.flushMark();
     },
@@ -107,11 +120,16 @@ function requireActivated(changes: readonly Change[]): void {
       throw new HsmError('refused', 'only an activated cluster has members');
 }
 
+/** Returns the identity that the changes give a member, if any. */
+function identityIn(changes: readonly Change[], hsmId: string): Uint8Array | undefined {
+  const member = changes.findLast(({ kind, id }) => kind === kinds.member.number && id === hsmId);
+  return member === undefined || member.removed ? undefined : decodeValue('member', member.content).identity;
+}
+
 /** Throws `refused` unless the sender's authenticated identity is a member of the cluster that it sent. */
 function requireMember(changes: readonly Change[], { hsmId, identity }: Sender): void {
-  const member = changes.findLast(({ kind, id }) => kind === kinds.member.number && id === hsmId);
-  const known = member !== undefined && !member.removed;
-  if (known && identity.equals(decodeValue('member', member.content).identity)) return;
+  const known = identityIn(changes, hsmId);
+  if (known !== undefined && identity.equals(known)) return;
   throw new HsmError('refused', 'the sender is not a member of the cluster that it sent');
 }
 
