@@ -22,6 +22,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { createFileDurably } from '../../src/base/files/durable-file.ts';
@@ -40,6 +41,7 @@ import { recordDrill } from '../../src/server/backup/drill-record.ts';
 import { initRepository } from '../../src/server/backup/repository/folder.ts';
 import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
+import { settingRows } from '../../src/server/settings/table.ts';
 import { findStartProblems } from '../../src/server/supervisor/check.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person } from '../support/custodians.ts';
@@ -97,6 +99,22 @@ for (const [flags, code, message] of [
     assert.doesNotMatch(run.stderr, /precious/);
     assert.deepEqual([run.code, readdirSync(cwd, { recursive: true })], [code, before]);
   });
+
+test('the guide gives a reason for each setting whose default differs between init and --dev', async () => {
+  const { settings } = await planOf({ 'public-url': 'https://keys.example.com:4566' });
+  const ofDev = loadSettings({ flags: { dev: 'true' }, env: {}, cwd: at('new') });
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/try/from-localstack.md'), 'utf8');
+  const [, section = ''] = guide.split('## How a real server differs');
+  const unexplained = settingRows.filter(
+    ({ name, key }) => !isDeepStrictEqual(settings[name], ofDev[name]) && !section.includes(`${key}\``),
+  );
+  assert.deepEqual(
+    unexplained.map(({ key }) => key),
+    [],
+  );
+  assert.deepEqual(settings.s3Domain, ['keys.example.com']);
+  assert.deepEqual((await planOf({ 'public-url': 'https://192.0.2.1:4566' })).settings.s3Domain, []);
+});
 
 test('a port that is in use is refused', async () => {
   await using other = createServer().listen(0, '127.0.0.1');

@@ -32,7 +32,7 @@ test("a browser at the API's root is pointed to the console, and no other client
     pointToConsole(
       new HttpHead('GET', target, ['Host', host, 'Accept', accept], ''),
       'http://127.0.0.1:4567',
-      's3.test',
+      (head) => head.get('host') === 'bucket.s3.test',
     );
   assert.deepEqual((await at('localhost:4566'))?.headers, ['Location', 'http://127.0.0.1:4567/']);
   assert.match(String((await at('kms.example.com'))?.body), /on the server's own machine/);

@@ -329,7 +329,7 @@ function s3Lines(): readonly string[] {
 function s3Section(): string {
   return `## Amazon Simple Storage Service (2006-03-01)
 
-The operations below work in path style and, with \`--s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
+The operations below work in path style and, under \`localhost\` and the names of \`s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
 (such as those of access points), and every query parameter, condition and \`x-amz-\`
 header that is not in this table, unless it changes nothing. How to use them: [s3.md](../use/s3.md).
 

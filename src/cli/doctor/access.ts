@@ -5,9 +5,11 @@ import { basename, join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
 import { listIfExists } from '../../base/files/missing-files.ts';
 import { Validity } from '../../base/files/trust/validity.ts';
+import { isLoopback } from '../../base/net/loopback.ts';
 import { programFolder } from '../../base/program-file.ts';
 import { OPERATOR } from '../../custody/facts.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
+import { hostNameOf } from '../../server/platform/api/bucket-host.ts';
 import { dateProblem } from '../../verify/approvals/actions.ts';
 import { parseSignedFile } from '../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../custodians/show.ts';
@@ -65,6 +67,21 @@ const proxies: Check = ({ settings, status, set }) => {
   return (
     wide !== undefined &&
     problem(`Every client in ${wide} can claim any address, and HTTPS.`, set('trusted-proxies=ADDRESS'))
+  );
+};
+
+const s3Domain: Check = ({ settings, set }) => {
+  const { publicUrl, listen, trustedProxies } = settings;
+  const isLocal = isLoopback(listen.host) && trustedProxies.length === 0;
+  const [name] = publicUrl === null && !isLocal ? ['SERVER-NAME'] : hostNameOf(publicUrl);
+  return (
+    settings.s3Domain.length === 0 &&
+    name !== undefined &&
+    name !== 'localhost' &&
+    note(
+      `S3 clients that put the bucket in the host name, as most do, cannot use this server. If clients also reach it as ALIAS.${name}, add those names after commas.`,
+      set(`s3-domain=${name}`),
+    )
   );
 };
 
@@ -194,4 +211,14 @@ const custodians: Check = async (checkup) => {
       );
 };
 
-export const accessChecks = { credentials, tls, proxies, anonymous, dev, sandbox, facts, custodians };
+export const accessChecks = {
+  credentials,
+  tls,
+  proxies,
+  's3-domain': s3Domain,
+  anonymous,
+  dev,
+  sandbox,
+  facts,
+  custodians,
+};

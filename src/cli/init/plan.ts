@@ -6,6 +6,7 @@ import { assertDefined } from '../../base/ids.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { THIS } from '../../server/custody/collect/declared.ts';
+import { hostNameOf } from '../../server/platform/api/bucket-host.ts';
 import { loadSettings, type Settings } from '../../server/settings/settings.ts';
 import { coveredActions, type Rules } from '../../verify/approvals/rules.ts';
 import { parseRules } from '../../verify/approvals/rules-file.ts';
@@ -48,10 +49,12 @@ export function planServer(answers: Answers): Plan {
     );
   if ('key-host-allow' in answers)
     throw new Failure('--key-host-allow is for a key host: add --as-key-host.', EXIT_USAGE);
+  const [domain] = hostNameOf(url.origin);
   const values: Answers = {
     listen: listenFor(url),
     'admin-listen': '127.0.0.1:9466',
     'anonymous-requests': '0',
+    ...(domain !== undefined && { 's3-domain': domain }),
     ...(!('tls-cert' in answers) && { tls: 'auto' }),
     ...answers,
   };

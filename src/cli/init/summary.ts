@@ -132,6 +132,11 @@ export function showNextSteps(plan: Plan): void {
       `On each further machine, put the settings, the ${hasSeal ? 'seal' : 'pre-shared key'} and the other files that they name at the same paths, then:\n` +
         `  lockholm init --another-node${layout.isSystem ? '' : ` --folder ${quoteForShell(layout.folder)}`}`,
     );
+  const [domain] = settings.s3Domain;
+  if (domain !== undefined)
+    print(
+      `Most S3 clients connect to BUCKET.${domain}, so add *.${domain} to your DNS${settings.tlsCert === null ? '' : ' and your certificate'}.`,
+    );
   print(
     `To use the first account:\n  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(join(recovery, 'credentials'))}`,
   );

@@ -71,11 +71,11 @@ const hostOf = (url: string): string => URL.parse(url)?.hostname.replace(/^\[|\]
 export function pointToConsole(
   head: HttpHead,
   url: string,
-  s3Domain: string | null,
+  isForBucket: (head: HttpHead) => boolean,
 ): Promise<Reply> | undefined {
   if (head.path !== '/' || head.query !== '' || !head.get('accept')?.includes('text/html')) return undefined;
+  if (isForBucket(head)) return undefined;
   const host = hostOf(`http://${head.get('host')}`);
-  if (s3Domain !== null && host.endsWith(`.${s3Domain}`)) return undefined;
   if (isLoopback(host) || !isLoopback(hostOf(url)))
     return Promise.resolve({ status: 302, headers: ['Location', `${url}/`], body: '' });
   const body = `This is Lockholm's API. Its console is at ${url}, on the server's own machine.\n`;

@@ -4,6 +4,7 @@
 
 import type { Region } from '../../base/ids.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
+import type { HttpHead } from '../../base/net/http-head.ts';
 import { pointToConsole, type RunningConsole, startConsole } from '../console/listener.ts';
 import { recordKeyHosts } from '../custody/records/key-hosts.ts';
 import type { EnsureAccount } from '../operator/accounts/ensure-account.ts';
@@ -18,7 +19,7 @@ import { renewLocalAuthority } from '../operator/tls/local-authority.ts';
 import { remoteEndpoint } from '../operator/tls/remote-endpoint.ts';
 import { storeAuthority } from '../operator/tls/stored-authority.ts';
 import { openTrustList } from '../operator/tls/trust-list.ts';
-import { bucketDomains, bucketInHost } from '../platform/api/bucket-host.ts';
+import { ServerNames } from '../platform/api/bucket-host.ts';
 import { HttpListener } from '../platform/api/http/listener.ts';
 import { localStackStatus } from '../platform/api/localstack-status.ts';
 import { OperatorJson, operatorCaller } from '../platform/api/operator-json.ts';
@@ -96,16 +97,18 @@ export async function startListening(front: ServingFront): Promise<Listening> {
       initialise,
       caller,
       region,
-      domain: settings.s3Domain,
+      domains: settings.s3Domain,
     }),
   ];
   const protocols = host.protocols(signatures, settings.jsonValues);
+  const names = new ServerNames(settings);
+  const isForBucket = (head: HttpHead) => names.bucketIn(head) !== undefined;
   const devStatus = settings.dev
     ? localStackStatus({
         services: host.running.map(({ definition }) => definition.name),
         init: settings.init,
         unready,
-        isForBucket: (head) => bucketInHost(head, bucketDomains(settings)) !== undefined,
+        isForBucket,
       })
     : undefined;
   const network = { ...common, protocols, limits, tls: tls?.current };
@@ -113,8 +116,7 @@ export async function startListening(front: ServingFront): Promise<Listening> {
   const api = new HttpListener({
     ...network,
     protocols: [...(dev || []), ...protocols],
-    page: (head) =>
-      devStatus?.(head) ?? (webConsole && pointToConsole(head, webConsole.url, settings.s3Domain)),
+    page: (head) => devStatus?.(head) ?? (webConsole && pointToConsole(head, webConsole.url, isForBucket)),
   });
   const local = new HttpListener({
     ...common,
@@ -197,9 +199,9 @@ const signaturePolicies = ({ host }: ServingFront) =>
 function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
   const parts = verifierParts(front);
   const policies = signaturePolicies(front);
-  const { dev, s3Domain: domain } = front.settings;
+  const { dev, s3Domain: domains } = front.settings;
   return dev
-    ? new DevAuthenticator({ ...parts, ensureAccount, domain }, policies)
+    ? new DevAuthenticator({ ...parts, ensureAccount, domains }, policies)
     : new SigV4Verifier(parts, policies);
 }
 

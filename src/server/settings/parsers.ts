@@ -51,12 +51,12 @@ export const devices: Parser<readonly Device[]> = (raw, folder) => {
   }
 };
 
-/** Parses a host name and converts it to lower case. Returns null for an empty string. */
-export const optionalDomain: Parser<string | null> = (raw) => {
-  if (raw === '') return null;
-  if (typeof raw !== 'string' || !HOST_NAME.test(raw))
-    throw new NotAllowed('a host name, such as s3.example.com');
-  return raw.toLowerCase();
+/** Parses a list of host names, and converts them to lower case. */
+export const hostNames: Parser<readonly string[]> = (raw) => {
+  const allowed = 'host names such as keys.example.com, as a YAML list or separated by commas';
+  const names = list(raw, allowed);
+  if (!names.every((name) => HOST_NAME.test(name))) throw new NotAllowed(allowed);
+  return names.map((name) => name.toLowerCase());
 };
 
 /** Returns a parser that accepts exactly these values, case-sensitively. */

@@ -74,9 +74,7 @@ export function loadSettings(sources: SettingSources): Settings {
   problems.push(...backupSettingProblems(values as unknown as Settings));
   if (problems.length > 0) throw new SettingsError(problems);
   const dev = values.dev === true || values.devOpen === true;
-  // SDKs that get the endpoint http://localhost:4566 send requests to http://BUCKET.localhost:4566.
-  const s3Domain = values.s3Domain ?? (dev ? 'localhost' : null);
-  const settings = { ...values, dev, s3Domain } as unknown as Settings;
+  const settings = { ...values, dev } as unknown as Settings;
   refuseOpenDev(settings);
   problems.push(...consoleProblems(settings), ...xksProblems(settings), ...hsmHostProblems(settings));
   problems.push(...volumeProblems(settings), ...keyHostProblems(settings), ...issuerFileProblems(settings));

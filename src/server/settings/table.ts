@@ -14,6 +14,7 @@ import { objectRows } from './objects.ts';
 import {
   devices,
   flag,
+  hostNames,
   httpsOrigin,
   integer,
   issuers,
@@ -21,7 +22,6 @@ import {
   loopbackNetwork,
   networks,
   oneOf,
-  optionalDomain,
   optionalPath,
   path,
   regions,
@@ -105,11 +105,12 @@ export const settingRows: readonly SettingRow[] = [
     isShared: false,
   }),
   row('s3Domain', {
-    takes: '<name>',
-    description: 'the domain whose subdomains are S3 buckets: s3.example.com for bucket.s3.example.com',
+    takes: '<names>',
+    description:
+      'names of the server whose subdomains are S3 buckets: keys.example.com for BUCKET.keys.example.com',
     default: '',
-    defaultText: 'none: buckets are in the path',
-    parse: optionalDomain,
+    defaultText: 'only localhost',
+    parse: hostNames,
     needsApproval: false,
     isShared: false,
   }),

@@ -15,21 +15,15 @@ export interface Settings extends ServiceSettings {
   /** The number of nodes that this `lockholm serve` runs. */
   readonly nodes: number;
   readonly listen: ListenAddress;
-  /** An origin. Null: derived from `listen`. */
-  readonly publicUrl: string | null;
   /** The address of metrics and probes; null if they are off. */
   readonly adminListen: ListenAddress | null;
   /** Null: the default address, if it is free. */
   readonly consoleListen: ListenAddress | 'off' | null;
-  /** An origin. Null: that of `consoleListen`. */
-  readonly consoleUrl: string | null;
   readonly consoleOidcIssuer: string | null;
   readonly consoleOidcClient: string | null;
   readonly consoleOidcRole: string | null;
   /** Null: no XKS proxy is served. */
   readonly xksListen: ListenAddress | null;
-  /** An origin. Null: that of `xksListen`. */
-  readonly xksUrl: string | null;
   /** Absolute paths of PEM files; both or neither. Null: the certificate of the API. */
   readonly xksTlsCert: string | null;
   readonly xksTlsKey: string | null;

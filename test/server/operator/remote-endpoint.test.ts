@@ -17,7 +17,7 @@ khU6VFWDv9lMJMdplZWvkG/2dwc=
 
 const endpointOn = (host: string, given?: string) =>
   remoteEndpoint(
-    { listen: { host, port: 4566 }, tlsCert: 'cert.pem', data: 'unused' },
+    { listen: { host, port: 4566 }, tlsCert: 'cert.pem', data: 'unused', trustedProxies: [] },
     { local: 'https://127.0.0.1:4566', chain, given },
   );
 
@@ -29,4 +29,11 @@ test('a join file has the name in the certificate at which the listener is reach
 test('a join file for a proxy does not have the CA of the server', async () => {
   const endpoint = 'https://proxy.example.com';
   assert.deepEqual(await endpointOn('0.0.0.0', endpoint), { endpoint });
+  // With `tls: auto`, the server's certificate has the proxy's name too.
+  const given = 'https://kms.example.com';
+  const listen = { host: '127.0.0.1', port: 4566 };
+  const settings = { listen, tlsCert: null, data: 'unused', trustedProxies: ['127.0.0.1'] };
+  assert.deepEqual(await remoteEndpoint(settings, { local: 'https://127.0.0.1:4566', chain, given }), {
+    endpoint: given,
+  });
 });

@@ -18,7 +18,7 @@ test('defaults need no file', () => {
     dev: false,
     devOpen: false,
     init: null,
-    s3Domain: null,
+    s3Domain: [],
     s3CustomerKeys: 'tls',
     s3OldSignatures: 'on',
     tls: 'off',

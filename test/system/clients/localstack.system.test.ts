@@ -15,7 +15,6 @@ import { after, test } from 'node:test';
 import { type CreateKeyRequest, KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { HttpHead } from '../../../src/base/net/http-head.ts';
-import { bucketDomains } from '../../../src/server/platform/api/bucket-host.ts';
 import { localStackStatus } from '../../../src/server/platform/api/localstack-status.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { shellScript } from '../../support/documents.ts';
@@ -298,5 +297,4 @@ test('a real server has none of this', async () => {
     assert.match((await send(real.endpoint + path)).text, /<Error>/);
   assert.match((await send(`${real.endpoint}/_localstack/state/reset`, 'POST')).text, /<Error>/);
   await own.describeKey({ KeyId });
-  assert.deepEqual(bucketDomains({ dev: false, s3Domain: null }), []);
 });

@@ -192,6 +192,18 @@ test('the chart passes the linter, has the version of the program, and renders w
   await run('helm template lockholm packaging/helm/lockholm --values values.yaml');
 });
 
+test('s3-domain defaults to the host name of public-url', async () => {
+  const domainWith = async (values: string) =>
+    /LOCKHOLM_S3_DOMAIN\s+value: "(.*)"/.exec(
+      await run(`helm template lockholm packaging/helm/lockholm --values values.yaml --set '${values}'`),
+    )?.[1];
+  const address = 'settings.public-url=https://keys.test:4566';
+  assert.equal(await domainWith('settings.s3-domain={a.test,b.test}'), 'a.test,b.test');
+  assert.equal(await domainWith(address), 'lockholm.example.com');
+  assert.equal(await domainWith(`${address},settings.s3-domain=`), 'keys.test');
+  assert.equal(await domainWith('settings.public-url=https://192.0.2.1,settings.s3-domain='), '');
+});
+
 test('an installation is refused before its Secrets exist, unless they are declared to come later', async () => {
   await assertRefused(
     '',

@@ -37,3 +37,12 @@ tls-key: /secrets/tls/tls.key
 {{- fail "set tls.secret, or tls.insecurePlainHttp if a service mesh encrypts the traffic" }}
 {{- end }}
 {{- end }}
+
+{{/* The settings that `settings` may override. As with `lockholm init`, buckets are subdomains of public-url. */}}
+{{- define "lockholm.defaults" -}}
+console-listen: "off"
+{{- $host := regexReplaceAll "^https://|(:[0-9]+)?/?$" (get .Values.settings "public-url") "" }}
+{{- if regexMatch "^[^[]*[A-Za-z]" $host }}
+s3-domain: {{ $host | quote }}
+{{- end }}
+{{- end }}

@@ -58,7 +58,11 @@ spec:
           # `kubectl describe pod` then shows why a start was refused.
           terminationMessagePolicy: FallbackToLogsOnError
           env:
-            {{- range $name, $value := merge $settings .Values.settings (dict "console-listen" "off") }}
+            {{- range $name, $value := merge $settings .Values.settings (include "lockholm.defaults" . | fromYaml) }}
+            {{- /* In a variable, commas separate the items of a list of names. */}}
+            {{- if and (kindIs "slice" $value) (kindIs "string" (first $value)) }}
+            {{- $value = join "," $value }}
+            {{- end }}
             - name: LOCKHOLM_{{ $name | upper | replace "-" "_" }}
               value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }}
             {{- end }}

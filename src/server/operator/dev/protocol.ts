@@ -9,13 +9,13 @@ import { type ResetParts, reset } from './reset.ts';
 export interface DevServiceParts extends ResetParts {
   readonly caller: Caller;
   readonly region: Region;
-  readonly domain: string | null;
+  readonly domains: readonly string[];
 }
 
 /** Returns the protocol that serves the reset operation, which runs as `caller`. */
-export function devProtocol({ caller, region, domain, ...parts }: DevServiceParts): DevProtocol {
+export function devProtocol({ caller, region, domains, ...parts }: DevServiceParts): DevProtocol {
   const operation = reset(parts);
   const operations = new Map([[operation.name, operation]]);
   const service = { name: OPERATOR_SERVICE, eventSource: OPERATOR_EVENTS, operations };
-  return new DevProtocol({ service, caller, region, domain });
+  return new DevProtocol({ service, caller, region, domains });
 }

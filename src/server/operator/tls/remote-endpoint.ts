@@ -12,7 +12,7 @@ import { authorityPath } from './authority-files.ts';
  * server's certificates in PEM.
  */
 export async function remoteEndpoint(
-  { listen, tlsCert, data }: Pick<Settings, 'listen' | 'tlsCert' | 'data'>,
+  { listen, tlsCert, data, trustedProxies }: Pick<Settings, 'listen' | 'tlsCert' | 'data' | 'trustedProxies'>,
   {
     local,
     chain = '',
@@ -30,6 +30,8 @@ export async function remoteEndpoint(
   const endpoint = url.origin;
   // Another name belongs to a proxy, which has a certificate of its own.
   if (leaf === undefined || !isFor(leaf, url)) return { endpoint };
+  // The certificate of `tls: auto` always has the name of `public-url`, so only the port reveals a proxy.
+  if (tlsCert === null && trustedProxies.length > 0 && url.port !== new URL(local).port) return { endpoint };
   if (tlsCert === null) return { endpoint, ca: await readFile(authorityPath(data), 'utf8') };
   return last?.verify(last.publicKey) ? { endpoint, ca: last.toString() } : { endpoint };
 }

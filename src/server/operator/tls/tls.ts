@@ -23,7 +23,7 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
     `${FIRST_ACCOUNT}.localhost`,
     ...(isAny(listen.host) ? [] : [listen.host]),
     ...(publicUrl === null ? [] : withAccountNames(hostOf(publicUrl))),
-    ...(s3Domain === null ? [] : [s3Domain, `*.${s3Domain}`]),
+    ...s3Domain.flatMap((domain) => [domain, `*.${domain}`]),
     ...(consoleUrl === null ? [] : [hostOf(consoleUrl)]),
   ];
   let issued = { at: Date.now(), certificate: authority.issue(names) };

@@ -5,6 +5,7 @@ import type { Region } from '../../../base/ids.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import { refuseCrossSiteRequest } from '../auth/dev/cross-site.ts';
+import { isSignedForS3 } from './bucket-host.ts';
 import { statusOf } from './errors.ts';
 import type { BufferedRoute, Protocol, Reply } from './protocol.ts';
 import { bindOperation } from './services.ts';
@@ -19,8 +20,8 @@ export interface DevProtocolParts {
   /** The caller that the journal records for a reset. */
   readonly caller: Caller;
   readonly region: Region;
-  /** See `DevParts.domain`. */
-  readonly domain: string | null;
+  /** See `DevParts.domains`. */
+  readonly domains: readonly string[];
 }
 
 /** Accepts a reset without a signature, but refuses cross-site requests. */
@@ -28,10 +29,10 @@ export class DevProtocol implements Protocol {
   readonly authenticator: Authenticator;
   readonly #reset: BufferedRoute;
 
-  constructor({ service, caller, region, domain }: DevProtocolParts) {
+  constructor({ service, caller, region, domains }: DevProtocolParts) {
     this.authenticator = {
       authenticate(head) {
-        refuseCrossSiteRequest(head, domain);
+        refuseCrossSiteRequest(head, domains);
         return { caller, region };
       },
     };
@@ -46,6 +47,7 @@ export class DevProtocol implements Protocol {
 
   route(head: HttpHead): BufferedRoute | ServiceError | undefined {
     const { method, path } = head;
+    if (isSignedForS3(head)) return undefined;
     if (RESETS.includes(path)) return method === 'POST' ? this.#reset : unknown(`Use POST ${path}`);
     // No bucket can have this name, so S3's answer would only confuse.
     return path.startsWith('/_localstack/') && head.get('authorization') === undefined

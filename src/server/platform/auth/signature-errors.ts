@@ -27,14 +27,32 @@ const MISMATCH =
   'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.';
 export const mismatch = (): ServiceError => invalidSignature(MISMATCH);
 
+const SECRET_HEADER = /^(x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key):).*/gm;
+const SECRET_PARAMETER =
+  /([\n&](?:x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key)|WebIdentityToken)=)[^&\n]*/gi;
+
+/** Clients log errors, so the values of keys and tokens are left out. AWS returns them. */
+const withoutSecrets = (text: string): string =>
+  text.replace(SECRET_HEADER, '$1...').replace(SECRET_PARAMETER, '$1...');
+
 /**
- * Thrown for a wrong signature. S3 returns `stringToSign`, so that the client can compare it with its own.
+ * Thrown for a wrong signature, with what the server has signed. A client that compares this with its own
+ * text sees what a proxy has changed. As on AWS, S3 returns the texts as elements after `summary`, and the
+ * other services in the message. Only version 4 in a header or a URL has a canonical request.
  */
 export class SignatureMismatch extends ServiceError {
+  readonly summary = MISMATCH;
   readonly stringToSign: string;
+  readonly canonicalRequest: string | undefined;
 
-  constructor(stringToSign: string) {
-    super('InvalidSignatureException', MISMATCH);
-    this.stringToSign = stringToSign;
+  constructor(signed: { readonly stringToSign: string; readonly canonicalRequest?: string }) {
+    const text = withoutSecrets(signed.stringToSign);
+    const request = signed.canonicalRequest && withoutSecrets(signed.canonicalRequest);
+    const details =
+      `\n\nThe Canonical String for this request should have been\n'${request}'` +
+      `\n\nThe String-to-Sign should have been\n'${text}'\n`;
+    super('InvalidSignatureException', request === undefined ? MISMATCH : MISMATCH + details);
+    this.stringToSign = text;
+    this.canonicalRequest = request;
   }
 }

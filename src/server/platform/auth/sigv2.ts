@@ -41,8 +41,4 @@ async function verifySession(
   return signer.caller;
 }
 
-/** Version 2 signs the values of headers as they are. Clients log errors, so keys and tokens are left out. */
-const SECRET_HEADER = /^(x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key):).*/gm;
-
-const mismatch = (message: Buffer) =>
-  new SignatureMismatch(message.toString().replace(SECRET_HEADER, '$1...'));
+const mismatch = (message: Buffer) => new SignatureMismatch({ stringToSign: message.toString() });

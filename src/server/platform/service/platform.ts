@@ -11,6 +11,7 @@ import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Device } from '../../../keys/hsm-host/devices.ts';
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
+import type { NameSettings } from '../api/bucket-host.ts';
 import type { Ledger } from '../api/ledger.ts';
 import type { AccountLog, ServerJournal } from '../audit/contract.ts';
 import type { LogTree } from '../audit/log-tree.ts';
@@ -152,13 +153,9 @@ export interface AllowedProxy {
 }
 
 /** The settings that services read. server/settings/table.ts defines them. */
-export interface ServiceSettings {
+export interface ServiceSettings extends NameSettings {
   /** Absolute, or `:memory:`. */
   readonly data: string;
-  /** Every access key and signature is accepted. */
-  readonly dev: boolean;
-  /** In lower case. */
-  readonly s3Domain: string | null;
   /** With `http`, SSE-C keys are also accepted over plain HTTP. */
   readonly s3CustomerKeys: 'tls' | 'http';
   /** Whether S3 accepts Signature Version 2 in URLs and forms. */

@@ -39,6 +39,7 @@ import { operationTable } from './operation-table.ts';
 import { ACCOUNT_ID } from './operations/shared/account-operation.ts';
 import type { S3Request } from './operations/shared/request.ts';
 import { type ConditionsOf, conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
+import { checkBucketInHost } from './requests/host-checks.ts';
 
 /** A request as decoded by protocol.ts. */
 export interface S3Input {
@@ -105,6 +106,8 @@ function behaviourOf(
       if (resource !== '*') call.record.resources.push(resource);
       const named = input.request.head.get(ACCOUNT_ID);
       if (row.on === 'account' && named !== call.account) throw accessDenied('Access Denied');
+      if (row.on !== 'account')
+        await checkBucketInHost(input.request.head, { account: call.account, bucket }, shared);
       const found =
         bucket === '' || row.createsBucket ? undefined : await requireBucket(row, input, call as S3Call, s3);
       const account = found?.value.account ?? call.account;

@@ -165,8 +165,10 @@ export const invalidPartNumber = (number: number, count: number): RestXmlError =
     PartNumberRequested: String(number),
     ActualPartCount: String(count),
   });
-export const invalidBucketName = (bucket: string): RestXmlError =>
-  error(400, 'InvalidBucketName')('The specified bucket is not valid.', { BucketName: bucket });
+export const invalidBucketName = (
+  bucket: string,
+  message = 'The specified bucket is not valid.',
+): RestXmlError => error(400, 'InvalidBucketName')(message, { BucketName: bucket });
 export const bucketExists = (bucket: string): RestXmlError =>
   error(409, 'BucketAlreadyExists')(
     'The requested bucket name is not available. The bucket namespace is shared by all users of the system. ' +

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { freeSpace } from '../../../base/files/disk-space.ts';
 import { HOME_REGION } from '../../../base/ids.ts';
 import { LruCache, MIB } from '../../../base/lru-cache.ts';
-import { bucketDomains } from '../../platform/api/bucket-host.ts';
+import { ServerNames } from '../../platform/api/bucket-host.ts';
 import { NEWEST_TLS } from '../../platform/api/pipeline.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns, toPrincipalIds } from '../../platform/auth/directory/principal-ids.ts';
@@ -31,6 +31,7 @@ import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { readPartList } from './model/stored-object.ts';
 import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
 import { OBJECTS_PER_LOG_LINE, openContent } from './open-content.ts';
+import { followNodeNames } from './requests/host-checks.ts';
 
 /** The memory that the location of one part takes. */
 const PART_BYTES = 400;
@@ -112,8 +113,11 @@ export async function startS3(platform: Platform) {
   const directory = new Directory(rows);
   const measure = peers?.databaseSpace ?? (() => freeSpace(folder));
   const disk = new DiskReserve(measure, (shortfall) => reclaimer.freeDiskSpace(shortfall));
+  const names = new ServerNames(live.current);
+  if (peers !== undefined) await followNodeNames(names, rows, platform.feed);
   const s3: S3 = {
     rows,
+    names,
     authorizer,
     regions,
     principals: {
@@ -175,7 +179,7 @@ export async function startS3(platform: Platform) {
   const takesSignatureV2 = live.current.s3OldSignatures === 'on';
   const place = {
     home,
-    domains: bucketDomains(live.current),
+    names,
     rows,
     clock,
     takesCustomerKeys,

@@ -45,7 +45,7 @@ const EXPIRED = { code: 'ExpiredTokenException' };
 
 const verifier = (more: Partial<SigV4Parts> = {}) => new SigV4Verifier({ ...parts, ...more }, policies);
 const dev = (more: Partial<DevParts> = {}) =>
-  new DevAuthenticator({ ...parts, ensureAccount: async () => undefined, domain: null, ...more }, policies);
+  new DevAuthenticator({ ...parts, ensureAccount: async () => undefined, domains: [], ...more }, policies);
 
 async function userKey() {
   const user = await createEntity(rows, 'user', randomUUID());
@@ -269,7 +269,7 @@ describe('with --dev', () => {
 
   test('only pages of this machine, of the server and of its domain may call', async () => {
     const from = (origin: string) =>
-      inHeader(dev({ domain: 'example.org' }), key, { host: '192.0.2.1:4566', added: { origin } });
+      inHeader(dev({ domains: ['example.org'] }), key, { host: '192.0.2.1:4566', added: { origin } });
     for (const host of ['localhost:3000', '127.0.0.1', '[::1]', '192.0.2.1', 'app.example.org'])
       await from(`http://${host}`);
     for (const host of ['192.0.2.2', '[2001:db8::1]', 'badexample.org', 'b.s3.amazonaws.com'])

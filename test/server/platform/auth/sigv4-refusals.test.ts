@@ -35,7 +35,7 @@ describe('incorrectly signed requests', () => {
   const refused = async (head: HttpHead, code: string, message: string): Promise<void> =>
     assert.rejects(authenticate(head), (error) => {
       assert.ok(error instanceof ServiceError);
-      assert.deepEqual([error.code, error.wireMessage], [code, message]);
+      assert.deepEqual([error.code, error.wireMessage?.split('\n\nThe Canonical')[0]], [code, message]);
       return true;
     });
   const withAuthorization = (edit: (text: string) => string): HttpHead => {
@@ -269,7 +269,7 @@ describe('incorrectly signed requests', () => {
     const head = headOf(sign({ service: 's3', path }), path);
     assert.equal((await verifier.authenticate(head, 's3', bodyHash)).caller.account, account);
     const standard = async () => new SigV4Verifier(world).authenticate(head, 's3', bodyHash);
-    await assert.rejects(standard, { wireMessage: MISMATCH });
+    await assert.rejects(standard, { summary: MISMATCH });
   });
 
   test('an unknown host, and two Host headers', async () => {
@@ -284,7 +284,7 @@ describe('incorrectly signed requests', () => {
 
   test('an altered body, and unsigned payloads', async () => {
     const other = hash('sha256', '{ }', 'hex');
-    await assert.rejects(authenticate(headOf(sign()), other), { wireMessage: MISMATCH });
+    await assert.rejects(authenticate(headOf(sign()), other), { summary: MISMATCH });
     for (const declared of [other, 'UNSIGNED-PAYLOAD', 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD']) {
       const head = headOf(sign({ headers: { 'X-Amz-Content-Sha256': declared } }));
       await refused(head, 'InvalidSignatureException', MISMATCH);

@@ -30,9 +30,7 @@ describe('buckets', () => {
       'x'.repeat(64),
     ]) {
       const reply = await s3('PUT', `/${name}`);
-      // Paths of the server itself are not buckets.
-      if (name === 'healthz') assert.equal(reply.status, 405);
-      else assert.deepEqual([reply.status, reply.code], [400, 'InvalidBucketName'], name);
+      assert.deepEqual([reply.status, reply.code], [400, 'InvalidBucketName'], name);
     }
   });
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HttpHead } from '../../../../src/base/net/http-head.ts';
+import { ServerNames } from '../../../../src/server/platform/api/bucket-host.ts';
 import { decodeKey, isBucketName } from '../../../../src/server/services/s3/model/names.ts';
 import { parseRange } from '../../../../src/server/services/s3/operations/shared/ranges.ts';
 import { parseRequestTarget } from '../../../../src/server/services/s3/operations/shared/request.ts';
@@ -25,17 +26,47 @@ test('a path names a bucket and a key', () => {
   assert.deepEqual(named('/b//../k?acl&x=1&x=2'), ['b', '/../k', ['acl', ''], ['x', '1']]);
 });
 
-test('the host name selects a bucket if a domain is configured', () => {
-  const named = (host: string, target: string) => {
-    const { bucket, encodedKey } = parseRequestTarget(new HttpHead('GET', target, ['Host', host], ''), [
-      's3.local',
-    ]);
-    return [bucket, encodedKey];
+test('the longest name of the server that a host name ends with decides what it means', () => {
+  const settings = {
+    dev: false,
+    s3Domain: ['s3.local', 'lb.s3.local'],
+    publicUrl: 'https://keys.test:4566',
+    consoleUrl: 'https://console.s3.local',
+    xksUrl: null,
   };
-  assert.deepEqual(named('b.s3.local:4566', '/k/x?acl'), ['b', 'k/x']);
-  assert.deepEqual(named('My.Bucket.S3.local', '/'), ['my.bucket', '']);
-  assert.deepEqual(named('s3.local', '/b/k'), ['b', 'k']);
-  assert.deepEqual(named('others3.local', '/b/k'), ['b', 'k']);
+  const names = new ServerNames(settings);
+  names.addMachine('Node1.corp.example');
+  const meaningOf = (host: string, of = names) => {
+    const head = new HttpHead('GET', '/', ['Host', host], '');
+    return of.bucketIn(head) ?? `(${of.meaningOf(head).is})`;
+  };
+  for (const [host, expected] of [
+    ['b.s3.local:4566', 'b'],
+    ['My.Bucket.S3.local', 'my.bucket'],
+    ['b.s3.local.:4566', 'b'],
+    ['b.lb.s3.local', 'b'],
+    ['b.localhost', 'b'],
+    ['b.s3.localhost', 'b.s3'],
+    ['s3.local', '(server)'],
+    ['keys.test', '(server)'],
+    ['node1.keys.test', '(server)'],
+    ['node1.corp.example', '(server)'],
+    ['127.0.0.1:4566', '(server)'],
+    ['[::1]:4566', '(server)'],
+    ['lb.s3.local', '(reserved)'],
+    ['console.s3.local', '(reserved)'],
+    ['node1.s3.local', '(reserved)'],
+    ['b.keys.test', '(ambiguous)'],
+    ['b.node1.s3.local', '(ambiguous)'],
+    ['others3.local', '(unknown)'],
+    ['.s3.local', '(unknown)'],
+  ] as const)
+    assert.equal(meaningOf(host), expected, host);
+  assert.equal(meaningOf('b.s3.localhost', new ServerNames({ ...settings, dev: true })), 'b');
+  assert.deepEqual(
+    ['node1', 'console', 'lb', 'other'].filter((bucket) => names.takenBy(bucket)),
+    ['node1', 'console', 'lb'],
+  );
 });
 
 test('bucket names are validated', () => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
 import aws4 from 'aws4';
+import { anyCaller, credentialsIn } from '../../../support/any-service.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
 import { expectPut, expectRefusal, type Refused, type S3Call, s3Caller, send } from './s3-raw.ts';
@@ -178,6 +179,24 @@ test('a wrong signature is answered with the string to sign, without secrets', a
   });
   assert.match(old.text, /<StringToSign>GET.*99999999999.*\/bucket\/key</s);
   assert.doesNotMatch(old.text, /secret/);
+});
+
+test('a wrong signature is answered with the canonical request, without tokens and customer keys', async () => {
+  const { text } = await anyCaller(server)('sts:GetSessionToken', {});
+  const credentials = { ...credentialsIn(text), secretAccessKey: 'wrong' };
+  const headers = { 'x-amz-server-side-encryption-customer-key': 'secret' };
+  const inHeader = await refused([403, 'SignatureDoesNotMatch'], 'GET', '/bucket/key', {
+    credentials,
+    headers,
+  });
+  const { host } = new URL(server.endpoint);
+  const { path = '' } = aws4.sign({ service: 's3', host, path: '/bucket/key', signQuery: true }, credentials);
+  const inQuery = (await use('GET', path)).text;
+  for (const answer of [inHeader, inQuery]) {
+    assert.match(answer, /<CanonicalRequest>GET.*\/bucket\/key.*host:127\.0\.0\.1:.*<\/CanonicalRequest>/s);
+    assert.match(answer, /x-amz-security-token[:=]\.\.\./i);
+    assert.doesNotMatch(answer, /secret|should have been/);
+  }
 });
 
 test("without --dev, LocalStack's health check is a request for a bucket", async () => {

@@ -20,6 +20,7 @@ import type { TLSSocket } from 'node:tls';
 import { newUuid } from '../../../../base/crypto/random-uuid.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { HttpHead } from '../../../../base/net/http-head.ts';
+import { isSignedForS3 } from '../bucket-host.ts';
 import { bodyTooLarge, tooManyBodies, toServiceError } from '../errors.ts';
 import type { Request } from '../pipeline.ts';
 import {
@@ -226,7 +227,7 @@ export class HttpListener {
     if (request.httpVersion === '1.1' && head.get('host') === undefined) {
       this.#options.pipeline.refused.add('MalformedHttp');
       this.#answer(exchange, withoutHost);
-    } else if (head.path === '/healthz' && (method === 'GET' || method === 'HEAD'))
+    } else if (head.path === '/healthz' && (method === 'GET' || method === 'HEAD') && !isSignedForS3(head))
       this.#answer(exchange, healthReply(this.#options.unready(), this.#options.degraded?.()));
     else this.#route(exchange);
   }

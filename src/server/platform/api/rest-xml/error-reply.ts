@@ -41,7 +41,10 @@ function statusAndCode(error: ServiceError): readonly [number, string] {
 }
 
 function factsOf(error: ServiceError): ErrorFacts {
-  if (error instanceof SignatureMismatch) return { elements: { StringToSign: error.stringToSign } };
+  if (error instanceof SignatureMismatch) {
+    const { summary: Message, stringToSign: StringToSign, canonicalRequest: CanonicalRequest } = error;
+    return { elements: { Message, StringToSign, ...(CanonicalRequest && { CanonicalRequest }) } };
+  }
   return error instanceof RestXmlError ? error.facts : {};
 }
 

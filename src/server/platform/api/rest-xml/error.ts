@@ -2,7 +2,7 @@
 import { ServiceError } from '../../../../base/errors.ts';
 
 export interface ErrorFacts {
-  /** Elements after Message, in this order. */
+  /** Elements after Message, in this order. One named Message replaces it. */
   readonly elements?: Readonly<Record<string, string>>;
   /** Alternating names and values. */
   readonly headers?: readonly string[];

@@ -42,8 +42,8 @@ export interface DevParts {
   readonly regions?: ReadonlySet<string>;
   /** Creates an account that does not exist yet. */
   readonly ensureAccount: (id: AccountId) => Promise<void>;
-  /** An additional host name of this server. Names reserved for local networks are always allowed. */
-  readonly domain: string | null;
+  /** Additional host names of this server. Names reserved for local networks are always allowed. */
+  readonly domains: readonly string[];
 }
 
 /** Access key ids that can appear in the journal. */
@@ -61,7 +61,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   }
 
   async authenticate(head: HttpHead, service: string, payloadHash: string): Promise<Authenticated> {
-    refuseCrossSiteRequest(head, this.#parts.domain);
+    refuseCrossSiteRequest(head, this.#parts.domains);
     const policy = this.#policies.get(service) ?? standardPolicy;
     const { credential, token, signature } = this.#claimed(head, policy, payloadHash);
     const region = servedRegion(credential, policy, this.#parts.regions);
@@ -76,7 +76,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   }
 
   async authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated> {
-    refuseCrossSiteRequest(head, this.#parts.domain);
+    refuseCrossSiteRequest(head, this.#parts.domains);
     const { terms, time } = parseSignedForm(form);
     const { credential } = terms;
     const signature: Signature = { type: 'POST', time: time.ms, payloadHash: 'UNSIGNED-PAYLOAD' };
@@ -90,7 +90,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   }
 
   async authenticateV2(head: HttpHead, { accessKeyId, token }: SignedV2, region: Region): Promise<Caller> {
-    refuseCrossSiteRequest(head, this.#parts.domain);
+    refuseCrossSiteRequest(head, this.#parts.domains);
     if (this.#parts.regions?.has(region) === false) throw new UnservedRegion(region);
     return this.#callerOf(accessKeyId, token);
   }

@@ -21,29 +21,29 @@ const PORT = /:[0-9]+$/;
 
 const isAddress = (name: string): boolean => name.startsWith('[') || isIP(name) !== 0;
 
-/** Whether a name, which MUST NOT be an address, is local, or is `domain` or one of its subdomains. */
-const isLocalName = (name: string, domain: string | null): boolean =>
-  !name.includes('.') || LOCAL.test(name) || (domain !== null && `.${name}`.endsWith(`.${domain}`));
+/** Whether a name, which MUST NOT be an address, is local, or is one of `domains` or a subdomain of one. */
+const isLocalName = (name: string, domains: readonly string[]): boolean =>
+  !name.includes('.') || LOCAL.test(name) || domains.some((domain) => `.${name}`.endsWith(`.${domain}`));
 
 /**
  * Any site can serve pages from its IP address, so only loopback addresses and the server's own (`host`) are
  * local.
  */
-function isLocalOrigin(origin: string, host: string, domain: string | null): boolean {
+function isLocalOrigin(origin: string, host: string, domains: readonly string[]): boolean {
   const name = URL.parse(origin)?.hostname ?? '';
   if (isAddress(name)) return name.startsWith('127.') || name === '[::1]' || name === host;
-  return name !== '' && isLocalName(name, domain);
+  return name !== '' && isLocalName(name, domains);
 }
 
 /** Throws AccessDeniedException if the Host or Origin header could belong to a public site. */
-export function refuseCrossSiteRequest(head: HttpHead, domain: string | null): void {
+export function refuseCrossSiteRequest(head: HttpHead, domains: readonly string[]): void {
   const host = (head.get('host') ?? '').replace(PORT, '').toLowerCase();
-  if (!isAddress(host) && !isLocalName(host, domain) && !AWS.test(host))
+  if (!isAddress(host) && !isLocalName(host, domains) && !AWS.test(host))
     throw accessDenied(
       `With --dev, Lockholm answers under local names only, and ${host} could belong to any site. ` +
         'To allow it, start the server with --s3-domain and this name.',
     );
   const origin = head.get('origin');
-  if (origin !== undefined && !isLocalOrigin(origin, host, domain))
+  if (origin !== undefined && !isLocalOrigin(origin, host, domains))
     throw accessDenied('With --dev, Lockholm refuses requests of pages from other sites.');
 }

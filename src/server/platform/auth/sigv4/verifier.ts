@@ -309,7 +309,10 @@ function verifySignature(signed: SignedRequest, key: SigningKey, region: Region)
     signatureMatches(key, textToSign(signed, collapsed), signed.signature);
   if (matches() || (signed.head.values.some(hasTab) && matches('spaces')))
     return senderOf(signed, key, region);
-  throw new SignatureMismatch(textToSign(signed));
+  const { head, terms, path, payloadHash, text } = signed;
+  if (text !== undefined) throw new SignatureMismatch({ stringToSign: text });
+  const request = Buffer.from(canonicalRequest(head, terms, path, payloadHash), 'latin1').toString();
+  throw new SignatureMismatch({ stringToSign: textToSign(signed), canonicalRequest: request });
 }
 
 const hasTab = (value: string): boolean => value.includes('\t');

@@ -6,6 +6,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { Region } from '../../../../base/ids.ts';
 import type { LruCache } from '../../../../base/lru-cache.ts';
+import type { ServerNames } from '../../../platform/api/bucket-host.ts';
 import type { Ledger } from '../../../platform/api/ledger.ts';
 import type { Authorizer } from '../../../platform/auth/authorizer.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -39,6 +40,7 @@ export type S3Call = Call<RowsChange> & CustomerKeys;
 
 export interface S3 {
   readonly rows: Rows;
+  readonly names: ServerNames;
   readonly authorizer: Authorizer;
   /** Replace users and roles in a policy by their unique ids, and back. */
   readonly principals: {

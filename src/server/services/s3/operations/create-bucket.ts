@@ -70,13 +70,16 @@ export const createBucket = operation<Input>('CreateBucket', {
     CreateBucketConfiguration: { LocationConstraint: location ?? null },
     ...(isLockable && { [LOCK]: true }),
   }),
-  async run(input, { name }, call, { rows, keys, regions }) {
+  async run(input, { name }, call, { rows, keys, regions, names }) {
     const { location, tags, isLockable, ownership } = input;
     if (!isBucketName(name)) throw invalidBucketName(name);
     const region = regionOf(location, call);
     if (regions.length > 0 && !regions.includes(region)) throw wrongLocation(region, true);
     const existing = await getBucket(rows, name);
     if (existing !== undefined) return present(name, existing.value, input, region, call);
+    const host = names.takenBy(name);
+    if (host !== undefined)
+      throw invalidBucketName(name, `${host} is a name of the server. Choose another bucket name.`);
     const row: BucketRow = {
       account: call.account,
       region,

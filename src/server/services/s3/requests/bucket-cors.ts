@@ -1,5 +1,6 @@
 /** Cross-origin resource sharing (CORS) for buckets. */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
+import type { ServerNames } from '../../../platform/api/bucket-host.ts';
 import type { CorsHandler, Reply } from '../../../platform/api/protocol.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { requestIdHeaders } from '../../../platform/api/rest-xml/error-reply.ts';
@@ -17,23 +18,22 @@ const NOT_ALLOWED =
 /** Answers preflight requests and supplies response headers according to the bucket's CORS configuration. */
 export class BucketCors implements CorsHandler {
   readonly #rows: Rows;
-  readonly #domains: readonly string[];
+  readonly #names: ServerNames;
 
-  /** Subdomains of `domains` are treated as bucket names. */
-  constructor(rows: Rows, domains: readonly string[]) {
+  constructor(rows: Rows, names: ServerNames) {
     this.#rows = rows;
-    this.#domains = domains;
+    this.#names = names;
   }
 
   /** S3 API reference, "OPTIONS object". It needs no signature, because browsers send none. */
   preflight(head: HttpHead, catchUp: () => Promise<void> | undefined): Promise<Reply> | undefined {
-    const named = parseRequestTarget(head, this.#domains);
+    const named = parseRequestTarget(head, this.#names);
     if (!isS3Path(head.path) || named.bucket === '') return undefined;
     return Promise.resolve(catchUp()).then(() => this.#preflight(head, named));
   }
 
   async headers(head: HttpHead): Promise<readonly string[]> {
-    const { bucket } = parseRequestTarget(head, this.#domains);
+    const { bucket } = parseRequestTarget(head, this.#names);
     const cors = bucket === '' ? undefined : (await getBucket(this.#rows, bucket))?.value.cors;
     const { origin, method } = corsRequest(head);
     const request = { origin, method, headers: [] };

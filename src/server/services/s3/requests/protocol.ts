@@ -13,6 +13,7 @@ import type { Clock } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { assertDefined, parseAccountId, type Region } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { isSignedForS3, type ServerNames } from '../../../platform/api/bucket-host.ts';
 import type { BufferedRoute, Protocol, Reply, Route, StreamedRoute } from '../../../platform/api/protocol.ts';
 import { errorReply, requestIdHeaders } from '../../../platform/api/rest-xml/error-reply.ts';
 import { declaredHash, openPayload, type Payload } from '../../../platform/api/rest-xml/payload.ts';
@@ -54,6 +55,7 @@ import { AnonymousAccess } from './anonymous-access.ts';
 import { BucketCors } from './bucket-cors.ts';
 import { clientErrorOf } from './client-errors.ts';
 import { checkSupported, findOperation, oldSignature } from './find-operation.ts';
+import { checkAddress } from './host-checks.ts';
 import { PostedForm } from './posted-form.ts';
 import { isPresignedV2, parsePresignedV2, withoutSignatureV2 } from './signature-v2.ts';
 
@@ -69,8 +71,7 @@ const isVersion2 = (credential: string): boolean => credential.startsWith('AWS '
 export interface S3ProtocolOptions {
   /** The Region to suggest to clients that ask for one that is not served. */
   readonly home: Region;
-  /** Subdomains of these domains are treated as bucket names. */
-  readonly domains: readonly string[];
+  readonly names: ServerNames;
   /** Whether clients may send customer-provided keys (SSE-C). */
   readonly takesCustomerKeys: boolean;
   /** Used to read bucket policies and CORS configurations. */
@@ -88,7 +89,7 @@ export class S3Protocol implements Protocol {
   readonly crossOrigin: BucketCors;
   readonly #bound: ReadonlyMap<string, BoundOperation>;
   readonly #home: Region;
-  readonly #domains: readonly string[];
+  readonly #names: ServerNames;
   readonly #takesCustomerKeys: boolean;
   readonly #signatures: FormAuthenticator;
   readonly #takesSignatureV2: boolean;
@@ -102,7 +103,7 @@ export class S3Protocol implements Protocol {
   constructor(
     signatures: Authenticator & FormAuthenticator,
     service: Service,
-    { home, domains, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
+    { home, names, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
   ) {
     this.#signatures = signatures;
     this.#takesSignatureV2 = takesSignatureV2;
@@ -110,9 +111,9 @@ export class S3Protocol implements Protocol {
     this.#clock = clock;
     this.#anonymous = new AnonymousAccess({ rows, clock, requestsPerSecond: anonymousRequests });
     this.#takesCustomerKeys = takesCustomerKeys;
-    this.crossOrigin = new BucketCors(rows, domains);
+    this.crossOrigin = new BucketCors(rows, names);
     this.#home = home;
-    this.#domains = domains;
+    this.#names = names;
     this.#bound = new Map(bindOperations(service).map((bound) => [bound.operation.name, bound]));
     this.authenticator = {
       authenticate: (head, service, hash) => this.#authenticate(signatures, head, service, hash),
@@ -123,7 +124,9 @@ export class S3Protocol implements Protocol {
     if (!this.#isForS3(head)) return undefined;
     try {
       if (isVersion2(credentialText(head))) throw oldSignature();
-      const named = accountRequest(head) ?? parseRequestTarget(head, this.#domains);
+      const named = accountRequest(head) ?? parseRequestTarget(head, this.#names);
+      // Clients of S3 Control put the account in front of the host name.
+      if (named.on !== 'account') checkAddress(head, this.#names.meaningOf(head));
       if (isAccessPoint(named.bucket)) throw notImplemented('access points');
       const copies = (head.get(COPY_SOURCE) ?? named.query.get(COPY_SOURCE)) !== undefined;
       const isV4 = credentialText(head) !== '' || isPresigned(head);
@@ -165,9 +168,12 @@ export class S3Protocol implements Protocol {
 
   /** Whether a request is for S3: it is signed for S3, or it has no signature and names a bucket. */
   #isForS3(head: HttpHead): boolean {
-    if (!isS3Path(head.path)) return false;
+    if (!isS3Path(head.path)) return head.path.startsWith('/') && isSignedForS3(head);
     const credential = credentialText(head);
-    if (credential === '') return parseRequestTarget(head, this.#domains).bucket !== '';
+    if (credential === '')
+      return (
+        parseRequestTarget(head, this.#names).bucket !== '' || this.#names.meaningOf(head).is === 'ambiguous'
+      );
     return SCOPE.test(credential) || isVersion2(credential);
   }
 

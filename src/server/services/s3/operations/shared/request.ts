@@ -1,7 +1,7 @@
 /** Parses an S3 request into bucket, key and query. */
 
 import { HttpHead } from '../../../../../base/net/http-head.ts';
-import { bucketInHost } from '../../../../platform/api/bucket-host.ts';
+import type { ServerNames } from '../../../../platform/api/bucket-host.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
 import { invalidArgument } from '../../errors.ts';
 import { decodeKey } from '../../model/names.ts';
@@ -27,14 +27,14 @@ export interface S3Request extends RequestTarget {
   readonly form?: ReadonlyMap<string, string>;
 }
 
-const OWN_PATHS = /^\/(?:healthz|_lockholm)(?:\/|$)/;
-/** False for paths that the server itself answers. */
+const OWN_PATHS = /^\/(?:healthz$|_lockholm(?:\/|$))/;
+/** False for paths that the server itself answers, under every host name. */
 export const isS3Path = (path: string): boolean => path.startsWith('/') && !OWN_PATHS.test(path);
 
-/** Takes the bucket from a subdomain of `domains`, or else from the path ("Virtual hosting of buckets"). */
-export function parseRequestTarget(head: HttpHead, domains: readonly string[] = []): RequestTarget {
+/** Takes the bucket from the host name if that selects one, or else from the path. */
+export function parseRequestTarget(head: HttpHead, names?: ServerNames): RequestTarget {
   const query = parseQuery(head.query);
-  const inHost = bucketInHost(head, domains);
+  const inHost = names?.bucketIn(head);
   if (inHost !== undefined) return { bucket: inHost, encodedKey: head.path.slice(1), query };
   const [, bucket = '', ...rest] = head.path.split('/');
   return { bucket, encodedKey: rest.join('/'), query };

@@ -1,0 +1,96 @@
+/** The real nginx, with the shipped packaging/nginx.conf. A test first awaits `requirePrograms('nginx')`. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
+import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+
+export interface Nginx {
+  /** The authority of nginx's own certificate, in PEM, and its file. */
+  readonly ca: string;
+  readonly caFile: string;
+  /** Returns its error log so far. */
+  logged(): string;
+  stop(): Promise<void>;
+}
+
+export interface NginxOptions {
+  /** The server's `public-url`. nginx takes this name, and listens on this port of 127.0.0.1. */
+  readonly publicUrl: string;
+  /** The server's `listen`. */
+  readonly listen: string;
+  /** The data folder of the server, which MUST have started once with `tls: auto`. */
+  readonly data: string;
+  /** Changes the shipped file, to show what a mistake does. */
+  readonly edit?: (text: string) => string;
+}
+
+const SHIPPED = join(import.meta.dirname, '../../packaging/nginx.conf');
+
+/** Starts nginx. Only the names, ports and paths of the shipped file are replaced. */
+export async function startNginx({ publicUrl, listen, data, edit = String }: NginxOptions): Promise<Nginx> {
+  const { hostname, port } = new URL(publicUrl);
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-nginx-'));
+  const { cert, key } = (await openLocalAuthority(folder)).issue([hostname, `*.${hostname}`]);
+  let site = edit(readFileSync(SHIPPED, 'utf8'));
+  for (const [shipped, own] of [
+    ['keys.example.com', hostname],
+    ['127.0.0.1:4566', listen],
+    ['listen 443', `listen 127.0.0.1:${port}`],
+    ['/etc/nginx/', `${folder}/`],
+    ['/var/lib/lockholm/data', data],
+  ] as const) {
+    assert.ok(site.includes(shipped), shipped);
+    site = site.replaceAll(shipped, own);
+  }
+  const files = {
+    'lockholm.crt': cert,
+    'lockholm.key': key,
+    'site.conf': site,
+    'nginx.conf': mainFile(port),
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+
+  const nginx = spawn('/usr/sbin/nginx', ['-p', folder, '-c', 'nginx.conf', '-e', 'stderr'], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const closed = once(nginx, 'close');
+  let log = '';
+  nginx.stderr.on('data', (chunk) => {
+    log += chunk;
+  });
+  // nginx writes this file once it listens.
+  while (!existsSync(join(folder, 'nginx.pid'))) {
+    assert.equal(nginx.exitCode, null, log);
+    await sleep(20);
+  }
+  const caFile = authorityPath(folder);
+  return {
+    ca: readFileSync(caFile, 'utf8'),
+    caFile,
+    logged: () => log,
+    async stop() {
+      nginx.kill();
+      await closed;
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}
+
+/** Like many installations, this one compresses, sets a character set, and has another default site. */
+const mainFile = (port: string): string => `daemon off;
+pid nginx.pid;
+events {}
+http {
+  ${['client_body', 'proxy', 'fastcgi', 'scgi', 'uwsgi'].map((kind) => `${kind}_temp_path ${kind};`).join(' ')}
+  access_log off;
+  gzip on;
+  charset utf-8;
+  server { listen 127.0.0.1:${port} ssl default_server; ssl_protocols TLSv1.2 TLSv1.3; ssl_reject_handshake on; }
+  include site.conf;
+}
+`;
