@@ -110,7 +110,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['seal', sealText(status), ...sealAdvice(status.SealState)],
   ['key host', ...keyHostText(status)],
   ['sandbox', ...sandboxText(status)],
-  ['engines', ...status.Engines.map((e) => `${e.Lane}: session ${e.Session}, ${e.Restarts} restarts`)],
+  ['engines', ...status.Engines.map((e) => `${e.Lane}: ${e.Restarts} restarts`)],
   ['domain keys', ...domainText(status)],
   ['audit log', ...journalText(status)],
   [

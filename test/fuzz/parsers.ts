@@ -21,6 +21,7 @@ export const parsers: Targets = {
 export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
   'The input is an argument, a setting or a file of the person who runs the program.': [
     'cli/account/key-options.ts',
+    'cli/audit/filter.ts#parseTime',
     'cli/audit/trust.ts',
     'cli/backup/restore.ts#parseInstant',
     'cli/hsm/',

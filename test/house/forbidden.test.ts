@@ -147,7 +147,10 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
         'cli/',
       ],
     ],
-    ['node:sqlite', ['base/files/exclusive-file.ts', 'server/platform/database/sqlite/']],
+    [
+      'node:sqlite',
+      ['base/files/exclusive-file.ts', 'server/platform/database/sqlite/', 'server/key-host/use-record.ts'],
+    ],
     [
       'node:worker_threads',
       [

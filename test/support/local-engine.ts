@@ -5,13 +5,11 @@ import { fastLane } from '../../src/keys/engine/lanes/fast.ts';
 import type { Handlers } from '../../src/keys/engine/lanes/lane.ts';
 import { slowLane } from '../../src/keys/engine/lanes/slow.ts';
 import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
-import { Session } from '../../src/keys/engine/session.ts';
 
 /** Returns an engine without a domain state. Each byte of its root key is `root`. */
 export function localEngine(root = 1): Engine & { readonly domain: Domain } {
   const domain = new Domain(() => undefined);
   domain.setRootKey(Buffer.alloc(32, root));
-  const session = new Session();
   const handlers: Handlers = {
     hello: helloHandler('slow', domain),
     ...fastLane(domain),
@@ -19,7 +17,6 @@ export function localEngine(root = 1): Engine & { readonly domain: Domain } {
   };
   return {
     domain,
-    call: async (name, request) => handlers[name](request, session),
-    sessionOf: () => session.id,
+    call: async (name, request) => handlers[name](request),
   };
 }

@@ -67,7 +67,7 @@ export interface TestOperatorOptions {
 export async function startOperator(options: TestOperatorOptions = {}): Promise<TestOperator> {
   const data = options.data ?? (await mkdtemp(join(tmpdir(), 'lockholm-operator-')));
   const watch = new EngineWatch();
-  const engines = await startEngines({ onOpen: (lane, hello) => watch.opened(lane, hello) });
+  const engines = await startEngines({ onOpen: (lane) => watch.opened(lane) });
   const { engine } = engines;
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
   const store = await openSqliteStore(join(data, 'lockholm.db'));

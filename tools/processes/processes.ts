@@ -46,7 +46,7 @@ export const keyHost: Process = {
   entries: ['main.ts', 'cli/key-host.ts', 'server/key-host/serve.ts'],
   secrets:
     'The root key and what is derived from it, the keys of slots, the shares of custodians, and the pre-shared key of ' +
-    '[its servers](decisions/key-host.md). It starts their engines, and relays their calls without parsing them.',
+    '[its servers](decisions/key-host.md). It starts their engines, and relays their calls without parsing them. It records which keys they use.',
   opens: ['the seal'],
 };
 

@@ -115,11 +115,11 @@ export interface Signature {
   readonly payloadHash: string;
 }
 
-/** A counter value that an engine issued for one use of one key. */
+/** One use of one key. */
 export interface KeyUse {
   readonly keyArn: string;
   readonly materialId: string;
-  /** The engine session that issued the counter (see keys/engine/protocol/messages.ts, hello). */
+  /** An HSM numbers the uses in each of its sessions. A use in an engine has the session `engine`, and 0. */
   readonly session: string;
   readonly counter: number;
 }

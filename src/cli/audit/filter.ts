@@ -121,7 +121,7 @@ export function timesOf({ since, until, day }: FilterOptions, now: number): Time
 }
 
 /** Parses an absolute time, or an age such as `15m`, `2h` or `7d`, to milliseconds since the epoch. */
-function parseTime(option: string, text: string | undefined, now: number): number | undefined {
+export function parseTime(option: string, text: string | undefined, now: number): number | undefined {
   if (text === undefined) return undefined;
   const [, count, unit = ''] = AGO.exec(text) ?? [];
   const time = count === undefined ? Date.parse(text) : now - Number(count) * (UNIT_MS[unit] ?? 0);

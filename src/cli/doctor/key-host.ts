@@ -52,10 +52,11 @@ const running: Check = async (checkup) => {
   const { settings, outage, command } = checkup;
   if (!outage?.isRunning) return fault('The key host does not run.', startLine(checkup, 'key', 'host'));
   const state = await describeSeal(settings.data);
-  const { Address, Connections } = await callKeyHost(settings.data, 'DescribeKeyHost');
+  const { Address, Connections, RecordProblem } = await callKeyHost(settings.data, 'DescribeKeyHost');
   const KeyHost = { Address, KeyId: '', IsLocal: true };
   return [
     state.Sealed && fault(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')),
+    RecordProblem !== undefined && fault(RecordProblem, command('doctor')),
     Connections.length === 0 && note('No server is connected.', 'lockholm doctor  # on the server'),
   ];
 };

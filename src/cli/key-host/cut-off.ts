@@ -6,33 +6,66 @@ import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { actAsOwner } from '../../base/files/folder-owner.ts';
 import { replaceKeyHostKey } from '../../server/key-host/cut-off.ts';
 import type { CutOff } from '../../server/key-host/operator.ts';
+import { UseRecord, useRecordPath } from '../../server/key-host/use-record.ts';
+import { reportUses, type UseQuestion, type UseReport } from '../../server/key-host/use-report.ts';
 import type { Settings } from '../../server/settings/settings.ts';
+import { parseTime } from '../audit/filter.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure } from '../failure.ts';
 import { OperatorFailure } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions, type Flags, givenFlags } from '../program.ts';
 import { callKeyHost } from './client.ts';
 import { LIMIT_OF_KEY_HOST } from './machine.ts';
+import { showUses } from './uses.ts';
 
 export function registerCutOff(key: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = key
     .command('cut-off')
-    .description('on a key host: end the use of all keys by its servers, and replace their pre-shared key');
-  addServerOptions(command).action(async ({ json }, self) => {
-    const result = await cutOff(settingsFor(givenFlags(self)));
-    (json ? printJson : showCutOff)(result);
+    .description(
+      'on a key host: end the use of all keys by its servers, replace their pre-shared key, and show which keys were used',
+    )
+    .option('--since <time>', 'the earliest start of the intrusion, such as 2026-11-24T12:00:00Z, 2h or 7d')
+    .option('--key <id>', 'show only this key, with each signature and the totals of its other uses')
+    .option('--dry-run', 'only show which keys were used');
+  addServerOptions(command).action(async ({ json, since, key: Key, dryRun }, self) => {
+    const settings = settingsFor(givenFlags(self));
+    if (settings.keyHost !== null)
+      throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
+    const question = { Since: parseSince(since), Key };
+    const result = dryRun ? undefined : await cutOff(settings);
+    if (result && !json) showCutOff(result);
+    // A record that cannot be read must not make a successful cut-off look like a failure.
+    const uses = await readUses(settings, question).catch((error: unknown): UseReport => {
+      if (result === undefined) throw error;
+      return { Keys: [], RecordProblem: `Every key is unknown. ${messageOf(error)}` };
+    });
+    if (json) printJson({ ...result, ...uses });
+    else showUses(uses, question);
   });
 }
 
+function parseSince(text: string | undefined): number | undefined {
+  const now = Date.now();
+  const since = parseTime('--since', text, now);
+  if (since !== undefined && since > now) throw new Failure(`--since ${text} is in the future.`, EXIT_USAGE);
+  return since;
+}
+
 /** A running key host replaces the file itself, because its flags may name another than these settings do. */
-async function cutOff(settings: Settings): Promise<CutOff> {
-  if (settings.keyHost !== null)
-    throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
-  return callKeyHost(settings.data, 'CutOff').catch((error: unknown) => {
+const cutOff = (settings: Settings): Promise<CutOff> =>
+  callKeyHost(settings.data, 'CutOff').catch((error: unknown) => {
     if (error instanceof OperatorFailure || !existsSync(settings.keyHostKey)) throw error;
     return cutOffWhileStopped(settings, error);
   });
-}
+
+const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport> =>
+  callKeyHost(data, 'DescribeUses', question).catch(async (error: unknown) => {
+    if (error instanceof OperatorFailure || !existsSync(useRecordPath(data))) throw error;
+    using _owner = actAsOwner(data);
+    await using closing = new AsyncDisposableStack();
+    closing.defer(await lockDataFolder(data, 'lock'));
+    return reportUses(closing.use(new UseRecord(data, () => undefined)), question);
+  });
 
 /** The lock proves that no key host has the old key in memory, and keeps one from starting with it. */
 async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<CutOff> {
@@ -54,6 +87,6 @@ function showCutOff({ KeyFile, Connections }: CutOff): void {
     `The pre-shared key is replaced, so no server can use a key now.\n${LIMIT_OF_KEY_HOST}\n\n` +
       'After an intrusion, first reinstall the server: docs/operate/key-host.md#cut-the-server-off\n' +
       'To resume, copy the new key over the file of the server’s setting key-host-key:\n' +
-      `  scp ${quoteForShell(KeyFile)} SERVER:FILE`,
+      `  scp ${quoteForShell(KeyFile)} SERVER:FILE\n`,
   );
 }

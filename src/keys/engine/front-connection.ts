@@ -10,13 +10,12 @@ import type { Domain } from './domain.ts';
 import type { Handlers } from './lanes/lane.ts';
 import { type Lane, lanes } from './protocol/ipc.ts';
 import { EngineError, engineErrorCodes, type MessageName, messages } from './protocol/messages.ts';
-import { Session } from './session.ts';
 
 /** The limit of pending asynchronous requests. At the limit, reading pauses until one completes. */
 const MAX_PENDING = 256;
 const INTERNAL = 'the engine failed';
 
-type Handle = (request: unknown, session: Session) => unknown;
+type Handle = (request: unknown) => unknown;
 interface Route {
   readonly code: number;
   readonly request: Field<unknown>;
@@ -38,19 +37,17 @@ export function routesOf(handlers: Partial<Handlers>): Routes {
 
 export const helloHandler =
   (lane: Lane, domain: Domain): Handlers<'hello'>['hello'] =>
-  (_, session) => ({
-    session: session.id,
+  () => ({
     lane: lanes.indexOf(lane),
     epoch: domain.epoch,
     sealed: domain.epoch === 0,
   });
 
 /**
- * Serves one front until the socket closes. Each socket is a new engine session and must begin with `hello`.
+ * Serves one front until the socket closes. The socket must begin with `hello`.
  * Unexpected errors are reported without their message, which could contain secrets.
  */
 export function serveFront(socket: Socket, routes: Routes, log: Log): void {
-  const session = new Session();
   let greeted = false;
   let pendingRequests = 0;
 
@@ -88,7 +85,7 @@ export function serveFront(socket: Socket, routes: Routes, log: Log): void {
     try {
       if (route.handle === undefined)
         throw new EngineError('refused', 'this lane does not handle this message');
-      const reply = route.handle(request, session);
+      const reply = route.handle(request);
       if (reply instanceof Promise) wait(id, route, reply);
       else answer(id, route, reply);
     } catch (error) {

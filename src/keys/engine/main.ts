@@ -1,11 +1,13 @@
 /**
- * An engine: `main.ts <fast|slow> [descriptor of the root keys]`, started by the supervisor in the sandbox of
- * base/processes/sandbox.ts. All code is loaded when this file runs, so the engine then drops all file system
- * access.
+ * An engine: `main.ts <fast|slow> [descriptor of the root keys] [--record-uses]`, started by the supervisor
+ * in the sandbox of base/processes/sandbox.ts. All code is loaded when this file runs, so the engine then
+ * drops all file system access.
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { repeat } from '../../base/scheduling/repeat.ts';
 import { exitWithParent } from '../../base/wire/parent.ts';
+import { PendingCalls } from '../../base/wire/pending-calls.ts';
 import { createLog } from '../../base/wire/process-log.ts';
 import { readRootKeys } from '../seal/file/root-keys.ts';
 import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
@@ -13,17 +15,31 @@ import { Domain } from './domain.ts';
 import { helloHandler, routesOf, serveFront } from './front-connection.ts';
 import { fastLane } from './lanes/fast.ts';
 import { slowLane } from './lanes/slow.ts';
-import { OpenedTokens } from './opened-tokens.ts';
+import { OpenedTokens, type OpenToken } from './opened-tokens.ts';
 import { PeerConnection } from './peer-connection.ts';
-import { FATAL_EXIT, type FromEngine, type Lane, lanes, type ToEngine } from './protocol/ipc.ts';
+import {
+  FATAL_EXIT,
+  type FromEngine,
+  type Lane,
+  lanes,
+  RECORD_USES,
+  type StoreUses,
+  type ToEngine,
+} from './protocol/ipc.ts';
+import { EngineError } from './protocol/messages.ts';
+import { UseRecorder, withRecord } from './use-recorder.ts';
 
 /** A parsed key pair takes about ten times the memory of a symmetric key. */
 const KEY_PAIRS_KEPT = 5000;
+const FLUSH_MS = 5000;
 
 const log = createLog('engine');
-const [, , laneName, sealDescriptor] = process.argv;
+const [, , laneName, sealDescriptor] = process.argv.filter((word) => word !== RECORD_USES);
 const lane = lanes.find((name) => name === laneName);
 if (lane === undefined) throw new Error('an engine is started as `fast` or `slow`');
+const storing = new PendingCalls<void>();
+const storeUses: StoreUses = (entries) =>
+  storing.start((id) => sendToSupervisor({ type: 'uses', id, entries }));
 exitWithParent();
 for (const permission of ['fs.read', 'fs.write'] as const) process.permission.drop(permission);
 startLane(lane, sealDescriptor);
@@ -42,7 +58,13 @@ function startLane(name: Lane, seal: string | undefined): void {
   };
   const handlers = name === 'fast' ? fastLane(domain, opened) : slowLane(domain, push, opened);
   if (name === 'slow') rsaKeyPairPool.prepare();
-  const routes = routesOf({ hello: helloHandler(name, domain), ...handlers });
+  const recorder = process.argv.includes(RECORD_USES) ? new UseRecorder(storeUses) : undefined;
+  if (recorder) repeat(FLUSH_MS, () => recorder.flush());
+  const open: OpenToken = ({ token, binding }) => opened.open(domain.state, token, binding);
+  const routes = routesOf({
+    hello: helloHandler(name, domain),
+    ...(recorder ? withRecord(handlers, recorder, open) : handlers),
+  });
   const connectPeer = (socket: Socket): void => {
     const replaced = peer;
     peer = undefined;
@@ -60,7 +82,13 @@ function startLane(name: Lane, seal: string | undefined): void {
   };
 
   if (seal !== undefined) unseal(domain, Number(seal));
-  process.on('message', ({ type }: ToEngine, socket: unknown) => {
+  process.on('message', (message: ToEngine, socket: unknown) => {
+    const { type } = message;
+    if (type === 'stored') settleStoring(message.id, message.isStored);
+    if (type === 'flush') {
+      recorder?.flush();
+      sendToSupervisor({ type: 'flushed' });
+    }
     if (type === 'ping') sendToSupervisor({ type: 'pong' });
     // The socket is missing if the other end was closed before it could be handed over.
     if (socket === undefined) return;
@@ -68,6 +96,12 @@ function startLane(name: Lane, seal: string | undefined): void {
     else serveFront(socket as Socket, routes, log);
   });
   sendToSupervisor({ type: 'ready' });
+}
+
+function settleStoring(id: number, isStored: boolean): void {
+  const call = storing.take(id);
+  if (isStored) call?.resolve();
+  else call?.reject(new EngineError('internal', 'the key host cannot write its record of uses'));
 }
 
 function unseal(domain: Domain, fd: number): void {

@@ -162,6 +162,11 @@ export class ServerSeal {
     }
   }
 
+  /** The first generation that was created on a key host. Undefined if a server has had this one. */
+  get keyHostSince(): number | undefined {
+    return this.#header().keyHostSince;
+  }
+
   describe(): SealState {
     const { generation, rotated, keyHostSince, slots, removed } = this.#header();
     // If the seal was moved out of the data folder, earlier ones may have stayed there.

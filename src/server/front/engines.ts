@@ -1,38 +1,22 @@
 /** Connects the front to the engines, and passes on the status that the supervisor reports. */
 import type { Socket } from 'node:net';
-import type { Log } from '../../base/log.ts';
 import { EngineClient } from '../../keys/engine/protocol/client.ts';
 import type { Lane } from '../../keys/engine/protocol/ipc.ts';
 import { EngineWatch } from '../operator/engine-watch.ts';
-import type { Audit } from '../platform/audit/open-audit.ts';
 import type { Domain } from '../seal/domain-keys/domain.ts';
 
-export interface EngineObservers {
-  readonly sessions: Audit['sessions'];
-  readonly domain: () => Domain | undefined;
-  readonly log: Log;
-}
-
-/** Creates the engine client, and journals the start and end of each engine session. */
-export function connectEngines(pairs: EnginePairs, { sessions, domain, log }: EngineObservers) {
+/** Creates the engine client. `domain` returns undefined until the domain state is loaded. */
+export function connectEngines(pairs: EnginePairs, domain: () => Domain | undefined) {
   const { watch } = pairs;
-  const noted = (work: Promise<void>): void => {
-    work.catch((error: unknown) =>
-      log.error('a session of the engine was not recorded in the audit log', { error }),
-    );
-  };
   const engine = new EngineClient({
     onPairLost(lane) {
       watch.lost(lane);
       pairs.onLost(lane);
     },
     onOpen(lane, hello) {
-      watch.opened(lane, hello);
+      watch.opened(lane);
       domain()?.engineOpened(lane, hello);
-      // Append the entry now, so that it precedes every key use of this session.
-      noted(sessions.opened(hello.session, lane));
     },
-    onSessionEnd: ({ session }) => noted(sessions.ended(session)),
   });
   pairs.connect(engine);
   return { engine, watch };

@@ -94,7 +94,7 @@ export class Front {
     const { database, storage } = await openStoreAndJournal(opening, deployment);
     database.onFailure(halt);
     await database.lockRotation(seal);
-    const engines = openEngines(opening, pairs, storage);
+    const engines = openEngines(opening, pairs);
     await database.admit({ ...opening, ...storage, ...engines }, wasServing);
     await requireStateOfJournal(storage.journalStore, database.store);
     const unsealed = await unseal(opening, engines, storage, database);

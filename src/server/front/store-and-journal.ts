@@ -20,7 +20,6 @@ import { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { BlockJournal } from '../platform/audit/journal/journal.ts';
 import { openAudit } from '../platform/audit/open-audit.ts';
 import { JournalRetention } from '../platform/audit/retention.ts';
-import { liveNodes } from '../platform/database/nodes.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import type { StoreAndJournal } from './stages.ts';
@@ -57,7 +56,6 @@ export async function openStoreAndJournal(
     retentionDays: () => retention.days(),
     journal,
     leader,
-    liveNodes: async (rows) => new Set([node, ...(await liveNodes(rows)).map(({ id }) => id)]),
   });
   const events = { journal, encodeEvent: audit.encodeEvent, clock, region: HOME_REGION };
   const freshRows = new FreshRows({ ...events, store, home, log }, allTables);

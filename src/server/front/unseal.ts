@@ -6,7 +6,7 @@ import { backupTable } from '../backup/record.ts';
 import { isInPlace, readPendingRestore, verifyRestored } from '../backup/restore/pending-restore.ts';
 import { checkRowsAtStart } from '../log/check-rows.ts';
 import { openCustodians } from '../operator/custodians/start.ts';
-import type { Audit, StartupRecovery } from '../platform/audit/open-audit.ts';
+import type { Audit } from '../platform/audit/open-audit.ts';
 import { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
 import { openRows } from '../platform/database/rows.ts';
 import { Domain } from '../seal/domain-keys/domain.ts';
@@ -22,17 +22,9 @@ import type { Engines, StoreAndJournal, Unsealed } from './stages.ts';
  * Connects the engines. They get the domain state again after a restart, once `unseal` has set
  * `loaded.domain`.
  */
-export function openEngines(
-  { log, closing }: StartContext,
-  pairs: EnginePairs,
-  { audit }: StoreAndJournal,
-): Engines {
+export function openEngines({ closing }: StartContext, pairs: EnginePairs): Engines {
   const loaded: { domain?: Domain } = {};
-  const { engine, watch } = connectEngines(pairs, {
-    sessions: audit.sessions,
-    domain: () => loaded.domain,
-    log,
-  });
+  const { engine, watch } = connectEngines(pairs, () => loaded.domain);
   closing.defer(() => engine.close());
   return { engine, watch, loaded };
 }
@@ -63,13 +55,12 @@ export async function unseal(
   const isRestored = restore !== undefined && !isInPlace(restore);
   await database.importRestoredLog({ ...opening, journalStore, rows, authenticator, isRestored });
   closing.defer(() => audit.finish());
-  const recovery = await audit.begin(authenticator);
+  await audit.begin(authenticator);
+  await audit.recordStart();
   logTruncation(audit, log);
-  // A backup is taken while the server runs, so a restored folder always needs recovery.
-  if (restore === undefined) logRecovery(recovery, log);
   await freshRows.open(authenticator);
   database.followOthers(freshRows, rows, domain);
-  const stopLeading = audit.lead(rows);
+  const stopLeading = audit.lead();
   closing.defer(stopLeading);
   await domain.start(rows, restore !== undefined);
   await checkRowsAtStart(freshRows, [backupTable], restore !== undefined);
@@ -98,13 +89,5 @@ function logTruncation({ missingEntries, lastTimeFound }: Audit, log: Log): void
     log.warn('the audit log was truncated: entries that the database refers to are missing from its end', {
       missingEntries,
       advice: 'if you have its files, stop the server and put them back; otherwise find out who removed them',
-    });
-}
-
-/** Logs what the last run left unfinished. */
-function logRecovery({ closedSessions }: StartupRecovery, log: Log): void {
-  if (closedSessions.length > 0)
-    log.warn('the last run did not shut down cleanly; recovery is complete', {
-      sessionsClosed: closedSessions.length,
     });
 }

@@ -2,11 +2,13 @@
 
 import { systemClock } from '../../base/clock.ts';
 import { TokenBucket } from '../../base/scheduling/token-bucket.ts';
+import type { UseEntry } from '../../keys/engine/protocol/ipc.ts';
 import { listUsers, recordSealUser, usersNotePath } from '../../keys/seal/owner.ts';
 import { nextSealPath, type ServerSeal } from '../../keys/seal/server-seal.ts';
 import type { SealChange, SealState } from '../../keys/seal/state.ts';
 import { LocalKeys } from '../supervisor/local-keys.ts';
 import { KeyHostError, type Role } from './messages.ts';
+import type { UseRecord } from './use-record.ts';
 
 export interface Client {
   readonly server: string;
@@ -26,8 +28,10 @@ export class HostedSeal {
   readonly #checks = new TokenBucket(CHECKS);
   #servesNodes = false;
 
-  constructor(seal: ServerSeal, path: string) {
-    this.keys = new LocalKeys(seal);
+  constructor(seal: ServerSeal, path: string, record: UseRecord) {
+    this.keys = new LocalKeys(seal, (entries) =>
+      record.append(entries.map((entry) => ({ ...entry, isConfined: isConfined(entry, seal) }))),
+    );
     this.#seal = seal;
     this.#path = path;
   }
@@ -90,4 +94,19 @@ export class HostedSeal {
           `line from ${usersNotePath(this.#path)} on the key host.${rest}`,
       );
   }
+}
+
+/**
+ * Whether no server can have had the material of a key that is new to the record. If the seal was moved from
+ * a server, that is certain only for a key that is generated under a later root key, and that can have no
+ * earlier material because it cannot be rotated.
+ */
+export function isConfined(
+  { kind, key }: UseEntry,
+  { keyHostSince, isRotating }: Pick<ServerSeal, 'keyHostSince' | 'isRotating'>,
+): boolean {
+  if (keyHostSince === 1) return true;
+  const isOnlyMaterial =
+    kind === 'created' && key.origin === 'AWS_KMS' && key.keySpec !== 'SYMMETRIC_DEFAULT';
+  return keyHostSince !== undefined && !isRotating && isOnlyMaterial;
 }

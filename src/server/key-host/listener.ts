@@ -26,7 +26,8 @@ export class KeyHostListener {
   readonly #sessions = new Set<Session>();
   #admission: Admission = { key: undefined, networks: [] };
   #isListed = addressMatcher([]);
-  #enginePairs = 0;
+  /** Each resolves when its pair of engines has stopped. */
+  readonly #enginePairs = new Set<Promise<void>>();
 
   /** It admits no server until `admit` is called. */
   constructor(seal: HostedSeal, log: Log) {
@@ -67,6 +68,11 @@ export class KeyHostListener {
     this.#listener.close();
   }
 
+  /** Resolves when the engines of all sessions so far have stopped, and so have reported all their uses. */
+  async enginesStopped(): Promise<void> {
+    await Promise.all(this.#enginePairs);
+  }
+
   #accept(client: TLSSocket, identity: string): void {
     client.on('error', () => client.destroy());
     // A client that offers no protocol at all passes the handshake.
@@ -92,12 +98,14 @@ export class KeyHostListener {
   }
 
   #reserveEngines(): Disposable {
-    if (this.#enginePairs >= MAX_ENGINE_PAIRS)
+    if (this.#enginePairs.size >= MAX_ENGINE_PAIRS)
       throw refused(`It runs ${MAX_ENGINE_PAIRS} pairs of engines already.`);
-    this.#enginePairs += 1;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#enginePairs.add(promise);
     return {
       [Symbol.dispose]: () => {
-        this.#enginePairs -= 1;
+        this.#enginePairs.delete(promise);
+        resolve();
       },
     };
   }

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Log } from '../../base/wire/process-log.ts';
@@ -10,12 +11,15 @@ import { httpServer, type Reply } from '../startup/probes.ts';
 import type { KeyBackend } from '../supervisor/key-backend.ts';
 import { answerAboutSeal } from '../supervisor/sealed.ts';
 import type { KeyHostListener } from './listener.ts';
+import type { UseRecord } from './use-record.ts';
+import { reportUses, type UseQuestion } from './use-report.ts';
 
 /** The answer to `DescribeKeyHost`. */
 export interface KeyHostState {
   readonly Address: string;
   /** `Server` is the name that the client states. */
   readonly Connections: readonly { readonly From: string; readonly Server: string; readonly Since: string }[];
+  readonly RecordProblem?: string;
 }
 
 /** The answer to `CutOff`: the path of the new pre-shared key, and the connections that have ended. */
@@ -28,6 +32,7 @@ export interface OperatorParts {
   readonly address: string;
   readonly keys: KeyBackend;
   readonly listener: KeyHostListener;
+  readonly record: UseRecord;
   /** Ends all connections, and resolves with the path of a new pre-shared key. Rejects with advice. */
   cutOff(): Promise<string>;
   readonly log: Log;
@@ -50,6 +55,11 @@ async function answer(parts: OperatorParts, request: IncomingMessage): Promise<R
     const { Connections } = describe(parts);
     return [200, { Connections, KeyFile: await parts.cutOff() } satisfies CutOff];
   }
+  if (request.url === '/DescribeUses') {
+    const question = (await json(request)) as UseQuestion;
+    await parts.record.settled();
+    return [200, reportUses(parts.record, question)];
+  }
   if (request.url === '/DescribeKeyHost') return [200, describe(parts)];
   return (
     (await answerAboutSeal(parts.keys, request, parts.log)) ??
@@ -61,8 +71,9 @@ async function answer(parts: OperatorParts, request: IncomingMessage): Promise<R
 
 const refusal = (message: string): Reply => [400, { code: 'KeyHostException', message }];
 
-const describe = ({ address, listener }: OperatorParts): KeyHostState => ({
+const describe = ({ address, listener, record }: OperatorParts): KeyHostState => ({
   Address: address,
+  ...(record.problem !== undefined && { RecordProblem: record.problem }),
   Connections: listener.sessions.map(({ from, client, since }) => ({
     From: from,
     Server: client?.server ?? '',

@@ -20,6 +20,7 @@ import { replaceKeyHostKey } from './cut-off.ts';
 import { HostedSeal } from './hosted-seal.ts';
 import { KeyHostListener } from './listener.ts';
 import { serveOperator } from './operator.ts';
+import { UseRecord } from './use-record.ts';
 
 export interface ServedKeys {
   readonly version: string;
@@ -44,8 +45,12 @@ const log = createLog('key-host');
 export async function serveKeys(settings: Settings, read: () => Settings): Promise<ServedKeys> {
   await using closing = new AsyncDisposableStack();
   const data = await claimDataFolder(settings, closing);
-  const seal = await loadSeal(settings, read);
-  const listener = closing.adopt(new KeyHostListener(seal, log), (open) => open.close());
+  const record = closing.use(new UseRecord(data, log));
+  const seal = await loadSeal(settings, read, record);
+  const listener = closing.adopt(new KeyHostListener(seal, log), (open) => {
+    open.close();
+    return open.enginesStopped();
+  });
   if (!existsSync(settings.keyHostKey)) await createPresharedKey(settings.keyHostKey, KEY_HOST);
   const reloads = new TaskQueue();
   const reload = () => reloads.run(() => readAdmission(listener, read));
@@ -53,7 +58,7 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   await reload();
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
   const address = hostAndPort({ ...settings.listen, port });
-  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, cutOff, log }));
+  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, record, cutOff, log }));
 
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<void>();
@@ -93,13 +98,13 @@ async function claimDataFolder({ data, keyHost }: Settings, closing: AsyncDispos
   return path;
 }
 
-async function loadSeal(settings: Settings, read: () => Settings): Promise<HostedSeal> {
+async function loadSeal(settings: Settings, read: () => Settings, record: UseRecord): Promise<HostedSeal> {
   const { seal, keyHostKey } = settings;
   // The seal is created first. So if the key exists, a missing seal was lost, and must not be replaced.
   if (!existsSync(seal) && !existsSync(keyHostKey)) await createSeal(settings, 'key-host');
   // As on a node, a changed seal takes effect only if the operator installs it.
   rmSync(nextSealPath(seal), { force: true });
-  return new HostedSeal(new ServerSeal(seal, read, undefined, 'key-host'), seal);
+  return new HostedSeal(new ServerSeal(seal, read, undefined, 'key-host'), seal, record);
 }
 
 /** The connections end first, so a failure leaves every server cut off. Returns the path of the new key. */
@@ -108,6 +113,7 @@ async function replaceAdmission(listener: KeyHostListener, read: () => Settings)
   try {
     const { keyHostKey } = read();
     await replaceKeyHostKey(keyHostKey);
+    await listener.enginesStopped();
     await readAdmission(listener, read);
     log('key-replaced', {});
     return keyHostKey;

@@ -5,8 +5,6 @@ import type { Lane } from '../../keys/engine/protocol/ipc.ts';
 
 export interface EngineState {
   readonly lane: Lane;
-  /** The engine session of the most recent socket pair. */
-  readonly session: string;
   /** Restarts of the engine since the start of the server. */
   readonly restarts: number;
 }
@@ -24,11 +22,11 @@ export class EngineWatch {
     this.#restarts.set(lane, restarts);
   }
 
-  /** Marks an engine as available. Call it with the hello reply of each new socket pair. */
-  opened(lane: Lane, { session }: { readonly session: string }): void {
+  /** Marks an engine as available. Call it when it has answered on a new socket pair. */
+  opened(lane: Lane): void {
     this.#down.delete(lane);
     this.#silent.delete(lane);
-    this.#states.set(lane, { lane, session, restarts: this.#restarts.get(lane) ?? 0 });
+    this.#states.set(lane, { lane, restarts: this.#restarts.get(lane) ?? 0 });
   }
 
   /** Sets whether the engine runs but does not answer. */

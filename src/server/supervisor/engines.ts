@@ -2,6 +2,7 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
+import { setTimeout as delay } from 'node:timers/promises';
 import { defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child, type ChildPlan } from '../../base/processes/child.ts';
 import { killHung, type Liveness } from '../../base/processes/liveness.ts';
@@ -13,7 +14,10 @@ import {
   type FromEngine,
   type Lane,
   lanes,
+  RECORD_USES,
+  type StoreUses,
   type ToEngine,
+  type UseEntry,
 } from '../../keys/engine/protocol/ipc.ts';
 import type { SealKeys } from '../../keys/seal/file/document.ts';
 import { encodeRootKeys } from '../../keys/seal/file/root-keys.ts';
@@ -24,6 +28,8 @@ export interface EnginesOptions extends EngineOptions {
   openSeal(): SealKeys;
   /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
   readonly isRotating?: boolean;
+  /** With this, the engines answer a use of a key only once it is stored. */
+  readonly storeUses?: StoreUses | undefined;
 }
 
 interface EngineProcess {
@@ -37,6 +43,7 @@ interface EngineProcess {
   needsPeer: boolean;
   /** A pair with the front is being made. */
   pairing: boolean;
+  onFlushed?: () => void;
 }
 
 const MAIN = programFile('keys/engine/main');
@@ -84,7 +91,27 @@ export class Engines implements RunningEngines {
   async stop(graceMs = GRACE_MS): Promise<void> {
     this.#stopping = true;
     for (const lane of lanes) this.#engines[lane].liveness.stop();
+    if (this.#options.storeUses) await Promise.all(lanes.map((lane) => this.#flushUses(lane, graceMs)));
     await Promise.all(lanes.map((lane) => this.#engines[lane].child.stop(graceMs)));
+  }
+
+  /** Collects the uses that an engine has only counted so far. Without them, a total would be too small. */
+  async #flushUses(lane: Lane, graceMs: number): Promise<void> {
+    const engine = this.#engines[lane];
+    engine.child.cancelRestart();
+    if (!engine.ready) return;
+    const flushed = Promise.withResolvers<void>();
+    engine.onFlushed = flushed.resolve;
+    this.#send(lane, { type: 'flush' });
+    await Promise.race([flushed.promise, engine.child.gone(), delay(graceMs, undefined, { ref: false })]);
+  }
+
+  async #storeUses(lane: Lane, id: number, entries: readonly UseEntry[]): Promise<void> {
+    const { starts } = this.#engines[lane];
+    const stored = this.#options.storeUses?.(entries).then(() => true);
+    const isStored = (await stored?.catch(() => false)) === true;
+    // A restarted engine uses the same ids for other entries.
+    if (this.#engines[lane].starts === starts) this.#send(lane, { type: 'stored', id, isStored });
   }
 
   /** If `stop` is in progress, kills the engines without waiting for the grace period. */
@@ -133,7 +160,8 @@ export class Engines implements RunningEngines {
   #spawnProcess(lane: Lane): ChildProcess {
     const needsSeal = this.#options.isRotating || (lane === 'slow' && !this.#engines.fast.holdsRoot);
     this.#engines[lane].needsPeer = !needsSeal;
-    return needsSeal ? startEngine(lane, this.#options.openSeal()) : startEngine(lane);
+    const flags = this.#options.storeUses ? [RECORD_USES] : [];
+    return startEngine(lane, flags, needsSeal ? this.#options.openSeal() : undefined);
   }
 
   #receive(lane: Lane, message: FromEngine): void {
@@ -141,6 +169,8 @@ export class Engines implements RunningEngines {
     if (message.type === 'pong') engine.liveness.answered();
     if (message.type === 'root-held') engine.holdsRoot = true;
     if (message.type === 'peer-lost') void this.#pairEngines();
+    if (message.type === 'uses') void this.#storeUses(lane, message.id, message.entries);
+    if (message.type === 'flushed') engine.onFlushed?.();
     if (message.type !== 'ready') return;
     engine.ready = true;
     engine.wasReady = true;
@@ -206,10 +236,10 @@ export class Engines implements RunningEngines {
   }
 }
 
-function startEngine(lane: Lane, seal?: SealKeys): ChildProcess {
+function startEngine(lane: Lane, flags: readonly string[], seal: SealKeys | undefined): ChildProcess {
   const arguments_ = seal === undefined ? [lane] : [lane, String(SEAL_FD)];
   const stdio = ['ignore', 'ignore', 'inherit', seal ? 'pipe' : 'ignore', 'ipc'] as const;
-  const engine = startSandboxed(engineFlags(), [MAIN, ...arguments_], [...stdio]);
+  const engine = startSandboxed(engineFlags(), [MAIN, ...arguments_, ...flags], [...stdio]);
   if (seal === undefined) return engine;
   const keys = encodeRootKeys(seal);
   // A write fails if the engine has ended, which its exit reports.

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { withDiskSpace } from '../../base/files/disk-space.ts';
 import { exponentialBackoff } from '../../base/scheduling/retry.ts';
+import type { StoreUses } from '../../keys/engine/protocol/ipc.ts';
 import { createSeal } from '../../keys/seal/create.ts';
 import { hostSecretOf } from '../../keys/seal/file/host-secret.ts';
 import { opensDomainState } from '../../keys/seal/file/opens-domain.ts';
@@ -19,9 +20,12 @@ const pauseAfter = exponentialBackoff(1000, 60_000);
 export class LocalKeys implements KeyBackend {
   readonly #seal: ServerSeal;
   readonly #opened = new AbortController();
+  readonly #storeUses: StoreUses | undefined;
 
-  constructor(seal: ServerSeal) {
+  /** A key host gives `storeUses`, so that all its engines record the uses of keys. */
+  constructor(seal: ServerSeal, storeUses?: StoreUses) {
     this.#seal = seal;
+    this.#storeUses = storeUses;
   }
 
   get obstacle(): Obstacle | undefined {
@@ -69,7 +73,12 @@ export class LocalKeys implements KeyBackend {
 
   startEngines(options: EngineOptions): RunningEngines {
     const seal = this.#seal;
-    return Engines.start({ ...options, openSeal: () => seal.keys(), isRotating: seal.isRotating });
+    return Engines.start({
+      ...options,
+      openSeal: () => seal.keys(),
+      isRotating: seal.isRotating,
+      storeUses: this.#storeUses,
+    });
   }
 
   recordUse(): void {

@@ -57,6 +57,7 @@ export function isDigested(entry: WithEnvelope): boolean {
   if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
   if (!isOwnEvent(entry)) return true;
   const { name, account, resources } = parseEnvelope(entry);
+  // Logs of 0.4.0 and earlier have the second kind of event.
   if (name === ACCOUNT_DIGEST || name === 'CounterSessionClosed') return false;
   return resources.every((arn) => accountInArn(arn) === account);
 }

@@ -8,7 +8,7 @@ import type { JsonObject } from '../../base/text/json.ts';
 import type { ApprovedAction, Review } from '../approvals/actions.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 
-/** These events only summarise the account's own calls. */
+/** These events only summarise the account's own calls. Version 0.4.0 was the last to write the second. */
 const ROUTINE = ['CallsThrottled', 'CounterSessionClosed'];
 
 /** An order has these events for each object that it discloses. */

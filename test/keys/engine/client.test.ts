@@ -17,7 +17,6 @@ import { slowLane } from '../../../src/keys/engine/lanes/slow.ts';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { EngineClient, type EngineClientOptions } from '../../../src/keys/engine/protocol/client.ts';
 import type { Lane } from '../../../src/keys/engine/protocol/ipc.ts';
-import type { EndedSession } from '../../../src/keys/engine/protocol/session-counters.ts';
 import { statusOf, toServiceError } from '../../../src/server/platform/api/errors.ts';
 import { kmsService } from '../../../src/server/services/kms/index.ts';
 import { createKey, keyBinding } from '../../support/bindings.ts';
@@ -126,56 +125,14 @@ test('callers cannot send the hello message', async () => {
   await assert.rejects(setUp().client.call('hello', {}), code('refused'));
 });
 
-test('a session ends with its socket pair and reports its last counters; dry runs are not counted', async () => {
-  const ended: EndedSession[] = [];
-  const { client, connect, load, far } = setUp({ onSessionEnd: (session) => ended.push(session) });
-  await connect('slow');
-  await connect('fast');
-  await load();
-  const a = await createKey(client);
-  const b = await createKey(client);
-  const encrypt = (key: typeof a) => client.call('encrypt', { ...key, plaintext: Buffer.of(1), context });
-  const { ciphertext } = await encrypt(a);
-  const session = client.sessionOf('encrypt');
-  await client.call('decrypt', { ...a, ciphertext, context, check: false });
-  await client.call('decrypt', { ...a, ciphertext, context, check: true });
-  await client.call('generateDataKey', { ...b, length: 1, context, withPlaintext: false });
-  await client.call('reEncrypt', {
-    sourceBinding: a.binding,
-    sourceToken: a.token,
-    ciphertext,
-    sourceContext: context,
-    destinationBinding: b.binding,
-    destinationToken: b.token,
-    destinationContext: context,
-  });
-  far.fast?.destroy();
-  assert.equal((await encrypt(a)).counter, 1, 'a new session counts from 1');
-  assert.notEqual(client.sessionOf('encrypt'), session);
-  assert.deepEqual(ended, [
-    {
-      session,
-      counters: new Map([
-        [a.materialId, 3],
-        [b.materialId, 2],
-      ]),
-    },
-  ]);
-  const last = client.sessionOf('encrypt');
-  client.close();
-  assert.deepEqual(ended[1], { session: last, counters: new Map([[a.materialId, 1]]) });
-});
-
 test('a new socket pair replaces a live one without requesting a third', async () => {
-  const ended: EndedSession[] = [];
-  const { client, connect, lost } = setUp({ onSessionEnd: (session) => ended.push(session) });
+  const opened: string[] = [];
+  const { client, connect, lost } = setUp({ onOpen: (lane) => opened.push(lane) });
   await connect('fast');
   await client.call('random', { length: 1 });
-  const session = client.sessionOf('encrypt');
   await connect('fast');
   await client.call('random', { length: 1 });
-  assert.notEqual(client.sessionOf('encrypt'), session);
-  assert.deepEqual([ended.length, lost], [1, []]);
+  assert.deepEqual([opened, lost], [['fast', 'fast'], []]);
 });
 
 test('every call succeeds when socket pairs break at any point', async () => {

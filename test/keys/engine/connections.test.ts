@@ -19,7 +19,7 @@ import { peerMessages } from '../../../src/keys/engine/protocol/peer.ts';
 
 const { hello, random, forgetAll } = messages;
 const { unseal, taken } = peerMessages;
-const greeting = { session: 'a', lane: 0, epoch: 1, sealed: false };
+const greeting = { lane: 0, epoch: 1, sealed: false };
 const errorBody = struct({ code: u8, message: text });
 const UNKNOWN = 199;
 const nothing = Buffer.alloc(0);
@@ -153,7 +153,6 @@ async function asEngine(t: TestContext) {
     {
       replied: ignore,
       opened: ignore,
-      ended: ignore,
       lost: () => resolve('lost'),
       waitsForDomain: () => true,
     },

@@ -160,11 +160,11 @@ test('RSA, ML-KEM and imports report a malformed ciphertext alike', async () => 
   await assert.rejects(importInto({}), invalid);
 });
 
-test('a dry run of an RSA decryption returns nothing, and is not counted', async () => {
-  const { ciphertext, counter } = await call('rsaEncrypt', { ...oaep, plaintext: message });
+test('a dry run of an RSA decryption returns nothing', async () => {
+  const { ciphertext } = await call('rsaEncrypt', { ...oaep, plaintext: message });
   const decrypt = (check: boolean) => call('rsaDecrypt', { ...oaep, ciphertext, check });
-  assert.deepEqual(await decrypt(true), { plaintext: Buffer.alloc(0), counter: 0 });
-  assert.deepEqual(await decrypt(false), { plaintext: message, counter: counter + 1 });
+  assert.deepEqual(await decrypt(true), { plaintext: Buffer.alloc(0) });
+  assert.deepEqual(await decrypt(false), { plaintext: message });
 });
 
 /** FIPS 204, algorithm 7, with an empty context. The key of ML-DSA-44 has 1,312 bytes. */

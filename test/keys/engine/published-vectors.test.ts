@@ -26,7 +26,6 @@ import type { Signer } from '../../../src/keys/engine/algorithms/signer.ts';
 import { SymmetricCipher } from '../../../src/keys/engine/algorithms/symmetric/cipher.ts';
 import type { OpenToken } from '../../../src/keys/engine/opened-tokens.ts';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
-import { Session } from '../../../src/keys/engine/session.ts';
 import { keyBinding } from '../../support/bindings.ts';
 import { hex } from '../../support/vectors.ts';
 
@@ -50,7 +49,6 @@ const groups = readFileSync(file, 'utf8')
 const of = (prefix: string) => groups.filter((group) => group.file.startsWith(prefix));
 const bytes = (each: Readonly<Record<string, string>>, name: string): Buffer => hex(each[name] ?? '');
 const where = ({ file: name }: Group, { tcId }: Readonly<Record<string, string>>) => `${name} ${tcId}`;
-const session = new Session();
 
 test('the expected number of vectors is present', () => {
   const cases = groups.flatMap(({ tests }) => tests);
@@ -112,7 +110,7 @@ test('RSAES-OAEP decrypts only valid ciphertexts, and always fails with the same
     const uses = rsaUses(holding('RSA_2048', 'ENCRYPT_DECRYPT', key), new SymmetricCipher(new RandomPool()));
     for (const each of group.tests) {
       const request = { ...bound, algorithm, ciphertext: bytes(each, 'ct'), check: false };
-      const work = Promise.resolve(uses.rsaDecrypt(request, session));
+      const work = Promise.resolve(uses.rsaDecrypt(request));
       if (each.result === 'valid')
         assert.deepEqual((await work).plaintext, bytes(each, 'msg'), where(group, each));
       else await assert.rejects(work, code('invalid-ciphertext'), where(group, each));
@@ -138,7 +136,7 @@ test("ECDH derives the shared secret, and refuses points that are not on the key
       const key = createPrivateKey({ key: jwk, format: 'jwk' });
       const { deriveSharedSecret } = eccUses(holding(`ECC_NIST_P${size}`, 'KEY_AGREEMENT', key));
       const derive = async () =>
-        (await deriveSharedSecret({ ...bound, publicKey: bytes(each, 'public') }, session)).sharedSecret;
+        (await deriveSharedSecret({ ...bound, publicKey: bytes(each, 'public') })).sharedSecret;
       if (each.result === 'valid')
         assert.deepEqual(await derive(), bytes(each, 'shared'), where(group, each));
       else await assert.rejects(derive(), code('refused'), where(group, each));
@@ -153,8 +151,7 @@ test('ML-KEM decapsulates ciphertexts of the correct size', async () => {
     const spec = group.parameters.replaceAll('-', '_');
     const { decapsulate } = mlKemUses(holding(spec, 'ENCAPSULATE_DECAPSULATE', key));
     for (const each of group.tests) {
-      const open = async () =>
-        (await decapsulate({ ...bound, ciphertext: bytes(each, 'ct') }, session)).sharedSecret;
+      const open = async () => (await decapsulate({ ...bound, ciphertext: bytes(each, 'ct') })).sharedSecret;
       if (each.result === 'valid') assert.deepEqual(await open(), bytes(each, 'shared'), where(group, each));
       else await assert.rejects(open(), code('invalid-ciphertext'), where(group, each));
     }

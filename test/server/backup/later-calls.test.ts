@@ -14,7 +14,7 @@ test('undone revocations are listed with their targets and parameters, and uploa
     { name: 'PutObject' },
     { name: 'Encrypt', readOnly: true },
     { name: 'DisableKey', errorCode: 'NotFoundException' },
-    { name: 'CounterSessionOpened', account: OPERATOR_ACCOUNT, caller: { ...caller, type: 'AWSService' } },
+    { name: 'ServerStarted', account: OPERATOR_ACCOUNT, caller: { ...caller, type: 'AWSService' } },
     { name: 'RevokeSessions', account: OPERATOR_ACCOUNT, caller: { ...caller, type: 'Operator' } },
   ];
   const lines = events

@@ -101,6 +101,22 @@ test('each such "for now" says what the party keeps, and what is assumed', async
   assert.match(Ways.at(-1)?.Steps.join() ?? '', /Set up a key host/, 'the last way relies on one too');
 });
 
+test('for signing and MAC keys, "for now" says that what was signed stays valid', async () => {
+  const staysValid = async (arn: string) => {
+    const { level, caveats } = await ask(server(), 'intruder', arn);
+    return [level, caveats.some((caveat) => caveat.startsWith('What was signed stays valid'))];
+  };
+  assert.deepEqual(await staysValid(KEY), ['for-now', false]);
+  for (const kind of [
+    { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' },
+    { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' },
+  ] as const)
+    assert.deepEqual(await staysValid((await kms.call('CreateKey', kind)).KeyMetadata.Arn), [
+      'for-now',
+      true,
+    ]);
+});
+
 test('a thief has the pre-shared key, which is worse than a local quorum', async () => {
   const seal = { ...machine.seal, ...byQuorum, isThere: false, inDataFolder: false };
   const local = { declared: rented, machine: { seal, accessKeysInFolder: [] } };

@@ -70,7 +70,12 @@ async function change({ keys, path }: Subject, asked: SealChange) {
 
 /** Starts engines, and connects to them as a front does. */
 function startEngines(keys: KeyBackend) {
-  const engine = new EngineClient({ onPairLost: (lane) => running.requestPair(lane), deadlineMs: 120_000 });
+  const opened: string[] = [];
+  const engine = new EngineClient({
+    onPairLost: (lane) => running.requestPair(lane),
+    onOpen: (lane) => opened.push(lane),
+    deadlineMs: 120_000,
+  });
   const running = keys.startEngines({
     onPair: (lane, socket) => engine.attach(lane, socket),
     onFatal: (message) => assert.fail(message),
@@ -79,6 +84,7 @@ function startEngines(keys: KeyBackend) {
   return {
     engine,
     running,
+    opened,
     async [Symbol.asyncDispose]() {
       engine.close();
       await running.stop();
@@ -145,9 +151,9 @@ for (const [name, open] of Object.entries(subjects))
       );
       assert.deepEqual(await keys.hostSecret('cluster-a'), secret);
       // A new front asks for new pairs, and finds the same engines.
-      const session = second.engine.sessionOf('decrypt');
+      const pairs = second.opened.length;
       second.running.requestPair('fast');
-      await until(() => second.engine.sessionOf('decrypt') !== session);
+      await until(() => second.opened.length > pairs);
       const opened = await second.engine.call('decrypt', { ...key, ciphertext, context, check: false });
       assert.deepEqual(opened.plaintext, plaintext);
       assert.ok(existsSync(`${path}.generation-1`));

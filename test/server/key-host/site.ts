@@ -10,6 +10,7 @@ import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import { KeyHostClient, type KeyHostOptions } from '../../../src/server/key-host/client.ts';
 import { HostedSeal } from '../../../src/server/key-host/hosted-seal.ts';
 import { KeyHostListener } from '../../../src/server/key-host/listener.ts';
+import { UseRecord } from '../../../src/server/key-host/use-record.ts';
 
 export const LOOPBACK = ['127.0.0.1'];
 
@@ -39,9 +40,10 @@ export async function startHost(createdOn: 'server' | 'key-host' = 'key-host') {
   writeFileSync(keyFile, `lockholm-key-host-key-v1 ${key.toString('hex')}\n`, { mode: 0o600 });
   const events: string[] = [];
   const clients: KeyHostClient[] = [];
+  const record = new UseRecord(file.folder, () => undefined);
   const boot = async (port: number) => {
     const seal = file.load('key-host');
-    const hosted = new HostedSeal(seal, file.path);
+    const hosted = new HostedSeal(seal, file.path, record);
     const listener = new KeyHostListener(hosted, (event, facts) => {
       events.push(`${event} ${Object.values(facts).join(' ')}`);
     });
@@ -62,6 +64,7 @@ export async function startHost(createdOn: 'server' | 'key-host' = 'key-host') {
     address,
     key,
     events,
+    record,
     serverArgs: ['--key-host', `127.0.0.1:${address.port}`, '--key-host-key', keyFile],
     running: () => running,
     client,

@@ -172,7 +172,7 @@ test('an outage is a problem of the checkpoints only once it has lasted', async 
   await site.tree().publish(0);
   let now = performance.now();
   t.mock.method(performance, 'now', () => now);
-  const engine = { sessionOf: () => '', call: () => Promise.reject(new StoreError('unavailable', 'outage')) };
+  const engine = { call: () => Promise.reject(new StoreError('unavailable', 'outage')) };
   const tree = site.tree({ engine });
   for (const problem of [undefined, undefined, undefined, 'outage']) {
     await assert.rejects(tree.publish(0), /outage/);

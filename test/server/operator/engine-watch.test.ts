@@ -9,7 +9,7 @@ test('a server is not ready while engines are down or unresponsive', () => {
   assert.equal(watch.unready, 'an engine does not answer');
   watch.lost('slow');
   assert.equal(watch.unready, 'an engine is being started again');
-  watch.opened('slow', { session: 'b' });
+  watch.opened('slow');
   assert.equal(watch.unready, undefined);
   watch.silent('fast', true);
   watch.silent('fast', false);
@@ -19,11 +19,11 @@ test('a server is not ready while engines are down or unresponsive', () => {
 test('restart counts come from the supervisor, not from the front', () => {
   const watch = new EngineWatch();
   watch.started('fast', 3);
-  watch.opened('fast', { session: 'a' });
+  watch.opened('fast');
   watch.started('slow', 0);
-  watch.opened('slow', { session: 'b' });
+  watch.opened('slow');
   assert.deepEqual(watch.states(), [
-    { lane: 'fast', session: 'a', restarts: 3 },
-    { lane: 'slow', session: 'b', restarts: 0 },
+    { lane: 'fast', restarts: 3 },
+    { lane: 'slow', restarts: 0 },
   ]);
 });

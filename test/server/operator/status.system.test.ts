@@ -87,15 +87,6 @@ test('status reports that the journal was truncated before the start', async () 
   assert.equal((await status()).Journal.MissingEntries, undefined);
 });
 
-test('a restarted engine has a new session', async () => {
-  const before = (await status()).Engines.find(({ Lane }) => Lane === 'fast');
-  await operator.engines.killLane('fast');
-  await operator.parts.engine.call('random', { length: 1 });
-  await operator.parts.engine.call('authenticateRows', { rows: [] });
-  const now = (await status()).Engines.find(({ Lane }) => Lane === 'fast');
-  assert.notEqual(now?.Session, before?.Session);
-});
-
 test('destructive jobs wait while the clock is in doubt, until an operator acknowledges it', async () => {
   const { clock, rows, runner } = operator;
   const settle = async () => {

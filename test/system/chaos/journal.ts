@@ -11,7 +11,6 @@ import {
   parseBody,
   parseEnvelope,
 } from '../../../src/verify/log/entry.ts';
-import { type CounterReport, checkCounters } from '../../server/platform/audit/counter-check.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';
 
@@ -24,7 +23,6 @@ export interface Event {
 
 export interface Read {
   readonly events: readonly Event[];
-  readonly counters: CounterReport;
   /** How many events have no index: none after an orderly stop. */
   readonly unnumbered: number;
 }
@@ -33,8 +31,7 @@ export interface Read {
 export async function readJournal(data: string): Promise<Read> {
   const files = await JournalFiles.open(join(data, 'journal'));
   const events = await Array.fromAsync(files.read(), eventOf);
-  const counters = await checkCounters(files.read());
-  return { events, counters, unnumbered: (await files.waiting()).length };
+  return { events, unnumbered: (await files.waiting()).length };
 }
 
 const eventOf = (entry: JournalEntry): Event => ({

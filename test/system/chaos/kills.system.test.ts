@@ -120,8 +120,8 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
   const served = await readServed(kms);
   await t.test('the server shuts down cleanly', async () => assert.equal(await victim.server.stop(), 0));
 
-  const { events, counters, unnumbered } = await readJournal(data);
-  say(`${events.length} events, ${counters.uses} uses in ${counters.sessions} engine sessions`);
+  const { events, unnumbered } = await readJournal(data);
+  say(`${events.length} events`);
   await t.test('the journal is intact', () => {
     assert.equal(unnumbered, 0);
     assert.deepEqual(wrongOrder(events), []);
@@ -132,11 +132,6 @@ test(`nothing acknowledged is lost in ${kills} kills`, { skip: unseen, timeout: 
   await t.test('the journal has every change that clients can see', () =>
     assert.deepEqual(wrongEffects(events, served), []),
   );
-  await t.test('no use of a key is missing from the journal', () => {
-    const { gaps, repeated, late, unopened, open } = counters;
-    const none = { gaps: [], repeated: [], late: [], unopened: [], open: [] };
-    assert.deepEqual({ gaps, repeated, late, unopened, open }, none);
-  });
   await t.test('no batch is left in the database', async () => {
     const store = await openSqliteStore(join(data, 'lockholm.db'));
     try {

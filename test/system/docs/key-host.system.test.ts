@@ -154,7 +154,7 @@ after(async () => {
 
 const blocks = shellBlocks('docs/operate/key-host.md');
 const [setUpHost, setUpServer, moveToHost, moveServer, permit, rotate, renewCopy] = blocks;
-const [cutOff, copyKey, secondHost, drillWithSecond, ...unused] = blocks.slice(7);
+const [cutOff, copyKey, showUses, secondHost, drillWithSecond, ...unused] = blocks.slice(7);
 const lostBlock = (machine: string) =>
   shellBlocks('docs/operate/lost-machines.md').find((block) => block.startsWith(`# On the new ${machine}\n`));
 
@@ -251,6 +251,7 @@ describe('a new server with a key host', () => {
 
   test('one command cuts the server off, and a copy of the new key resumes it', async () => {
     assert.match(await server.expect(2, 'lockholm key cut-off'), /Run this on its key host/);
+    assert.match(await follow(showUses), /^arn:aws:kms:\S+ +ENCRYPT_DECRYPT +\S+ +used$/m);
     assert.match(await follow(cutOff), /^Disconnected 127\.0\.0\.1.*protects keys, not data/s);
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
     assert.match(

@@ -19,7 +19,7 @@ export const dataKeyPairUses = (
   open: OpenToken,
   cipher: SymmetricCipher,
 ): Handlers<'generateDataKeyPair'> => ({
-  async generateDataKeyPair(request, session) {
+  async generateDataKeyPair(request) {
     const token = open(request);
     const context = Buffer.from(request.context);
     const recipient = request.recipient && Buffer.from(request.recipient);
@@ -31,7 +31,6 @@ export const dataKeyPairUses = (
     const ciphertext = cipher.encrypt(token, plaintext, context);
     const given = request.withPlaintext ? plaintextFor(recipient, plaintext) : NOTHING;
     if (!request.withPlaintext) plaintext.fill(0);
-    const counter = session.count(token.binding.materialId);
-    return { publicKey, ciphertext, plaintext: given, counter };
+    return { publicKey, ciphertext, plaintext: given };
   },
 });

@@ -21,19 +21,17 @@ const signers: Readonly<Record<FamilyWith<'SIGN_VERIFY'>, Signer>> = {
 /** KMS API reference, "Sign": 1 to 4,096 bytes. */
 const MAX_MESSAGE = 4096;
 
-/** Returns the signature handlers. `publicKey` works for any key pair and does not count as a use. */
+/** Returns the signature handlers. `publicKey` works for any key pair. */
 export const signatureUses = (open: OpenToken): Handlers<'sign' | 'verify' | 'publicKey'> => ({
-  async sign(request, session) {
+  async sign(request) {
     const token = open(request);
     const { signer, keyPair } = requireSigner(token, request);
-    const signature = await signer.sign(keyPair, request);
-    return { signature, counter: session.count(token.binding.materialId) };
+    return { signature: await signer.sign(keyPair, request) };
   },
-  async verify(request, session) {
+  async verify(request) {
     const token = open(request);
     const { signer, keyPair } = requireSigner(token, request);
-    const valid = await signer.verify(keyPair, request, request.signature);
-    return { valid, counter: session.count(token.binding.materialId) };
+    return { valid: await signer.verify(keyPair, request, request.signature) };
   },
   publicKey(request) {
     const token = open(request);

@@ -13,11 +13,9 @@ export type Hello = ReplyOf<'hello'>;
 
 export interface LaneHooks {
   /** Called with each successful reply, before its call resolves. */
-  replied(name: MessageName, request: unknown, reply: unknown): void;
+  replied(name: MessageName): void;
   /** Called when the engine has answered the first hello on a socket pair. */
   opened(hello: Hello): void;
-  /** Called when the socket pair that `opened` reported is closed. */
-  ended(): void;
   /** Called when the socket pair is lost and a new one is needed. */
   lost(): void;
   /** Whether calls that need the domain state wait for it instead of failing as `sealed`. */
@@ -193,7 +191,7 @@ export class ClientLane {
     const reply = message.reply.read(body);
     body.end();
     this.#take(id);
-    this.#hooks.replied(call.name, call.request, reply);
+    this.#hooks.replied(call.name);
     call.resolve(reply);
   }
 
@@ -215,12 +213,10 @@ export class ClientLane {
   /** Closes the current socket pair, if any. */
   #drop(): void {
     const link = this.#link;
-    const greeted = this.#hello !== undefined;
     this.#link = undefined;
     this.#hello = undefined;
     clearTimeout(this.#greeter);
     link?.close();
-    if (greeted) this.#hooks.ended();
   }
 
   get pendingCalls(): number {

@@ -16,7 +16,6 @@ import {
   type ReplyOf,
   type RequestOf,
 } from './messages.ts';
-import { type EndedSession, SessionCounters } from './session-counters.ts';
 
 export interface EngineClientOptions {
   /** Asks the supervisor for a new socket pair, to be passed to `attach`. */
@@ -26,8 +25,6 @@ export interface EngineClientOptions {
    * and it needs `loadDomain` with the stored state. It is safe to send that every time.
    */
   onOpen?(lane: Lane, hello: Hello): void;
-  /** Called when an engine session ends, before the lane's next session begins. */
-  onSessionEnd?(ended: EndedSession): void;
   /** Milliseconds that a call may take, restarts of engines included. Default 10,000. */
   readonly deadlineMs?: number;
   /** Calls that may wait in a lane. Default 20,000. */
@@ -55,16 +52,13 @@ interface Bound {
   readonly keyPairSpec?: string;
 }
 
-/** Routes each call to its lane, and tracks the use counters of each engine session. */
+/** Routes each call to its lane. */
 export class EngineClient implements Engine {
   readonly #options: EngineClientOptions;
   readonly #lanes: Readonly<Record<Lane, ClientLane>>;
   /** Slow calls are shared fairly between the accounts that they are made for. */
   readonly #generating = new FairQueue(GENERATED_AT_ONCE);
   readonly #slow = new FairQueue(SLOW_AT_ONCE);
-  /** The session of the last pair with each lane, kept after the pair is closed. Empty at first. */
-  readonly #sessions: Record<Lane, string> = { fast: '', slow: '' };
-  readonly #counters = new Map<Lane, SessionCounters>();
   #domainKnown = false;
 
   constructor(options: EngineClientOptions) {
@@ -78,10 +72,6 @@ export class EngineClient implements Engine {
       fast: new ClientLane(this.#hooks('fast'), limits),
       slow: new ClientLane(this.#hooks('slow'), limits),
     };
-  }
-
-  sessionOf(name: MessageName): string {
-    return this.#sessions[messages[name].lane === 'slow' ? 'slow' : 'fast'];
   }
 
   /** Returns how many calls wait for the engine or run in it. */
@@ -125,7 +115,7 @@ export class EngineClient implements Engine {
     });
   }
 
-  /** Ends both sessions and rejects all pending calls. */
+  /** Closes both lanes and rejects all pending calls. */
   close(): void {
     this.#lanes.fast.close();
     this.#lanes.slow.close();
@@ -133,20 +123,12 @@ export class EngineClient implements Engine {
 
   #hooks(lane: Lane): LaneHooks {
     return {
-      replied: (name, request, reply) => {
-        this.#counters.get(lane)?.record(request as never, reply as never);
+      replied: (name) => {
         if (name === 'loadDomain') this.#domainLoaded();
       },
       opened: (hello) => {
-        this.#sessions[lane] = hello.session;
-        this.#counters.set(lane, new SessionCounters(hello.session));
         if (!hello.sealed) this.#domainLoaded();
         this.#options.onOpen?.(lane, hello);
-      },
-      ended: () => {
-        const ended = this.#counters.get(lane);
-        this.#counters.delete(lane);
-        if (ended !== undefined) this.#options.onSessionEnd?.(ended.end());
       },
       lost: () => this.#options.onPairLost(lane),
       waitsForDomain: () => this.#domainKnown,

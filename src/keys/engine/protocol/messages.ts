@@ -30,11 +30,6 @@ const bound = { binding: bytes, token: bytes } as const;
  * for its owner (algorithms/recipient/envelope.ts).
  */
 const forRecipient = { recipient: optional(bytes) } as const;
-/**
- * A legal order's use gets no number, because a gap in the tenant's numbers would reveal it before its
- * notice.
- */
-const forOrder = { uncounted: optional(flag) } as const;
 
 const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both', Request, Reply>(
   code: Code,
@@ -44,25 +39,22 @@ const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both'
 ) => ({ code, lane, request, reply }) as const;
 
 export const messages = {
-  /**
-   * The first message on each socket pair. A new pair starts a new `session`, in which use counters start
-   * at 1. `epoch` is the epoch of the current domain state, or 0 if the engine is sealed.
-   */
-  hello: define(1, 'both', empty, struct({ session: text, lane: u8, epoch: u64, sealed: flag })),
+  /** The first message on each socket pair. `epoch` is that of the domain state, or 0 while sealed. */
+  hello: define(1, 'both', empty, struct({ lane: u8, epoch: u64, sealed: flag })),
 
   // Fast lane: use of keys and tokens, row authentication.
   encrypt: define(
     10,
     'fast',
     struct({ ...bound, plaintext: bytes, context: bytes }),
-    struct({ ciphertext: bytes, counter: u64 }),
+    struct({ ciphertext: bytes }),
   ),
-  /** With `check`, decrypts but returns no plaintext and counts no use (dry run). */
+  /** With `check`, decrypts but returns no plaintext (dry run). */
   decrypt: define(
     11,
     'fast',
-    struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag, ...forOrder }),
-    struct({ plaintext: secret, counter: u64 }),
+    struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag }),
+    struct({ plaintext: secret }),
   ),
   /** The plaintext stays in the engine. */
   reEncrypt: define(
@@ -77,14 +69,14 @@ export const messages = {
       destinationToken: bytes,
       destinationContext: bytes,
     }),
-    struct({ ciphertext: bytes, sourceCounter: u64, destinationCounter: u64 }),
+    struct({ ciphertext: bytes }),
   ),
   /** `length` is 1 to 1024 bytes; `plaintext` is empty unless asked for. */
   generateDataKey: define(
     13,
     'fast',
     struct({ ...bound, ...forRecipient, length: u32, context: bytes, withPlaintext: flag }),
-    struct({ plaintext: secret, ciphertext: bytes, counter: u64 }),
+    struct({ plaintext: secret, ciphertext: bytes }),
   ),
   /** `length` is 1 to 1024 bytes. */
   random: define(14, 'fast', struct({ ...forRecipient, length: u32 }), struct({ value: secret })),
@@ -138,13 +130,8 @@ export const messages = {
   /** Drops all opened tokens. The front uses it when another node has deleted a token that it cannot name. */
   forgetAll: define(21, 'both', empty, empty),
   /** `message` has 1 to 4,096 bytes. */
-  generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), struct({ mac: bytes, counter: u64 })),
-  verifyMac: define(
-    20,
-    'fast',
-    struct({ ...bound, message: bytes, mac: bytes }),
-    struct({ valid: flag, counter: u64 }),
-  ),
+  generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), struct({ mac: bytes })),
+  verifyMac: define(20, 'fast', struct({ ...bound, message: bytes, mac: bytes }), struct({ valid: flag })),
 
   // Slow lane: use of key pairs, which can take milliseconds.
   /**
@@ -156,13 +143,13 @@ export const messages = {
     70,
     'slow',
     struct({ ...bound, algorithm: text, type: text, message: bytes }),
-    struct({ signature: bytes, counter: u64 }),
+    struct({ signature: bytes }),
   ),
   verify: define(
     71,
     'slow',
     struct({ ...bound, algorithm: text, type: text, message: bytes, signature: bytes }),
-    struct({ valid: flag, counter: u64 }),
+    struct({ valid: flag }),
   ),
   /** SubjectPublicKeyInfo, DER. */
   publicKey: define(72, 'slow', struct(bound), struct({ publicKey: bytes })),
@@ -170,14 +157,14 @@ export const messages = {
     73,
     'slow',
     struct({ ...bound, algorithm: text, plaintext: bytes }),
-    struct({ ciphertext: bytes, counter: u64 }),
+    struct({ ciphertext: bytes }),
   ),
   /** `check` has the same meaning as in `decrypt`. */
   rsaDecrypt: define(
     74,
     'slow',
-    struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag, ...forOrder }),
-    struct({ plaintext: secret, counter: u64 }),
+    struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag }),
+    struct({ plaintext: secret }),
   ),
   /**
    * Like `reEncrypt`, but at least one key is an RSA key. The context of an RSA key is empty. The plaintext
@@ -197,27 +184,17 @@ export const messages = {
       destinationAlgorithm: text,
       destinationContext: bytes,
     }),
-    struct({ ciphertext: bytes, sourceCounter: u64, destinationCounter: u64 }),
+    struct({ ciphertext: bytes }),
   ),
   /** Runs ECDH with another party's public key (SubjectPublicKeyInfo, DER), and returns the x coordinate. */
   deriveSharedSecret: define(
     76,
     'slow',
     struct({ ...bound, ...forRecipient, publicKey: bytes }),
-    struct({ sharedSecret: secret, counter: u64 }),
+    struct({ sharedSecret: secret }),
   ),
-  encapsulate: define(
-    77,
-    'slow',
-    struct(bound),
-    struct({ sharedSecret: secret, ciphertext: bytes, counter: u64 }),
-  ),
-  decapsulate: define(
-    78,
-    'slow',
-    struct({ ...bound, ciphertext: bytes }),
-    struct({ sharedSecret: secret, counter: u64 }),
-  ),
+  encapsulate: define(77, 'slow', struct(bound), struct({ sharedSecret: secret, ciphertext: bytes })),
+  decapsulate: define(78, 'slow', struct({ ...bound, ciphertext: bytes }), struct({ sharedSecret: secret })),
   /**
    * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a
    * symmetric key, and returned in clear only if asked for.
@@ -226,7 +203,7 @@ export const messages = {
     79,
     'slow',
     struct({ ...bound, ...forRecipient, keyPairSpec: text, context: bytes, withPlaintext: flag }),
-    struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes, counter: u64 }),
+    struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes }),
   ),
   /** Signs with the log's key (log-key.ts). The public key has 32 bytes. */
   signCheckpoint: define(
@@ -404,9 +381,4 @@ export class EngineError extends CodedError<EngineErrorCode> {
  */
 export interface Engine {
   call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>>;
-  /**
-   * Returns the current session of the engine that answers this message. It changes with each new socket
-   * pair, so read it as soon as the reply arrives.
-   */
-  sessionOf(name: MessageName): string;
 }

@@ -115,7 +115,7 @@ export function noticeSentence(standing: Standing, calls: readonly AccessPath[])
   const disclosed = judged.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
   if (disclosed)
     return `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`;
-  // The key host logs no use, whichever path the answer shows.
+  // Whichever path the answer shows, the key host's record is read only once an intrusion is suspected.
   if (isThroughKeyHost(standing) && isUnseen(standing)) return 'You would not notice.';
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;

@@ -12,6 +12,7 @@ import { uncountedQuorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf } from '../collect/hsm.ts';
+import type { KeyHistory } from '../collect/key-history.ts';
 import { isImportersOnly } from '../collect/materials.ts';
 import { THIEF } from '../collect/thief.ts';
 import type { Standing } from '../rate/ladder.ts';
@@ -23,16 +24,24 @@ import { joinWords } from '../words/party-names.ts';
 import { quorumCaveats } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
+/** "For now" suggests that ending the access ends the harm, which is not so for a signature or a MAC. */
+const STAYS_VALID =
+  'What was signed stays valid after the access ends, until you withdraw the key wherever it is trusted.';
+
+const isForSigning = ({ record }: KeyHistory): boolean =>
+  record?.usage === 'SIGN_VERIFY' || record?.usage === 'GENERATE_VERIFY_MAC';
+
 /**
  * Returns the caveats of an answer at this level. A way to encrypt has no data yet, so it gets none about
  * orders. A quorum decides between the two levels of "Yes", so those have its caveats too.
  */
 export const caveatsOf = (
   level: Level,
-  { name }: FoundSubject,
+  { name, keys }: FoundSubject,
   collected: Collected,
   { custodianContext }: Collector,
 ): readonly string[] => [
+  ...(level === 'for-now' && keys.some(isForSigning) ? [STAYS_VALID] : []),
   ...(level === 'for-ever' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
   ...(isSafe(level)
     ? [

@@ -42,7 +42,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...collected.proxyNotes,
   ...(found.kind === 'hsm-cluster'
     ? [
-        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies.',
+        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies. What a key has signed stays valid after the access ends.',
         'Among them, a key that was generated as not extractable stays in the HSMs. The owner of any other can export it, with the approvals of a quorum if one is set. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
         'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]

@@ -6,4 +6,4 @@ export const KEEPS_WHAT_IT_READ = 'What it has read or unwrapped, it keeps.';
 export const KEY_HOST_IS_SAFE =
   'the key host is neither stolen nor broken into, and that nobody tampered with the server when key material was created or imported.';
 
-export const PROTECTS_ONLY_KEYS = `A key host protects keys, not data: whoever controls the server can decrypt everything, and no log shows it. ${KEEPS_WHAT_IT_READ}`;
+export const PROTECTS_ONLY_KEYS = `A key host protects keys, not data: whoever controls the server can decrypt everything, and the audit log does not show it. ${KEEPS_WHAT_IT_READ}`;

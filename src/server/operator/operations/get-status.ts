@@ -76,7 +76,7 @@ const output = structure(
     SealState: sealShape,
     Sandbox: sandboxShape,
     Sealed: flag,
-    Engines: listOf(structure({ Lane: text, Session: text, Restarts: count })),
+    Engines: listOf(structure({ Lane: text, Restarts: count })),
     /** Absent while the slow engine cannot answer. */
     Domain: domain,
     Journal: structure(
@@ -190,9 +190,8 @@ export const getStatus = (parts: OperatorParts) =>
         SealState: seal,
         ...(server.sandbox && { Sandbox: await server.sandbox() }),
         ...state,
-        Engines: parts.engines().map(({ lane, session, restarts }) => ({
+        Engines: parts.engines().map(({ lane, restarts }) => ({
           Lane: lane,
-          Session: session,
           Restarts: restarts,
         })),
         Journal: {

@@ -15,8 +15,8 @@ const sizeOf = (value: Json | undefined): number => Buffer.byteLength(JSON.strin
 
 /**
  * Returns the JSON of a body within CLIPPED_MAX. The largest member is always shortened first, so that a
- * caller cannot hide its identity or its target by padding something else. `uses` is kept whole for the
- * counter check.
+ * caller cannot hide its identity or its target by padding something else. `uses` is kept whole, so that
+ * every key's log has its use.
  */
 export function clippedBody(text: string): string {
   const size = Buffer.byteLength(text);

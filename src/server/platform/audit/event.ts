@@ -164,8 +164,8 @@ function chooseLists(facts: EventFacts): Lists {
 }
 
 /**
- * Fills the envelope with as many uses as fit, because the counter check depends on them, and then with
- * resources. A truncated list is stored in full in the body, and named in the envelope's `inBody`.
+ * Fills the envelope with as many uses as fit, and then with resources. A truncated list is stored in full in
+ * the body, and named in the envelope's `inBody`.
  */
 function overflowLists(facts: EventFacts, resources: readonly string[], uses: readonly string[]): Lists {
   const keptUses = prefix(uses, ENVELOPE_MAX - FIXED_MAX);

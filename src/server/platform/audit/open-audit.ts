@@ -11,26 +11,19 @@ import { repeatSerially } from '../../../base/scheduling/repeat.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { Store } from '../database/contract.ts';
 import type { Leader } from '../database/leader.ts';
-import type { LogAuthenticator, RowAuthenticator, Rows } from '../database/rows-contract.ts';
+import type { LogAuthenticator, RowAuthenticator } from '../database/rows-contract.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
 import { DERIVED_ROW_REFUSED, type EntryListener } from './follower/follower.ts';
 import type { BlockJournal } from './journal/journal.ts';
 import { retryWhileFull } from './journal/retry-full-journal.ts';
 import { journalWork } from './leader-work.ts';
 import { type EventAccount, JOURNAL_CUT_SHORT, lockholmEvent } from './lockholm-event.ts';
-import { CounterSessions } from './views/counter-sessions.ts';
 import { searchRefusals } from './views/refusals.ts';
 import { createViews, type Views } from './views/views.ts';
-
-export interface StartupRecovery {
-  /** Engine sessions of a front that was killed, now closed. */
-  readonly closedSessions: readonly string[];
-}
 
 export interface Audit extends Views {
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly journal: BlockJournal;
-  readonly sessions: Pick<CounterSessions, 'opened' | 'ended'>;
   readonly refusals: ReturnType<typeof searchRefusals>;
   /** The time of the previous run's last entry, in ms since the epoch; 0 if the journal was empty. */
   readonly lastTimeFound: number;
@@ -40,12 +33,17 @@ export interface Audit extends Views {
    * Finishes the work of the last run. MUST be called once, when the domain state is loaded, before any other
    * event is appended and any request served. Rejects with JournalError or StoreError.
    */
-  begin(authenticator: LogAuthenticator): Promise<StartupRecovery>;
+  begin(authenticator: LogAuthenticator): Promise<void>;
+  /**
+   * Journals that a front starts. Its settings may differ from before, so the views count that as a change of
+   * permissions. A failure is only reported, because a server must start on a full disk.
+   */
+  recordStart(): Promise<void>;
   /**
    * Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop
    * it.
    */
-  lead(rows: Rows): () => Promise<void>;
+  lead(): () => Promise<void>;
   /**
    * Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop
    * that.
@@ -63,7 +61,6 @@ export interface AuditOptions {
   /** Its commits MUST require the leader's term. */
   readonly store: Store;
   readonly leader: Leader;
-  readonly liveNodes: (rows: Rows) => Promise<ReadonlySet<string>>;
   readonly home: EventAccount;
   readonly clock: Clock;
   /** Returns undefined while nothing may be removed. */
@@ -105,25 +102,14 @@ export function openAudit(options: AuditOptions): Audit {
     },
     recordMissing: (missingEntries) => record(JOURNAL_CUT_SHORT, { missingEntries }),
   });
-  const all = new CounterSessions({ ...options, views });
-  const { sessions, closeOwn } = ownSessions(all, report);
   const found = { lastTime: 0, missingEntries: 0 };
   const stopping = new AsyncDisposableStack();
-  /**
-   * Returns the sessions of a front that was killed. Neither a full disk nor a long rebuild of the views may
-   * hold up the start, so the sessions may be left to the next one.
-   */
-  const resumeAlone = async () => {
-    const save = () => follower.save().catch(report);
-    if (follower.missingEntries > 0) await save();
-    stopping.defer(save);
-    return [...((await views.openSessions().catch(report)) ?? new Map<string, string>()).keys()];
-  };
+  /** A full disk must not hold up the start or the stop. */
+  const save = () => follower.save().catch(report);
   return {
     ...views,
     encodeEvent,
     journal,
-    sessions,
     refusals: searchRefusals(journal),
     get lastTimeFound() {
       return found.lastTime;
@@ -140,44 +126,21 @@ export function openAudit(options: AuditOptions): Audit {
       begun = authenticator;
       await follower.advance();
       found.missingEntries = follower.missingEntries;
-      // A node that leads from its start is alone, so every open session is one of a front that was killed.
-      const closedSessions = options.leader.isLeading ? await resumeAlone() : [];
-      stopping.defer(closeOwn);
-      await all.begin(closedSessions);
+      // A node that leads from its start is alone.
+      if (options.leader.isLeading) {
+        if (follower.missingEntries > 0) await save();
+        stopping.defer(save);
+      }
       stopping.defer(retryWhileFull(options));
       const checks = stopping.adopt(new AbortController(), (running) => running.abort());
       void repeatSerially({ tickMs: CHECK_EVERY * tickMs, report }, checks.signal, journal.catchUp);
-      return { closedSessions };
     },
-    lead(rows) {
-      const liveNodes = () => options.liveNodes(rows);
-      const closeSession = (session: string) => all.ended(session);
-      return options.leader.whileLeading(
-        journalWork({ ...options, tickMs, follower, views, liveNodes, closeSession }),
-      );
-    },
+    recordStart: () => record('ServerStarted', {}).then(() => undefined, report),
+    lead: () => options.leader.whileLeading(journalWork({ ...options, tickMs, follower })),
     watchEntries(listener) {
       listeners.add(listener);
       return () => listeners.delete(listener);
     },
     finish: () => stopping.disposeAsync(),
   };
-}
-
-/** Appending needs an engine, so a node closes its sessions before it closes its engines. */
-function ownSessions(all: CounterSessions, report: (error: Error) => void) {
-  const own = new Set<string>();
-  const sessions: Audit['sessions'] = {
-    opened(session, lane) {
-      own.add(session);
-      return all.opened(session, lane);
-    },
-    ended: async (session) => (own.delete(session) ? all.ended(session) : undefined),
-  };
-  // If this fails, the leader closes them once this node is gone.
-  const closeOwn = async () => {
-    await Promise.all([...own].map((session) => sessions.ended(session).catch(report)));
-    await all.settled();
-  };
-  return { sessions, closeOwn };
 }

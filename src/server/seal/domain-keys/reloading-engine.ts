@@ -19,6 +19,5 @@ export function reloadingEngine(engine: Engine, refresh: () => Promise<unknown>)
   return {
     call: (name, request) =>
       engine.call(name, request).catch((error: unknown) => again(name, request, error)),
-    sessionOf: (name) => engine.sessionOf(name),
   };
 }

@@ -5,9 +5,9 @@
  * reject with EngineError; key store backends can also reject with ServiceError.
  */
 import type { Call, KeyUse } from '../../../base/aws/call.ts';
-import type { FamilyWith, KindOf, SupportedFamily } from '../../../base/aws/key-specs.ts';
+import type { FamilyWith, KindOf } from '../../../base/aws/key-specs.ts';
 import type { AccountRegion, KeyId } from '../../../base/ids.ts';
-import type { MessageName, ReplyOf, RequestOf } from '../../../keys/engine/protocol/messages.ts';
+import type { ReplyOf, RequestOf } from '../../../keys/engine/protocol/messages.ts';
 import type { KeyRecord } from './key.ts';
 import type { CredentialRow, KeyStoreRecord } from './key-store.ts';
 
@@ -58,20 +58,14 @@ export interface Used {
   readonly use: KeyUse;
 }
 
-/** The messages of the engine that use one key and count it. */
-export type UseName = {
-  [N in MessageName]: RequestOf<N> extends { readonly token: Uint8Array }
-    ? ReplyOf<N> extends { readonly counter: number }
-      ? N
-      : never
-    : never;
-}[MessageName];
+/** The messages of the engine that use one key. */
+export type UseName = keyof FamilyOf;
 
 /**
  * The key families that support each use. If a new family shares a usage, the operations fail to compile
  * until they distinguish the two.
  */
-interface FamilyOf extends Record<UseName, SupportedFamily> {
+interface FamilyOf {
   readonly encrypt: 'symmetric';
   readonly decrypt: 'symmetric';
   readonly generateDataKey: 'symmetric';
@@ -96,7 +90,7 @@ export type UseRequest<N extends UseName = UseName> = {
   [M in N]: { readonly use: M } & Omit<RequestOf<M>, 'binding' | 'token'>;
 }[N];
 export interface UseReply<N extends UseName> extends Used {
-  readonly reply: Omit<ReplyOf<N>, 'counter'>;
+  readonly reply: ReplyOf<N>;
 }
 
 /** A request to decrypt with SYMMETRIC_DEFAULT or RSAES-OAEP. */
@@ -128,7 +122,7 @@ export interface MaterialGenerator {
 export type UseCause = Pick<Call, 'requestId' | 'operation' | 'caller' | 'region' | 'record'>;
 
 export interface KeyBackend<Handle = MaterialHandle> {
-  /** Contexts are canonical encryption contexts. A `decrypt` with `check` counts no use. */
+  /** Contexts are canonical encryption contexts. */
   use<N extends UseName>(material: Handle, request: UseRequest<N>, call?: UseCause): Promise<UseReply<N>>;
   /**
    * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays

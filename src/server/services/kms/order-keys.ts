@@ -102,7 +102,7 @@ export class OrderKeys {
       false,
     );
     try {
-      const { reply, use } = await this.#kms.backend.use(material, { ...request, uncounted: true });
+      const { reply, use } = await this.#kms.backend.use(material, request);
       return { plaintext: reply.plaintext, keyArn: use.keyArn };
     } catch (error) {
       const isInvalid = error instanceof EngineError && error.code === 'invalid-ciphertext';

@@ -41,7 +41,7 @@ export async function setUp(t: TestContext) {
     entries,
     damage,
     /** Each call stands for a start after a kill, or for another node. */
-    start: (more: Partial<ViewsParts> = {}) => createViews({ ...parts, node: NODE, ...more }),
+    start: (more: Partial<ViewsParts> = {}) => createViews({ ...parts, ...more }),
     /** Appends an event, whose time is `START` plus its index. */
     append(changes: Partial<EventFacts>) {
       const { id, envelope, body } = event({ time: START + entries.length, ...changes });

@@ -150,8 +150,6 @@ async function lead(
     clock: Date,
     journal,
     follower: { follow, savedIndex: 0, save: note('save'), checkPages: note('check') },
-    views: { openSessions: async () => new Map() },
-    liveNodes: async () => new Set(),
     retentionDays: () => retentionDays,
     report: assert.ifError,
     tickMs: 0,
@@ -201,12 +199,11 @@ test('questions that keep meeting a damaged page cannot flood the journal with a
     encodeEvent: createEncoder(NODE),
     report: () => undefined,
     leader: Leadership.sole(),
-    liveNodes: async () => new Set(),
     home: { account: ACCOUNT, region: 'us-east-1' },
     retentionDays: () => undefined,
   });
   await audit.begin(journalAuthenticator);
-  await audit.sessions.opened('session', 'fast');
+  await audit.recordStart();
   await audit.finish();
   await remove(await stored('views/page/'));
   t.mock.method(performance, 'now', () => 0);
@@ -214,5 +211,5 @@ test('questions that keep meeting a damaged page cannot flood the journal with a
   await journal.settled().then(journal.catchUp);
   const names = (await collect(journal.read(0))).map((entry) => entryFacts(entry).name);
   await journal.close();
-  assert.deepEqual(names, ['CounterSessionOpened', 'CounterSessionClosed', 'DerivedRowRefused']);
+  assert.deepEqual(names, ['ServerStarted', 'DerivedRowRefused']);
 });

@@ -16,7 +16,6 @@ import { startNodes } from '../../../support/nodes.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import type { TestServer } from '../../../support/server.ts';
-import { checkCounters } from './counter-check.ts';
 import { collect } from './sample.ts';
 
 await requirePrograms('postgres');
@@ -111,11 +110,6 @@ test('each acknowledged call is in the log exactly once, although connections br
   assert.deepEqual(
     acknowledged.filter((id) => counts.get(id)?.length !== 1),
     [],
-  );
-  const { gaps, repeated, late, open } = await checkCounters(readJournal(b.data));
-  assert.deepEqual(
-    { gaps, repeated, late, open: open.length },
-    { gaps: [], repeated: [], late: [], open: 2 },
   );
   assert.doesNotMatch(await onB('status'), /forged/);
 });

@@ -9,10 +9,8 @@ import { lockholmEvent } from '../../../../src/server/platform/audit/lockholm-ev
 import { openAudit } from '../../../../src/server/platform/audit/open-audit.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../../../src/server/platform/audit/views/deliveries.ts';
 import { Leadership } from '../../../../src/server/platform/database/leader.ts';
-import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
-import { checkCounters } from './counter-check.ts';
 import { authenticator, emptyDatabase, home } from './postgres.ts';
 import { ACCOUNT, caller, facts, keyArn, material } from './sample.ts';
 
@@ -27,7 +25,6 @@ async function until(isDone: () => Promise<boolean>): Promise<void> {
 
 async function cluster(t: TestContext) {
   const { store, database, clock, closing, create } = await emptyDatabase(t, url);
-  const live = new Set<string>();
   const retention: { days?: number } = {};
   async function node(name: string) {
     const journal = create(name);
@@ -37,24 +34,20 @@ async function cluster(t: TestContext) {
     const audit = openAudit({
       ...parts,
       node: name,
-      liveNodes: async () => live,
       retentionDays: () => retention.days,
     });
-    const session = name.repeat(32);
-    live.add(name);
-    await Promise.all([audit.sessions.opened(session, 'fast'), audit.begin(authenticator)]);
+    await audit.begin(authenticator);
     closing.defer(() => audit.finish().then(() => journal.close()));
-    closing.defer(audit.lead(await openRows(store, authenticator)));
-    let counter = 0;
+    closing.defer(audit.lead());
     const use = async (changes: Partial<EventFacts> = {}) => {
-      const uses = [{ keyArn: keyArn(), materialId: material(), session, counter: ++counter }];
+      const uses = [{ keyArn: keyArn(), materialId: material(), session: 'engine', counter: 0 }];
       const next = facts({ name: 'Decrypt', time: ++clock.time, uses, ...changes });
       await journal.append(encodeEvent(next));
       return next;
     };
     const lead = () =>
       leader.begin({ get: async () => undefined }, { table: 'setting', id: 'term', version: 0 });
-    return { audit, journal, session, use, lead, leader };
+    return { audit, journal, use, lead, leader };
   }
   const a = await node('a');
   const b = await node('b');
@@ -64,11 +57,7 @@ async function cluster(t: TestContext) {
       await a.journal.catchUp();
       return (await snapshots.load()).index === a.journal.size;
     });
-  const counters = async () => {
-    await a.journal.catchUp();
-    return checkCounters(a.journal.read(0));
-  };
-  return { a, b, live, retention, database, clock, stored, counters };
+  return { a, b, retention, database, clock, stored };
 }
 
 it('every node counts each use at once and exactly once, with no leader and with changing ones', async (t) => {
@@ -85,22 +74,6 @@ it('every node counts each use at once and exactly once, with no leader and with
     assert.equal((await reader.audit.accessKeyUse(caller.accessKeyId ?? ''))?.time, time);
     assert((await reader.audit.deliveries(keyArn())).some(({ lastRead }) => lastRead === time));
   }
-});
-
-it('the leader closes the sessions of a node that is gone, again after a thaw, and a node closes its own', async (t) => {
-  const { a, b, live, stored, counters } = await cluster(t);
-  a.lead();
-  for (const each of [a, b, b]) await each.use();
-  await stored();
-  assert.equal((await counters()).open.length, 2);
-  live.delete('b');
-  await until(async () => !(await counters()).open.includes(b.session));
-  assert.deepEqual((await counters()).late, []);
-  await b.use();
-  await until(async () => (await counters()).late.length === 0);
-  await a.audit.finish();
-  const { uses, gaps, late, open } = await counters();
-  assert.deepEqual({ uses, gaps, late, open }, { uses: 4, gaps: [], late: [], open: [] });
 });
 
 it('a removed batch is a gap for the custody report, and a forged row is rebuilt', async (t) => {

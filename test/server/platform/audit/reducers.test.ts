@@ -14,7 +14,6 @@ import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts
 import { summarize } from '../../../../src/server/platform/audit/event-summary.ts';
 import type { Reducer } from '../../../../src/server/platform/audit/follower/fold.ts';
 import { accessKeyUses } from '../../../../src/server/platform/audit/views/access-key-uses.ts';
-import { counterEventOf } from '../../../../src/server/platform/audit/views/counter-events.ts';
 import { deliveries } from '../../../../src/server/platform/audit/views/deliveries.ts';
 import { searchRefusals } from '../../../../src/server/platform/audit/views/refusals.ts';
 import { isDigested, parseDigest } from '../../../../src/verify/log/account-digest.ts';
@@ -117,24 +116,6 @@ it('only its successful deletion in IAM removes the last use of an access key', 
     false,
     false,
   ]);
-});
-
-it("only the server's own closing event closes the counters of a session", () => {
-  const closing = {
-    ...own,
-    name: 'CounterSessionClosed',
-    additionalEventData: { session: 's', counters: [] },
-  };
-  const kindOf = (changes: Partial<EventFacts>) =>
-    counterEventOf(entryFacts(event({ ...closing, ...changes })))?.kind;
-  assert.equal(kindOf({}), 'closed');
-  for (const changes of [
-    { type: 'AwsApiCall' },
-    { source: 'other' },
-    { name: 'Other' },
-    { additionalEventData: { counters: [] } },
-  ] as const)
-    assert.equal(kindOf(changes), undefined);
 });
 
 it('a new event has its caller, and a stored one has an access key only if one signed it', () => {

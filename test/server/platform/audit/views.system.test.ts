@@ -5,22 +5,20 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type EventFacts, JournalError } from '../../../../src/server/platform/audit/contract.ts';
-import { sessionClosed, sessionOpened } from '../../../../src/server/platform/audit/views/counter-events.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../../../src/server/platform/audit/views/deliveries.ts';
 import type { Views } from '../../../../src/server/platform/audit/views/views.ts';
 import { withCommit } from '../../../../src/server/platform/database/with-commit.ts';
 import { ENTRY_LOST } from '../../../../src/verify/log/entry.ts';
 import { START, setUp } from './derived.ts';
-import { ACCOUNT, caller, keyArn, material, NODE } from './sample.ts';
+import { ACCOUNT, caller, keyArn, material } from './sample.ts';
 
-const SESSION = 'a'.repeat(32);
-const use = (key: number, counter = 1) => ({
+const use = (key: number) => ({
   keyArn: keyArn(key),
   materialId: material(key),
-  session: SESSION,
-  counter,
+  session: 'engine',
+  counter: 0,
 });
-const decrypt = (key = 1, counter = 1) => ({ name: 'Decrypt', uses: [use(key, counter)] });
+const decrypt = (key = 1) => ({ name: 'Decrypt', uses: [use(key)] });
 const own = (name: string): Partial<EventFacts> => ({ type: 'LockholmEvent', name, uses: [] });
 const reads = async (views: Views, key = 1) =>
   (await views.keyOutputs(keyArn(key))).plaintexts.get(caller.arn);
@@ -76,19 +74,15 @@ test('outputs count once, whether they are in memory, being saved or saved, and 
   }
 });
 
-test('values outlive retention, and those of deleted keys, access keys and closed sessions go', async (t) => {
+test('values outlive retention, and those of deleted keys and access keys go', async (t) => {
   const { start, append, journal, stored } = await setUp(t);
-  const home = { account: ACCOUNT, region: 'us-east-1' };
   const { follower } = start();
-  append(sessionOpened(home, START, SESSION, 'fast'));
-  for (const counter of [2, 3, 1]) append(decrypt(1, counter));
+  append({ ...own('ServerStarted'), readOnly: false });
+  for (const _ of [1, 2, 3]) append(decrypt());
   const declared = append(own('DeclarationsChanged'));
   await follower.save();
   journal.first = follower.savedIndex;
   const { views } = start();
-  const counters = await views.counters(SESSION);
-  assert.deepEqual(counters, [{ keyArn: keyArn(1), materialId: material(1), last: 3 }]);
-  assert.deepEqual([...(await views.openSessions())], [[SESSION, NODE]]);
   assert.deepEqual(await views.declarations(), [{ id: declared, time: START + 4 }]);
   assert.equal((await views.accessKeyUse(caller.accessKeyId ?? ''))?.time, START + 4);
   assert.deepEqual(
@@ -96,7 +90,6 @@ test('values outlive retention, and those of deleted keys, access keys and close
     [3, [ROOT], []],
   );
 
-  for (const closing of sessionClosed(home, START, SESSION, counters)) append(closing);
   append({ type: 'AwsServiceEvent', name: 'DeleteKey', uses: [], resources: [keyArn(1)] });
   const deletion = { source: 'iam.amazonaws.com', name: 'DeleteAccessKey', uses: [] };
   append({ ...deletion, requestParameters: { accessKeyId: caller.accessKeyId ?? '' } });

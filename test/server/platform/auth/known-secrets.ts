@@ -22,10 +22,6 @@ export class KnownSecrets implements Engine {
     this.secrets = new Map(Object.entries(secrets));
   }
 
-  sessionOf(): string {
-    return 'test';
-  }
-
   async call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
     if (name !== 'signingKey') throw new EngineError('refused', `${name} is not asked of this engine`);
     const { binding, date, region, service } = request as RequestOf<'signingKey'>;

@@ -16,9 +16,6 @@ describe('rows authenticated by the engine', () => {
   before(async () => {
     engines = await startEngines();
     engine = {
-      sessionOf(name) {
-        return engines.engine.sessionOf(name);
-      },
       call(name, request) {
         calls += 1;
         return engines.engine.call(name, request);

@@ -8,15 +8,14 @@ import { plaintextFor } from '../recipient/envelope.ts';
 
 /** Returns the ECDH handler. It refuses a public key that is not on the private key's curve. */
 export const eccUses = (open: OpenToken): Handlers<'deriveSharedSecret'> => ({
-  deriveSharedSecret(request, session) {
+  deriveSharedSecret(request) {
     const token = open(request);
     const { privateKey } = openKeyPair(token, 'KEY_AGREEMENT', 'ECDH');
     const publicKey = parsePeer(request.publicKey);
     if (publicKey?.asymmetricKeyDetails?.namedCurve !== privateKey.asymmetricKeyDetails?.namedCurve)
       throw new EngineError('refused', 'the public key is not a point on the curve of the key');
     const agreed = diffieHellman({ privateKey, publicKey: publicKey as KeyObject });
-    const sharedSecret = plaintextFor(request.recipient, agreed);
-    return { sharedSecret, counter: session.count(token.binding.materialId) };
+    return { sharedSecret: plaintextFor(request.recipient, agreed) };
   },
 });
 

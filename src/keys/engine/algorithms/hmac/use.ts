@@ -11,15 +11,14 @@ const MAX_MESSAGE = 4096;
 
 /** Returns the HMAC handlers. Verification compares in constant time. */
 export const hmacUses = (open: OpenToken): Handlers<'generateMac' | 'verifyMac'> => ({
-  generateMac(request, session) {
+  generateMac(request) {
     const key = open(request);
-    return { mac: macOf(key, request.message), counter: session.count(key.binding.materialId) };
+    return { mac: macOf(key, request.message) };
   },
-  verifyMac(request, session) {
+  verifyMac(request) {
     const key = open(request);
     const expected = macOf(key, request.message);
-    const valid = expected.length === request.mac.length && timingSafeEqual(expected, request.mac);
-    return { valid, counter: session.count(key.binding.materialId) };
+    return { valid: expected.length === request.mac.length && timingSafeEqual(expected, request.mac) };
   },
 });
 

@@ -7,17 +7,16 @@ import { openKeyPair } from '../key-pair.ts';
 
 /** Returns the ML-KEM handlers. They refuse keys of any other usage. */
 export const mlKemUses = (open: OpenToken): Handlers<'encapsulate' | 'decapsulate'> => ({
-  encapsulate(request, session) {
+  encapsulate(request) {
     const token = open(request);
     const { publicKey } = openKeyPair(token, 'ENCAPSULATE_DECAPSULATE', 'ML_KEM');
     const { sharedKey: sharedSecret, ciphertext } = encapsulate(publicKey);
-    return { sharedSecret, ciphertext, counter: session.count(token.binding.materialId) };
+    return { sharedSecret, ciphertext };
   },
-  decapsulate(request, session) {
+  decapsulate(request) {
     const token = open(request);
     const { privateKey } = openKeyPair(token, 'ENCAPSULATE_DECAPSULATE', 'ML_KEM');
-    const sharedSecret = decapsulateSecret(privateKey, request.ciphertext);
-    return { sharedSecret, counter: session.count(token.binding.materialId) };
+    return { sharedSecret: decapsulateSecret(privateKey, request.ciphertext) };
   },
 });
 

@@ -19,24 +19,20 @@ export function rsaUses(
   cipher: SymmetricCipher,
 ): Handlers<'rsaEncrypt' | 'rsaDecrypt' | 'rsaReEncrypt'> {
   return {
-    rsaEncrypt(request, session) {
+    rsaEncrypt(request) {
       const token = open(request);
-      const ciphertext = encrypt(token, request.algorithm, request.plaintext);
-      return { ciphertext, counter: session.count(token.binding.materialId) };
+      return { ciphertext: encrypt(token, request.algorithm, request.plaintext) };
     },
-    async rsaDecrypt(request, session) {
+    async rsaDecrypt(request) {
       const token = open(request);
       const { algorithm, ciphertext, check } = request;
       const recipient = request.recipient && Buffer.from(request.recipient);
       const plaintext = await decrypt(token, algorithm, ciphertext);
-      if (!check) {
-        const given = plaintextFor(recipient, plaintext);
-        return { plaintext: given, counter: request.uncounted ? 0 : session.count(token.binding.materialId) };
-      }
+      if (!check) return { plaintext: plaintextFor(recipient, plaintext) };
       plaintext.fill(0);
-      return { plaintext: NOTHING, counter: 0 };
+      return { plaintext: NOTHING };
     },
-    async rsaReEncrypt(request, session) {
+    async rsaReEncrypt(request) {
       const source = open({ token: request.sourceToken, binding: request.sourceBinding });
       const destination = open({ token: request.destinationToken, binding: request.destinationBinding });
       const { sourceAlgorithm, destinationAlgorithm } = request;
@@ -50,9 +46,7 @@ export function rsaUses(
           destinationAlgorithm === SYMMETRIC
             ? cipher.encrypt(destination, plaintext, context)
             : encrypt(destination, destinationAlgorithm, plaintext);
-        const sourceCounter = session.count(source.binding.materialId);
-        const destinationCounter = session.count(destination.binding.materialId);
-        return { ciphertext, sourceCounter, destinationCounter };
+        return { ciphertext };
       } finally {
         plaintext.fill(0);
       }

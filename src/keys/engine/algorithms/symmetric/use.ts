@@ -8,43 +8,38 @@ import { SymmetricCipher } from './cipher.ts';
 
 const NOTHING = Buffer.alloc(0);
 
-/** Returns the handlers for SYMMETRIC_DEFAULT keys. Every use except a dry run is counted in the session. */
+/** Returns the handlers for SYMMETRIC_DEFAULT keys. */
 export function symmetricUses(
   open: OpenToken,
 ): Handlers<'encrypt' | 'decrypt' | 'reEncrypt' | 'generateDataKey'> {
   const cipher = new SymmetricCipher(new RandomPool());
   return {
-    encrypt(request, session) {
+    encrypt(request) {
       const key = open(request);
-      const ciphertext = cipher.encrypt(key, request.plaintext, request.context);
-      return { ciphertext, counter: session.count(key.binding.materialId) };
+      return { ciphertext: cipher.encrypt(key, request.plaintext, request.context) };
     },
-    decrypt(request, session) {
+    decrypt(request) {
       const key = open(request);
       const plaintext = cipher.decrypt(key, request.ciphertext, request.context);
-      if (!request.check) {
-        const given = plaintextFor(request.recipient, plaintext);
-        return { plaintext: given, counter: request.uncounted ? 0 : session.count(key.binding.materialId) };
-      }
+      if (!request.check) return { plaintext: plaintextFor(request.recipient, plaintext) };
       plaintext.fill(0);
-      return { plaintext: NOTHING, counter: 0 };
+      return { plaintext: NOTHING };
     },
-    reEncrypt(request, session) {
+    reEncrypt(request) {
       const source = open({ token: request.sourceToken, binding: request.sourceBinding });
       const destination = open({ token: request.destinationToken, binding: request.destinationBinding });
       const plaintext = cipher.decrypt(source, request.ciphertext, request.sourceContext);
       const ciphertext = cipher.encrypt(destination, plaintext, request.destinationContext);
       plaintext.fill(0);
-      const sourceCounter = session.count(source.binding.materialId);
-      return { ciphertext, sourceCounter, destinationCounter: session.count(destination.binding.materialId) };
+      return { ciphertext };
     },
-    generateDataKey(request, session) {
+    generateDataKey(request) {
       const key = open(request);
       const plaintext = generateRandom(request.length);
       const ciphertext = cipher.encrypt(key, plaintext, request.context);
       const given = request.withPlaintext ? plaintextFor(request.recipient, plaintext) : NOTHING;
       if (!request.withPlaintext) plaintext.fill(0);
-      return { plaintext: given, ciphertext, counter: session.count(key.binding.materialId) };
+      return { plaintext: given, ciphertext };
     },
   };
 }

@@ -4,8 +4,6 @@ import { RowError } from '../../database/rows-contract.ts';
 import type { Reducer } from '../follower/fold.ts';
 import { Follower, type FollowerParts } from '../follower/follower.ts';
 import { type AccessKeyUse, accessKeyUses } from './access-key-uses.ts';
-import type { Counter } from './counter-events.ts';
-import { lastCounters, openSessions } from './counters.ts';
 import { type DeclarationsEntry, declarationsEntriesIn, declarationTimes } from './declarations.ts';
 import { type Delivery, deliveries, UNREADABLE } from './deliveries.ts';
 import { type KeyOutputs, keyOutputsIn, outputCounts } from './key-outputs.ts';
@@ -43,9 +41,6 @@ export interface Views {
   readonly permissionsChangedAt: () => Promise<number>;
   /** Returns the journal's changes of declarations, oldest first. */
   readonly declarations: () => Promise<readonly DeclarationsEntry[]>;
-  /** Returns the open engine sessions, each with its node. */
-  readonly openSessions: () => Promise<ReadonlyMap<string, string>>;
-  readonly counters: (session: string) => Promise<readonly Counter[]>;
 }
 
 /** Frequent writes that take no permission away. Any other write counts as a change of permissions. */
@@ -70,19 +65,15 @@ const permissionChanges = (clock: Clock): Reducer<number> => ({
   merge: Math.max,
 });
 
-export interface ViewsParts extends Omit<FollowerParts, 'name' | 'reducers'> {
-  /** The name of this node in its events. */
-  readonly node: string;
-}
+export type ViewsParts = Omit<FollowerParts, 'name' | 'reducers'>;
 
 /** Nothing is read until a question is asked, or the follower is used. */
 export function createViews(parts: ViewsParts): { readonly views: Views; readonly follower: Follower } {
-  const { clock, node } = parts;
-  const sessions = openSessions(node);
+  const { clock } = parts;
   const permissions = permissionChanges(clock);
   const reducers = [
     ...[keyUsage, trackingStart, accessKeyUses, deliveries, outputCounts],
-    ...[sessions, lastCounters, declarationTimes, permissions],
+    ...[declarationTimes, permissions],
   ];
   const follower = new Follower({ ...parts, name: VIEWS, reducers });
   const views: Views = {
@@ -103,13 +94,6 @@ export function createViews(parts: ViewsParts): { readonly views: Views; readonl
       ),
     permissionsChangedAt: async () => (await follower.read(permissions, '')).get('') ?? clock.now(),
     declarations: async () => declarationsEntriesIn(await follower.read(declarationTimes, '')),
-    openSessions: () => follower.readOrRepair(sessions, ''),
-    counters: async (session) =>
-      [...(await follower.readOrRepair(lastCounters, session))].map(([materialId, [keyArn, last]]) => ({
-        keyArn,
-        materialId,
-        last,
-      })),
   };
   return { views, follower };
 }

@@ -4,7 +4,7 @@
  */
 import { PARTITION } from '../../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
-import type { Engine, MessageName } from '../../../../keys/engine/protocol/messages.ts';
+import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
 import type {
   DecryptionRequest,
   EncryptionRequest,
@@ -58,23 +58,20 @@ export const engineMaterialGenerator = (engine: Engine): MaterialGenerator => ({
   },
 });
 
-/**
- * Creates the backend that forwards each use to the engine, and returns its session and counter for the
- * journal.
- */
+/** Creates the backend that forwards each use to the engine. */
 export function engineBackend(engine: Engine): KeyBackend<TokenMaterial> {
-  const used = (name: MessageName, material: TokenMaterial, counter: number) => ({
-    keyArn: material.keyArn,
-    materialId: material.materialId,
-    session: engine.sessionOf(name),
-    counter,
+  const used = ({ keyArn, materialId }: TokenMaterial) => ({
+    keyArn,
+    materialId,
+    session: 'engine',
+    counter: 0,
   });
   return {
     async use(material, request) {
       const { binding, token } = material;
       // The compiler cannot correlate `request.use` with the other members of the union.
       const reply = await engine.call(request.use, { ...request, binding, token } as never);
-      return { reply, use: used(request.use, material, reply.counter) };
+      return { reply, use: used(material) };
     },
     async reEncrypt(source, decryption, destination, encryption) {
       const request = {
@@ -95,7 +92,7 @@ export function engineBackend(engine: Engine): KeyBackend<TokenMaterial> {
       const reply = await engine.call(name, { ...request, ...algorithms });
       return {
         ciphertext: reply.ciphertext,
-        uses: [used(name, source, reply.sourceCounter), used(name, destination, reply.destinationCounter)],
+        uses: [used(source), used(destination)],
       };
     },
     async destroy({ binding, token }) {
