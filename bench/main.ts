@@ -104,8 +104,9 @@ const closeOnSignal = (...benches: readonly Workbench[]): void => {
 const compare = async (options: Options, commit: string): Promise<void> => {
   const now = new Workbench(options);
   // The other groups load code of the working tree into the benchmark's own processes.
-  const wanted = [kms, keyPairs, s3].filter((group) => isWanted(group, now));
-  if (wanted.length === 0) throw new UsageError('--against compares operations of kms, key-pairs and s3.');
+  const wanted = [kms, keyPairs, keyHost, s3].filter((group) => isWanted(group, now));
+  if (wanted.length === 0)
+    throw new UsageError('--against compares operations of kms, key-pairs, key-host and s3.');
   const checkout = await buildCommit(commit);
   const then = new Workbench(options, checkout);
   closeOnSignal(now, then);

@@ -68,7 +68,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
              also beside Vault's transit engine, if the program vault or bao is on the PATH (conda-forge: vault)
   key-pairs  Sign, Verify, GenerateMac and GenerateDataKeyPair beside the same, by key spec
   slow-calls Encrypt with and without concurrent RSA key pair generation
-  key-host   Encrypt through a key host on this machine, beside the default; the aim is 0.77 by the CPU time of both
+  key-host   Encrypt and Sign through a key host on this machine, beside the default; the aim for Encrypt is 0.77 by the
+             CPU time of both. One key signs so often that its record has totals; with 1,000, each signature has a line
   key-store  Encrypt, Decrypt, GenerateDataKey through a custom key store of two HSMs, beside the default store
   device     the same through a key store on SoftHSM, beside one on virtual HSMs
   xks        the XKS proxy's Encrypt, without and with an integrity value, beside that of KMS; all with TLS; the aim is 0.7
@@ -99,8 +100,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   --only A,B         groups, or contenders of them (default all; what they are compared with is always measured):
                      ${listed(choices).join('\n                     ')}
   --against COMMIT   alternates between the working tree and a commit, and prints the ratio of their requests per
-                     CPU-second with its quartiles, for the groups kms, key-pairs and s3, and that of the time
-                     that a clone takes to start. It changes the defaults to:
+                     CPU-second with its quartiles, for the groups kms, key-pairs, key-host and s3, and that of the
+                     time that a clone takes to start. It changes the defaults to:
                      ${againstDefaults.join(' ')}
   --json             prints the JSON that is written to bench/results/ rather than the table
   --help             prints this`;

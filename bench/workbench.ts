@@ -19,11 +19,11 @@ export class Workbench {
   readonly skipped: Record<string, string> = {};
   readonly firstAnswerSeconds: Record<string, number> = {};
   readonly #closing: (() => unknown)[] = [];
-  readonly #checkout: string;
+  /** The folder with the source of the Lockholm to measure. */
+  readonly checkout: string;
 
-  /** `checkout` is the folder with the source of the Lockholm to measure. */
   constructor(options: Options, checkout = projectPath()) {
-    this.#checkout = checkout;
+    this.checkout = checkout;
     this.options = options;
   }
 
@@ -35,7 +35,7 @@ export class Workbench {
   async start(contender: Contender): Promise<Server> {
     logProgress(`${contender.name}: ${contender.about}`);
     await contender.install();
-    const server = await startServer(contender, this.#checkout);
+    const server = await startServer(contender, this.checkout);
     this.#closing.push(() => server.stop());
     this.firstAnswerSeconds[contender.name] ??= server.firstAnswerSeconds;
     return server;

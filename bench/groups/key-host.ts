@@ -1,11 +1,13 @@
 /** Compares a server that has a key host with a default one. The key host's CPU time counts too. */
+import { randomBytes } from 'node:crypto';
 import { startKeyHost } from '../../test/support/key-host.ts';
 import type { Contender } from '../contenders/contender.ts';
-import { credentialsIn, lockholm } from '../contenders/lockholm.ts';
+import { credentialsIn, lockholm, programIn } from '../contenders/lockholm.ts';
+import type { Input } from '../requests.ts';
 import type { Workbench } from '../workbench.ts';
 import { makeKey, makeWorkload } from '../workload.ts';
-import type { Group } from './group.ts';
-import { type KmsSubject, kmsTrials } from './kms-subjects.ts';
+import type { Group, Subject, Trial } from './group.ts';
+import { type KmsSubject, kmsSubject, kmsTrials } from './kms-subjects.ts';
 
 const YARDSTICK = 'local-engines';
 const REMOTE = 'with-key-host';
@@ -27,20 +29,47 @@ async function prepare(contender: Contender, bench: Workbench, ...otherPids: num
   return { name: contender.name, pid: [pid, ...otherPids], target, workload };
 }
 
+/** A key host records 600 signatures of a key in a minute singly, so only many keys keep it writing lines. */
+const SIGNING_KEYS = 1000;
+const KEY_SPEC = 'ECC_NIST_P256';
+
+async function signTrials(servers: readonly KmsSubject[], { options }: Workbench): Promise<readonly Trial[]> {
+  const signers = await Array.fromAsync(servers, async (server) => {
+    const inputs: Input[] = await Array.fromAsync({ length: SIGNING_KEYS }, async () => ({
+      KeyId: await makeKey(server.target, { KeySpec: KEY_SPEC, KeyUsage: 'SIGN_VERIFY' }),
+      Message: randomBytes(64).toString('base64'),
+      SigningAlgorithm: 'ECDSA_SHA_256',
+    }));
+    return { server, inputs };
+  });
+  const subjectsWith = (keys: number, connections: number): readonly Subject[] =>
+    signers.map(({ server, inputs }) => kmsSubject(server, 'Sign', inputs.slice(0, keys), connections));
+  return [1, SIGNING_KEYS].flatMap((keys) =>
+    options.connections.map((connections) => ({
+      operation: 'Sign' as const,
+      keySpec: keys === 1 ? KEY_SPEC : `${KEY_SPEC} (${keys} keys)`,
+      connections,
+      subjects: subjectsWith(keys, connections),
+    })),
+  );
+}
+
 export const keyHost: Group = {
   name: 'key-host',
   yardstick: YARDSTICK,
   contenders: [REMOTE],
   ours: [YARDSTICK, REMOTE],
-  operations: ['Encrypt'],
+  operations: ['Encrypt', 'Sign'],
   warmUpSeconds: 6,
   async prepare(bench) {
-    const host = await startKeyHost();
+    const host = await startKeyHost({ main: programIn(bench.checkout) });
     bench.closing(() => host.stop());
     const subjects = [
       await prepare({ ...lockholm, name: YARDSTICK }, bench),
       await prepare(withKeyHost(host.serverArgs), bench, host.pid),
     ];
-    return kmsTrials(subjects, bench).filter(({ operation }) => operation === 'Encrypt');
+    const encrypting = kmsTrials(subjects, bench).filter(({ operation }) => operation === 'Encrypt');
+    const signing = bench.options.operations.includes('Sign') ? await signTrials(subjects, bench) : [];
+    return [...encrypting, ...signing];
   },
 };

@@ -28,17 +28,19 @@ export interface KeyHostOptions {
   /** A folder that an earlier key host left; it is not removed. */
   readonly data?: string;
   readonly listen?: string;
+  /** The main file of another build. */
+  readonly main?: string;
   readonly args?: readonly string[];
 }
 
 export async function startKeyHost(options: KeyHostOptions = {}): Promise<TestKeyHost> {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-key-host-'));
-  const { data = join(folder, 'data'), listen = '127.0.0.1:0', args = [] } = options;
-  const child = spawn(
-    process.execPath,
-    [lockholmMain, 'key', 'host', '--data', data, '--listen', listen, ...args],
-    { cwd: folder, stdio: ['ignore', 'pipe', 'pipe'], env: programEnvironment },
-  );
+  const { data = join(folder, 'data'), listen = '127.0.0.1:0', args = [], main = lockholmMain } = options;
+  const child = spawn(process.execPath, [main, 'key', 'host', '--data', data, '--listen', listen, ...args], {
+    cwd: folder,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    env: programEnvironment,
+  });
   const exited = once(child, 'close');
   const started = Promise.withResolvers<string>();
   let log = '';
