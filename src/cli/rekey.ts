@@ -9,6 +9,7 @@ import { addProfileOptions } from './api-profile.ts';
 import { commandLine } from './command-line.ts';
 import { EXIT_INCOMPLETE, Failure } from './failure.ts';
 import { KEY_HELP, parseKeyArgument } from './key/alias.ts';
+import { confirmRekey, laterLines } from './key/rekey-preview.ts';
 import type { OptionsOf } from './options.ts';
 import { printJson, printLines } from './output.ts';
 import { addServerOptions } from './program.ts';
@@ -29,6 +30,7 @@ const defineCommand = (program: Command) =>
           `${KEY_HELP} to move to (default: the newest material of each version’s key)`,
           parseKeyArgument,
         )
+        .option('--yes', 'do not ask if a principal loses access, or a custody answer gets worse')
         .addHelpText('after', '\nExit code 3 means that some versions were not re-encrypted.'),
     ),
   );
@@ -41,6 +43,8 @@ export function registerRekey(program: Command): void {
 
 async function rekey(name: string, options: Options): Promise<void> {
   const request = rekeyRequest(name, options.key);
+  const preview =
+    options.key === undefined ? undefined : await confirmRekey(name, request, options.key, options);
   const requestPage = pagesOf(await ApiClient.open(options, 's3'), request);
   const progress = progressLine();
   const result = await runRekey(requestPage, progress.show).finally(progress.end);
@@ -48,12 +52,13 @@ async function rekey(name: string, options: Options): Promise<void> {
   if (Rekeyed + Unchanged + Left.length === 0 && request.query.prefix !== '')
     throw new Failure(`No object matches ${name}. Check the name, and end that of a folder with a slash.`);
   if (!isComplete(result)) process.exitCode = EXIT_INCOMPLETE;
-  if (options.json) return printJson(result);
+  if (options.json) return printJson({ ...result, Preview: preview });
   const copies = [
     'The database and backups still have copies under the old material. To see what they expose:',
     `  ${commandLine(options, 'custody', 'report', `s3://${request.bucket}`)}`,
   ];
-  printLines([...rekeyLines(result), ...(Rekeyed === 0 ? [] : copies)]);
+  const later = preview && isComplete(result) ? laterLines(preview, options) : [];
+  printLines([...rekeyLines(result), ...later, ...(Rekeyed === 0 ? [] : copies)]);
 }
 
 /** Repeating a page is harmless. If the very first gets no response, the address is probably wrong. */

@@ -7,8 +7,9 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import TextContent from '@cloudscape-design/components/text-content';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
+import { dependencyOf, notesOf } from '../../../src/base/aws/key-dependents.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
-import { type KeyDependent, type ListKeyDependentsResponse, lockholm } from '../api/lockholm.ts';
+import { type KeyDependent, lockholm } from '../api/lockholm.ts';
 import { asList, useCall } from '../api/queries.ts';
 import { ActionModal, type ActionModalProps } from '../components/form.tsx';
 import { Link } from '../components/link.tsx';
@@ -26,8 +27,6 @@ const useDependents = ({ Arn: KeyArn = '' }: KeyMetadata) =>
     refetchOnMount: 'always',
   });
 
-const count = (n: number, noun: string): string => `${n.toLocaleString('en')} ${noun}${n === 1 ? '' : 's'}`;
-
 const paths = {
   bucket: '/buckets',
   volume: '/volumes',
@@ -37,18 +36,6 @@ const paths = {
 const linkTo = ({ Kind, Name }: KeyDependent) =>
   paths[Kind] ? <Link to={`${paths[Kind]}/${Name}`}>{Name}</Link> : Name;
 const isProxy = ({ Kind }: KeyDependent): boolean => Kind === 'xks-proxy';
-const BEHIND_PROXY = 'All data that AWS, or another caller of the proxy, keeps under the key';
-
-const dependencyOf = ({ Kind, Objects, HasUploads, IsDefault, IsAttached }: KeyDependent): string =>
-  Kind === 'bucket'
-    ? [
-        Objects && count(Objects, 'object'),
-        HasUploads && 'unfinished uploads',
-        IsDefault && 'default encryption',
-      ]
-        .filter(Boolean)
-        .join(', ')
-    : `All content${IsAttached ? '. It is attached, and stays readable until it is detached or the server restarts.' : ''}`;
 
 function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType<typeof useDependents> }) {
   const { data, error, isFetchedAfterMount } = query;
@@ -74,7 +61,7 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
               cell: linkTo,
             },
             { header: 'Type', value: (each) => (isProxy(each) ? 'XKS proxy' : inWords(each.Kind)) },
-            { header: 'Data', value: (each) => (isProxy(each) ? BEHIND_PROXY : dependencyOf(each)) },
+            { header: 'Data', value: dependencyOf },
           ]}
           empty=""
         />
@@ -90,23 +77,6 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
     </SpaceBetween>
   );
 }
-
-const notesOf = ({
-  Dependents,
-  Omitted,
-  IsVolumeDefault,
-  Ciphertexts,
-  OtherAccounts,
-}: ListKeyDependentsResponse): readonly string[] =>
-  [
-    Dependents.length === 0 && 'No bucket, volume or snapshot of this account needs this key.',
-    Omitted > 0 && `The list omits ${count(Omitted, 'more resource')}.`,
-    IsVolumeDefault && 'It is the default key of new volumes.',
-    OtherAccounts.length > 0 &&
-      `Other accounts have used it, and their data is not listed: ${OtherAccounts.join(', ')}.`,
-    Ciphertexts > 0 && `The log records ${count(Ciphertexts, 'ciphertext')} under this key.`,
-    'Data that applications have encrypted and stored themselves cannot be listed, nor can that of other accounts.',
-  ].filter((note) => note !== false);
 
 function LastUse({ metadata: { KeyId } }: KeyProps) {
   const usage = useCall(kms, 'GetKeyLastUsage', { KeyId }).data?.KeyLastUsage;

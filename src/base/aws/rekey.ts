@@ -4,6 +4,8 @@
  * second run resumes the first.
  */
 
+import type { AccessLoss, PreviewRekeyResponse } from './shapes/lockholm.ts';
+
 /** Clients can write under the old material during a pass, so passes repeat until one finds nothing to do. */
 const MAX_PASSES = 4;
 /** How many versions are named for each reason, in text and in JSON. */
@@ -80,6 +82,31 @@ export const rekeyLines = ({
     ? []
     : ['Clients keep writing under another key. Change the key that they ask for, and run this again.']),
 ];
+
+/** Whether a move to another key takes something away, or could not be checked. */
+export const needsConsent = ({ Losses, Worse, Unchecked }: PreviewRekeyResponse): boolean =>
+  Losses.length + Worse.length + Unchecked.length > 0;
+
+/** Returns what a user is shown before a move to another key. */
+export const previewLines = ({
+  KeyArn,
+  Losses,
+  Worse,
+  Unchecked,
+}: PreviewRekeyResponse): readonly string[] => [
+  ...(Losses.length === 0 ? [] : [`Under ${KeyArn}, these lose access:`, ...Losses.map(lossLine)]),
+  ...(Worse.length === 0 ? [] : ['Can they read it without you? The answer gets worse for:']),
+  ...Worse.map(
+    ({ Name, Before, After }) => `  ${Name}: from “${Before.Answer}” to “${After.Answer}” (${After.How})`,
+  ),
+  ...Unchecked,
+];
+
+function lossLine({ Principal, Uses, IsCertain, Note }: AccessLoss): string {
+  const uses = Uses.filter((use) => use !== 'write-in-parts' || !Uses.includes('write'));
+  const verbs = uses.join(' or ').replaceAll('-', ' ');
+  return `  ${Principal} ${IsCertain ? 'can' : 'may'} no longer ${verbs}.${Note ? ` ${Note}` : ''}`;
+}
 
 /** Runs a whole rekey. `show` gets a line of progress after each page. */
 export async function runRekey(requestPage: RequestPage, show: (text: string) => void): Promise<RekeyResult> {

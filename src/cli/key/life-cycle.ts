@@ -4,14 +4,16 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
+import { dependencyOf, notesOf } from '../../base/aws/key-dependents.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
+import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { assertDefined } from '../../base/ids.ts';
-import { ApiClient } from '../api-client.ts';
+import { ApiClient, ApiFailure } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
-import { print, printJson } from '../output.ts';
+import { print, printJson, printNotice } from '../output.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
 import { KEY_HELP, parseKeyArgument } from './alias.ts';
 import type { Key } from './named-key.ts';
@@ -77,7 +79,20 @@ const enable: Change = async (api, { KeyId, KeyState }, name) => {
   return `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
 };
 
+/** Names the data under a key. A caller who may delete the key need not be allowed to list that data. */
+async function dependentLines(api: ApiClient, KeyArn: string, name: string): Promise<readonly string[]> {
+  try {
+    const found = await api.call(lockholm, 'ListKeyDependents', { KeyArn });
+    const lines = found.Dependents.map((each) => `  ${each.Kind} ${each.Name}: ${dependencyOf(each)}`);
+    return [...(lines.length === 0 ? [] : [`This data needs ${name}:`]), ...lines, ...notesOf(found)];
+  } catch (error) {
+    if (!(error instanceof ApiFailure)) throw error;
+    return [`The data under ${name} could not be listed, so assume that there is some. ${error.message}`];
+  }
+}
+
 const scheduleDeletion: Change = async (api, { KeyId }, name, options) => {
+  printNotice((await dependentLines(api, KeyId, name)).join('\n'));
   const warning = `${name} stops working now. After ${options.days} days, all data under it is lost.`;
   if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
     throw new Failure('The key was not changed.');

@@ -594,6 +594,37 @@ export interface ListOrdersResponse {
   readonly NextToken?: string | undefined;
 }
 
+export interface PreviewRekeyRequest {
+  readonly Bucket: string;
+  readonly KeyId: string;
+  readonly Prefix?: string | undefined;
+  readonly IsExact?: boolean | undefined;
+}
+
+export type BucketUse = 'read' | 'write' | 'write-in-parts';
+
+export interface AccessLoss {
+  readonly Principal: string;
+  readonly Uses: readonly BucketUse[];
+  readonly IsCertain: boolean;
+  readonly Note?: string | undefined;
+}
+
+export interface WorseAnswer {
+  readonly Name: string;
+  readonly Before: Rating;
+  readonly After: Rating;
+}
+
+export interface PreviewRekeyResponse {
+  readonly KeyArn: string;
+  readonly Losses: readonly AccessLoss[];
+  readonly Worse: readonly WorseAnswer[];
+  readonly Unchecked: readonly string[];
+  readonly Steps: readonly string[];
+  readonly LaterSteps: readonly string[];
+}
+
 export type PutAccountLawRequest = AccountLaws;
 
 export interface PutRootRecipientRequest {
@@ -1531,6 +1562,48 @@ const listOrdersResponse: StructureShape = {
   required: ['Orders'],
 };
 
+const objectPrefix: Shape = { type: 'string', max: 1024 };
+
+const previewRekeyRequest: StructureShape = {
+  type: 'structure',
+  members: { Bucket: name, KeyId: name, Prefix: objectPrefix, IsExact: flag },
+  required: ['Bucket', 'KeyId'],
+};
+
+export const bucketUseValues = ['read', 'write', 'write-in-parts'] as const;
+const bucketUse: Shape = { type: 'string', enum: bucketUseValues };
+
+const bucketUses: Shape = { type: 'list', member: bucketUse };
+
+const accessLoss: StructureShape = {
+  type: 'structure',
+  members: { Principal: text, Uses: bucketUses, IsCertain: flag, Note: text },
+  required: ['Principal', 'Uses', 'IsCertain'],
+};
+
+const accessLosses: Shape = { type: 'list', member: accessLoss };
+
+const worseAnswer: StructureShape = {
+  type: 'structure',
+  members: { Name: text, Before: rating, After: rating },
+  required: ['Name', 'Before', 'After'],
+};
+
+const worseAnswers: Shape = { type: 'list', member: worseAnswer };
+
+const previewRekeyResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    KeyArn: text,
+    Losses: accessLosses,
+    Worse: worseAnswers,
+    Unchecked: texts,
+    Steps: texts,
+    LaterSteps: texts,
+  },
+  required: ['KeyArn', 'Losses', 'Worse', 'Unchecked', 'Steps', 'LaterSteps'],
+};
+
 const putRootRecipientRequest: StructureShape = {
   type: 'structure',
   members: { Recipient: ageRecipient },
@@ -1744,6 +1817,11 @@ export const operations = {
     'ListOrders',
     listOperatorActionsRequest,
     listOrdersResponse,
+  ),
+  PreviewRekey: op<PreviewRekeyRequest, PreviewRekeyResponse>(
+    'PreviewRekey',
+    previewRekeyRequest,
+    previewRekeyResponse,
   ),
   PutAccountLaw: op<PutAccountLawRequest, AccountLaws>('PutAccountLaw', accountLaws, accountLaws),
   PutRootRecipient: op<PutRootRecipientRequest, void>('PutRootRecipient', putRootRecipientRequest, null),

@@ -81,19 +81,34 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
   return { account, bucketKey, under, written, ...(await resolveHistory(rows, history.values(), account)) };
 }
 
+/** Returns the materials of the versions and uploads whose names begin with `prefix`, or equal it. */
+export async function materialsIn(
+  rows: Rows,
+  bucket: StoredBucket,
+  prefix: string,
+  isExact: boolean,
+): Promise<readonly ObjectsUnder[]> {
+  const { id, value } = bucket;
+  const versions = isExact ? versionsNamed(rows, id, prefix) : versionsIn(rows, id, prefix);
+  const uploads = await uploadsIn(rows, bucket, () => undefined, prefix);
+  const counted = await countVersions(rows, versions, id, value.account);
+  return [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];
+}
+
 /** Returns the materials of unfinished uploads. Their parts are on disk, and any writer can complete them. */
 async function uploadsIn(
   rows: Rows,
   { id, value: { account } }: StoredBucket,
   remember: (keys?: readonly EarlierKey[]) => void,
+  prefix = '',
 ): Promise<readonly ObjectsUnder[]> {
   const found = new Map<string, ObjectsUnder>();
-  for await (const { value } of scanAll(rows, uploadTable, `${id}/`)) {
+  for await (const { value } of scanAll(rows, uploadTable, `${id}/${prefix}`)) {
     const under = protectionOf(value, id, account);
     found.set(under.material, { ...under, objects: 0 });
   }
   if (found.size > 0)
-    for await (const { value } of scanAll(rows, partTable, `${id}/`)) remember(value.earlier);
+    for await (const { value } of scanAll(rows, partTable, `${id}/${prefix}`)) remember(value.earlier);
   return Array.fromAsync(found.values(), (under) => resolveMaterial(rows, under));
 }
 
@@ -160,8 +175,8 @@ async function findEarlier(
   return key && found ? { key, material: found } : undefined;
 }
 
-async function* versionsIn(rows: Rows, bucket: string): AsyncGenerator<StoredVersion> {
-  for (const table of contentTables) yield* scanAll(rows, table, `${bucket}/`);
+async function* versionsIn(rows: Rows, bucket: string, prefix = ''): AsyncGenerator<StoredVersion> {
+  for (const table of contentTables) yield* scanAll(rows, table, `${bucket}/${prefix}`);
 }
 
 async function* versionsNamed(rows: Rows, bucket: string, key: string): AsyncGenerator<StoredVersion> {

@@ -10,6 +10,7 @@ import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
 import { toReader } from '../ask/compare.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { SubjectReport } from '../model/report.ts';
+import { previewRekey, type ShowPolicy } from '../rekey/preview.ts';
 import { delayedNoticeCaveats } from '../report/caveats.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumptionNotes } from '../report/overview.ts';
@@ -23,11 +24,12 @@ import { declarationWords } from '../words/declaration-words.ts';
 import { partyWords } from '../words/party-names.ts';
 
 /** `sources` MUST be the view of `account`. */
-export function tenantApi(sources: ReporterParts, account: AccountId): CustodyApi {
+export function tenantApi(sources: ReporterParts, account: AccountId, show: ShowPolicy): CustodyApi {
   const reporter = new Reporter(sources);
   return {
     ...custodyApi(sources, reporter),
     ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
+    PreviewRekey: (input) => previewRekey(sources, show, input).catch(refuseUnknown),
 
     async DescribeCustody({ Subject, WhatIf = [], Stopped = false }) {
       const asked = (Stopped ? reporter.whenStopped() : reporter).supposing(WhatIf);

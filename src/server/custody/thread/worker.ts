@@ -5,6 +5,8 @@ import { assertDefined } from '../../../base/ids.ts';
 import { asParty, currentParty } from '../../../base/scheduling/party.ts';
 import { TlogError } from '../../../base/tlog/merkle.ts';
 import { PendingCalls } from '../../../base/wire/pending-calls.ts';
+import { Directory } from '../../platform/auth/directory/directory.ts';
+import { toPrincipalArns } from '../../platform/auth/directory/principal-ids.ts';
 import { custodyApi, refuseUnknown } from '../api.ts';
 import { Reporter } from '../report/reporter.ts';
 import { tenantApi } from '../tenant/api.ts';
@@ -62,10 +64,15 @@ const ofOperator: Partial<Operations> = {
   WhoCan: ({ action, subject }) => reporter.whoCan(action, subject).catch(refuseUnknown),
 };
 
+/** An account sees the ARNs in its own policies, even those of other accounts' users and roles. */
+const showPolicy = (stored: string) => toPrincipalArns(new Directory(sources.all.rows), stored);
+
 async function answer({ id, account, name, input }: Question): Promise<void> {
   try {
     const operations: Partial<Operations> =
-      account === undefined ? ofOperator : tenantApi(await tenantSources(sources, account), account);
+      account === undefined
+        ? ofOperator
+        : tenantApi(await tenantSources(sources, account), account, showPolicy);
     send({ is: 'outcome', id, value: await assertDefined(operations[name], 'operation')(input as never) });
   } catch (error) {
     send({ is: 'outcome', id, failure: failureOf(error) });

@@ -116,7 +116,7 @@ export {
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants, grantTable } from './grants.ts';
-export { arnOf, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
+export { arnOf, currentMaterialIfAny, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
 export {
   credentialTable,
   holdsCredential,

@@ -11,6 +11,7 @@ export type CustodyOperation =
   | 'ExplainCustody'
   | 'ListCustodyFindings'
   | 'ListKeyDependents'
+  | 'PreviewRekey'
   | 'ReportCustody';
 export type CustodyInput<N extends CustodyOperation> = InputOf<typeof model, N>;
 export type CustodyOutput<N extends CustodyOperation> = OutputOf<typeof model, N>;

@@ -101,6 +101,7 @@ export { materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
 export { exposureOf, partTable, uploadTable } from './model/multipart/upload-rows.ts';
 export { timeOfUploadId } from './model/multipart/uploads.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
+export { keyValues } from './model/requested-key.ts';
 export {
   bucketsByAccount,
   bucketTable,

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import { accessDenied, invalidArgument } from '../errors.ts';
@@ -11,6 +12,9 @@ import { rekeyVersions } from '../model/rekey/versions.ts';
 import { type BucketEncryption, bucketTable } from '../model/rows.ts';
 import { operation, type S3Answer } from '../operation.ts';
 import { textParameter } from './shared/list-reply.ts';
+
+/** No name of an object is longer. */
+const MAX_PREFIX = 1024;
 
 /** Where a page starts. Uploads come first, so that one that is completed meanwhile is found as a version. */
 type Position =
@@ -66,10 +70,9 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
 
 /** A call has one commit, so a page ends with the first step that may have used it. */
 async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
-  const { keyId, prefix } = rekey;
   switch (position.at) {
     case 'default key': {
-      const defaultKey = keyId !== undefined && prefix === '' && (await setDefaultKey(keyId, rekey));
+      const defaultKey = await beginPass(rekey);
       return { results: [], next: { at: 'uploads', after: '' }, ...(defaultKey && { defaultKey }) };
     }
     case 'uploads': {
@@ -88,13 +91,34 @@ async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
 }
 
 /**
- * Makes the key the bucket's default before any version moves, so that new objects are not left behind.
- * Resolves with its ARN, or with undefined if it was the default already.
+ * Records the pass in the bucket, for the writes that are in progress. If the whole bucket moves, the same
+ * commit makes the key its default, so that new objects are not left behind. Resolves with the ARN of the key
+ * if the default changed.
  */
-async function setDefaultKey(keyId: string, { bucket, may, call, s3 }: Rekey): Promise<string | undefined> {
+async function beginPass(rekey: Rekey): Promise<string | undefined> {
+  const { bucket, prefix, call } = rekey;
+  const keyArn = await findDestination(rekey);
+  const encryption = keyArn !== undefined && prefix === '' ? await newDefault(keyArn, rekey) : undefined;
+  const lastRekey = { id: randomUUID(), prefix: prefix.slice(0, MAX_PREFIX), ...(keyArn && { keyArn }) };
+  if (encryption) call.record.additionalEventData = { materials: [], encryption: { ...encryption } };
+  const changed = encryption && { encryption, hasDefaultEncryption: false };
+  await call.commit(bucketTable.update(bucket, { ...bucket.value, ...changed, lastRekey }));
+  return encryption && keyArn;
+}
+
+/** Returns the ARN of the new key. For part of a bucket, a refusal is reported with each version instead. */
+async function findDestination({ bucket, keyId, prefix, may, call, s3 }: Rekey): Promise<string | undefined> {
+  if (keyId === undefined) return undefined;
+  const arn = bucket.value.encryption.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, `${prefix}*`);
+  const context = contextOf(arn, undefined);
+  if (prefix === '') return (await s3.keys.currentMaterial(call, keyId, context)).keyArn;
+  // A caller who cannot move anything must not make the uploads of others fail.
+  return (await may('s3:PutEncryptionConfiguration')) ? s3.findKeyArn(call, keyId, context) : undefined;
+}
+
+/** Returns the bucket's encryption with this key, or undefined if it is the default already. */
+async function newDefault(keyArn: string, { bucket, may }: Rekey): Promise<BucketEncryption | undefined> {
   const old = bucket.value.encryption;
-  const arn = old.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, '*');
-  const { keyArn } = await s3.keys.currentMaterial(call, keyId, contextOf(arn, undefined));
   if (old.algorithm !== 'AES256' && old.key === keyArn) return undefined;
   const algorithm = old.algorithm === 'AES256' ? 'aws:kms' : old.algorithm;
   const encryption: BucketEncryption = { ...old, algorithm, key: keyArn };
@@ -102,9 +126,7 @@ async function setDefaultKey(keyId: string, { bucket, may, call, s3 }: Rekey): P
     throw accessDenied('Moving a bucket to another key needs the permission s3:PutEncryptionConfiguration.');
   if (!(await may('s3:PutObject', { key: '*', encryption: encryptionConditions(encryption) })))
     throw accessDenied(`You may not upload to this bucket under ${keyArn}. Check the bucket policy.`);
-  call.record.additionalEventData = { materials: [], encryption: { ...encryption } };
-  await call.commit(bucketTable.update(bucket, { ...bucket.value, encryption, hasDefaultEncryption: false }));
-  return keyArn;
+  return encryption;
 }
 
 function answer({ results, next, defaultKey }: Page): S3Answer {

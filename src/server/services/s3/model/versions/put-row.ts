@@ -12,6 +12,7 @@ import { keysAfterWrite, recordMaterial } from '../earlier-keys.ts';
 import { lockFacts, newLock } from '../lock.ts';
 import type { Joined } from '../multipart/join-parts.ts';
 import { partTable, uploadTable } from '../multipart/upload-rows.ts';
+import { checkNotOvertaken } from '../rekey/overtaken-write.ts';
 import {
   attributesOf,
   bindingOf,
@@ -93,6 +94,9 @@ async function replaceRow(
   const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
   const sealed = await sealedHead(bucket, key, generation, described, s3);
   const wrap = await written.wrap;
+  // A multipart upload has a row from its start, so a rekey finds it.
+  if (!multipart)
+    await checkNotOvertaken({ key, wrap, context: head.context, before: known }, bucket, call, s3);
   const lock = newLock(bucket.value.lock, asked, call.time);
   const uploadRemoval = multipart
     ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.delete))

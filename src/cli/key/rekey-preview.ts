@@ -1,0 +1,71 @@
+/** Shows what `lockholm key rekey --key` would take away, and asks before it does. */
+
+import { needsConsent, previewLines, type rekeyRequest } from '../../base/aws/rekey.ts';
+import * as lockholm from '../../base/aws/shapes/lockholm.ts';
+import { ApiClient, ApiFailure } from '../api-client.ts';
+import { commandLine, withTarget } from '../command-line.ts';
+import { Failure } from '../failure.ts';
+import { ask } from '../hsm/prompt.ts';
+import { printJson, printNotice } from '../output.ts';
+import type { TaskOptions } from '../task.ts';
+
+type Preview = lockholm.PreviewRekeyResponse;
+type Options = TaskOptions & { readonly yes?: true | undefined };
+
+/**
+ * Resolves with the preview if nothing gets worse, or the user agrees. Otherwise it rejects with a Failure.
+ * `name` is the command's argument.
+ */
+export async function confirmRekey(
+  name: string,
+  { bucket, query }: ReturnType<typeof rekeyRequest>,
+  KeyId: string,
+  options: Options,
+): Promise<Preview> {
+  const input = { Bucket: bucket, KeyId, Prefix: query.prefix, IsExact: query.exact !== undefined };
+  const api = await ApiClient.open(options);
+  const preview = await api.call(lockholm, 'PreviewRekey', input).catch((error) => unchecked(KeyId, error));
+  if (!needsConsent(preview)) return preview;
+  printNotice([...previewLines(preview), ...stepLines(preview, name, KeyId, options)].join('\n'));
+  if (options.yes) return preview;
+  if (options.json && process.stdin.isTTY !== true) printJson({ Preview: preview });
+  const instead = 'Nothing was changed. To move the data as things are, add --yes.';
+  if ((await ask('To move the data as things are, type yes: ', instead)) !== 'yes')
+    throw new Failure('Nothing was changed.');
+  return preview;
+}
+
+/** A caller may be allowed to rekey, but not to read the account's policies. */
+function unchecked(KeyArn: string, error: unknown): Preview {
+  if (!(error instanceof ApiFailure)) throw error;
+  const Unchecked = [`Who would lose or gain access could not be checked. ${error.message}`];
+  return { KeyArn, Losses: [], Worse: [], Unchecked, Steps: [], LaterSteps: [] };
+}
+
+function stepLines(preview: Preview, name: string, key: string, options: Options): readonly string[] {
+  if (preview.Steps.length === 0) return [];
+  // What the steps cannot prevent has been shown, and would only be asked about again.
+  const rest = { ...preview, Losses: preview.Losses.filter(({ Note }) => Note !== undefined) };
+  const again = commandLine(
+    options,
+    'key',
+    'rekey',
+    name,
+    '--key',
+    key,
+    ...(needsConsent(rest) ? ['--yes'] : []),
+  );
+  return [
+    'To keep their access, run these in order. Leave out the principals that you want to shut out.',
+    ...[...preview.Steps.map((step) => withTarget(step, options)), again].map((step) => `  ${step}`),
+  ];
+}
+
+/** Returns what is left to do after the rekey. */
+export const laterLines = ({ LaterSteps }: Preview, options: Options): readonly string[] =>
+  LaterSteps.length === 0
+    ? []
+    : [
+        'The bucket policy still admits the old key. Once no application names that key in its uploads, remove it:',
+        ...LaterSteps.map((step) => `  ${withTarget(step, options)}`),
+      ];

@@ -1,0 +1,153 @@
+/**
+ * Compares what a principal can do with a bucket's objects under two keys.
+ *
+ * Policies are evaluated as the custody report does, but for the calls that S3 makes to KMS. A principal
+ * loses a use if it has all the permissions for it under the old key, and under the new key lacks one or has
+ * it on other conditions. Session policies, and the policies of other accounts, cannot be seen.
+ */
+
+import type { ConditionValues } from '../../../base/aws/call.ts';
+import type { BucketUse } from '../../../base/aws/shapes/lockholm.ts';
+import { literalBeginning, OPEN } from '../../../policy/bounds.ts';
+import type { Condition } from '../../../policy/document.ts';
+import { bucketArn, keyValues, objectArn, type StoredBucket } from '../../services/s3/index.ts';
+import type { Gate } from '../collect/gates.ts';
+import { type PrincipalNode, Steps } from '../collect/steps.ts';
+
+export const KEY_CONDITION = 's3:x-amz-server-side-encryption-aws-kms-key-id';
+export const CONTEXT_CONDITION = 'kms:EncryptionContext:aws:s3:arn';
+
+/** The objects that a rekey moves. */
+export interface Scope {
+  readonly bucket: StoredBucket;
+  readonly prefix: string;
+  /** Whether `prefix` is the whole name of one object. */
+  readonly isExact: boolean;
+}
+
+/** What protects objects: a KMS key, or the S3 root. */
+export interface Protection {
+  /** Absent for the S3 root. */
+  readonly arn?: string;
+  readonly aliases: readonly string[];
+  /** Absent for the S3 root, and for a key of another account. All users of the bucket then count as its users. */
+  readonly gate?: Gate;
+}
+
+/** The policies that decide about the objects, apart from a principal's own. */
+export interface Setting {
+  readonly bucket: Gate;
+  readonly key: Protection;
+}
+
+const needs = {
+  read: ['s3:GetObject', 'kms:Decrypt'],
+  write: ['s3:PutObject', 'kms:GenerateDataKey'],
+  'write-in-parts': ['s3:PutObject', 'kms:GenerateDataKey', 'kms:Decrypt'],
+} as const satisfies Record<BucketUse, readonly string[]>;
+
+type Action = (typeof needs)[BucketUse][number];
+/** The conditions on which each action is allowed. An action that is never allowed is absent. */
+export type Access = ReadonlyMap<Action, readonly string[]>;
+
+const USES = Object.keys(needs) as readonly BucketUse[];
+const ACTIONS = [...new Set(Object.values(needs).flat())];
+
+export const usesOf = (access: Access): readonly BucketUse[] =>
+  USES.filter((use) => needs[use].every((action) => access.has(action)));
+
+/** Returns the actions of KMS behind all that a principal can do. */
+export const keyActionsOf = (access: Access): readonly Action[] =>
+  usesOf(access)
+    .flatMap((use) => needs[use])
+    .filter((action) => action.startsWith('kms:'));
+
+/** Returns the uses that a principal had under any of the old keys, and loses or may lose. */
+export function lostUses(before: readonly Access[], after: Access): readonly BucketUse[] {
+  const isKept = (access: Access, action: Action): boolean => {
+    const [old, now] = [new Set(access.get(action)), after.get(action)];
+    return now !== undefined && (now.length === 0 || old.symmetricDifference(new Set(now)).size === 0);
+  };
+  return USES.filter((use) =>
+    before.some((old) => usesOf(old).includes(use) && !needs[use].every((action) => isKept(old, action))),
+  );
+}
+
+export class AccessCheck {
+  readonly #steps = new Steps([]);
+  readonly #scope: Scope;
+
+  constructor(scope: Scope) {
+    this.#scope = scope;
+  }
+
+  /** `isNew` means that uploads get the key as the bucket's default, and so not by an alias. */
+  accessOf(node: PrincipalNode, { bucket, key }: Setting, isNew: boolean): Access {
+    const callers = { ...node.callers, typicalValue: (each: Condition) => this.#typicalContext(each) };
+    const access = new Map<Action, readonly string[]>();
+    for (const action of ACTIONS) {
+      const gate = action.startsWith('s3:')
+        ? this.#bucketGate(bucket, action, key, isNew)
+        : this.#keyGate(key, action, isNew);
+      const conditions = gate ? this.#steps.find({ ...node, callers }, gate)?.conditions : [];
+      if (conditions !== undefined) access.set(action, conditions);
+    }
+    return access;
+  }
+
+  #bucketGate(gate: Gate, action: Action, { arn, aliases }: Protection, isNew: boolean): Gate {
+    const { bucket, prefix, isExact } = this.#scope;
+    const resource = objectArn(bucket.id, prefix);
+    const values = arn !== undefined && action === 's3:PutObject' ? keyValues(arn) : undefined;
+    if (values && !isNew) Object.assign(values, { otherNames: [...(values.otherNames ?? []), ...aliases] });
+    return {
+      ...gate,
+      attempts: [{ action, effect: 'reads', resource, isPrefix: !isExact }],
+      keys: (name) => (name === KEY_CONDITION ? values : OPEN),
+    };
+  }
+
+  #keyGate({ gate, aliases }: Protection, action: Action, isNew: boolean): Gate | undefined {
+    if (gate === undefined) return undefined;
+    const fixed: ReadonlyMap<string, ConditionValues> = new Map([
+      ['aws:securetransport', ['true']],
+      ['aws:viaawsservice', ['true']],
+      ['kms:encryptionalgorithm', ['SYMMETRIC_DEFAULT']],
+      ['kms:resourcealiases', aliases],
+      ['kms:viaservice', [viaS3(this.#scope)]],
+      ...(isNew || action === 'kms:Decrypt' ? [['kms:requestalias', undefined] as const] : []),
+    ]);
+    return {
+      ...gate,
+      attempts: [{ action, effect: 'reads', resource: gate.arn }],
+      keys: (name) => (fixed.has(name) ? fixed.get(name) : gate.keys ? gate.keys(name) : OPEN),
+    };
+  }
+
+  /** Returns the ARN of one object, if a test of the encryption context has the same result for all. */
+  #typicalContext({ key, values }: Condition): string | undefined {
+    if (key.toLowerCase() !== CONTEXT_CONDITION.toLowerCase()) return undefined;
+    const { bucket, prefix, isExact } = this.#scope;
+    const start = objectArn(bucket.id, prefix);
+    if (!values.every((value) => matchesAll(value, start) || matchesNone(value, start))) return undefined;
+    // With S3 Bucket Keys, the context has the ARN of the bucket instead.
+    const arn = bucketArn(bucket.id);
+    const coversBucket = values.some((value) => value === arn || matchesAll(value, arn));
+    const coversObjects = values.some((value) => matchesAll(value, start));
+    if (bucket.value.encryption.bucketKey && coversBucket !== coversObjects) return undefined;
+    return isExact ? start : `${start}x`;
+  }
+}
+
+/** Returns the value of `kms:ViaService` in the calls that S3 makes for the bucket. */
+export const viaS3 = ({ bucket }: Scope): string => `s3.${bucket.value.region}.amazonaws.com`;
+
+function matchesAll(pattern: string, start: string): boolean {
+  const literal = literalBeginning(pattern);
+  return pattern === `${literal}*` && start.startsWith(literal);
+}
+
+function matchesNone(pattern: string, start: string): boolean {
+  const literal = literalBeginning(pattern);
+  return !literal.startsWith(start) && (literal === pattern || !start.startsWith(literal));
+}

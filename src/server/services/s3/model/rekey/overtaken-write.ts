@@ -1,0 +1,57 @@
+/**
+ * Keeps a slow write from landing behind a rekey.
+ *
+ * A write gets its key before it reads its body, and has no row until the end. A rekey that runs in between
+ * cannot find it, and would report success while the object is then stored under the old key. So each pass
+ * of a rekey first records itself in the bucket's row, on which every write's commit depends. A write either
+ * commits before that, and the pass finds it, or sees the record and checks its key again.
+ */
+
+import { isDeepStrictEqual } from 'node:util';
+import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
+import type { Wrap } from '../../envelope/object-keys.ts';
+import { contextOf, type EncryptionChoice } from '../encryption.ts';
+import { bucketArn, objectArn } from '../names.ts';
+import type { StoredBucket } from '../rows.ts';
+import type { S3, S3Call } from '../s3.ts';
+
+export interface Write {
+  readonly key: string;
+  readonly wrap: Wrap;
+  readonly context: EncryptionChoice['context'];
+  /** The bucket as it was when the write began. */
+  readonly before: StoredBucket;
+}
+
+/** Rejects with SlowDown, which clients retry, if a rekey has begun meanwhile that would move this object. */
+export async function checkNotOvertaken(write: Write, bucket: StoredBucket, call: S3Call, s3: S3) {
+  if (bucket.value.lastRekey?.id === write.before.value.lastRekey?.id) return;
+  if (isUnderWantedKey(write, bucket) && (await hasNewestMaterial(write, bucket, call, s3))) return;
+  throw new RestXmlError(503, 'SlowDown', 'The bucket got a new key during the upload. Please try again.');
+}
+
+function isUnderWantedKey({ key, wrap, before }: Write, { value }: StoredBucket): boolean {
+  if (wrap.by === 'customer') return true;
+  const { lastRekey, encryption } = value;
+  const used = wrap.by === 'kms' ? wrap.keyArn : undefined;
+  if (lastRekey?.keyArn !== undefined && key.startsWith(lastRekey.prefix)) return used === lastRekey.keyArn;
+  // An earlier rekey, whose record the last one has replaced, may have changed the default.
+  const byDefault = encryption.algorithm === 'AES256' ? undefined : encryption.key;
+  return isDeepStrictEqual(encryption, before.value.encryption) || used === byDefault;
+}
+
+async function hasNewestMaterial(
+  { key, wrap, context }: Write,
+  { id, value }: StoredBucket,
+  call: S3Call,
+  { keys }: S3,
+): Promise<boolean> {
+  if (wrap.by === 'customer') return true;
+  const byRoot = wrap.by === 's3-root' ? wrap : wrap.outer;
+  if (byRoot && byRoot.root !== (await keys.currentRoot(value.account))) return false;
+  if (wrap.by === 's3-root') return true;
+  const bound = contextOf(wrap.of === 'bucket' ? bucketArn(id) : objectArn(id, key), context);
+  // If KMS refuses the key now, the client's retry gets that error.
+  const newest = await keys.currentMaterial(call, wrap.keyArn, bound).catch(() => undefined);
+  return newest?.materialId === wrap.materialId;
+}

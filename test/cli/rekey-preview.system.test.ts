@@ -1,0 +1,183 @@
+/** `key rekey --key` names who loses access, and its steps are run as printed, with the real `aws`. */
+import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import type { PreviewRekeyResponse } from '../../src/base/aws/shapes/lockholm.ts';
+import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
+import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
+import { lockholmFunction, runShell } from '../support/documents.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
+import { clientEnvironment } from '../system/clients/environment.ts';
+
+await requirePrograms('python-clients', 'bash');
+
+const folder = mkdtempSync(join(tmpdir(), 'lockholm-rekey-preview-'));
+const server = await startServer({ data: join(folder, 'data') });
+after(async () => {
+  await server.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+const [s3, call] = [s3Caller(server), anyCaller(server)];
+
+const IAM = 'arn:aws:iam::000000000000';
+const USE = ['kms:Decrypt', 'kms:GenerateDataKey'];
+const OBJECTS = ['s3:GetObject', 's3:PutObject'];
+const allow = (Action: string | string[], Resource = '*', more = {}) => ({ Effect: 'Allow', Action, Resource, ...more });
+const onBucket = (bucket: string) => allow(OBJECTS, `arn:aws:s3:::${bucket}/*`);
+const toAccount = allow('kms:*', '*', { Principal: { AWS: `${IAM}:root` } });
+
+/** Returns all output of a script that must exit with `expected`. */
+async function run(script: string, expected = 0, more = {}): Promise<string> {
+  const env = { ...clientEnvironment(server), HOME: folder, ...more };
+  const { code, stdout } = await runShell(`exec 2>&1\n${lockholmFunction}\n${script}`, { cwd: folder, env });
+  assert.equal(code, expected, `${script}\n${stdout}`);
+  return stdout;
+}
+
+const commandsIn = (text: string): string =>
+  text
+    .split('\n')
+    .filter((line) => /^ {2}(?:aws|lockholm key) /.test(line))
+    .join('\n');
+
+async function createKey(...statements: object[]): Promise<string> {
+  const input = statements.length === 0 ? {} : { Policy: policyOf(...statements) };
+  return JSON.parse(succeeded(await call('kms:CreateKey', input))).KeyMetadata.Arn;
+}
+
+async function createUser(UserName: string, ...statements: object[]): Promise<S3Options> {
+  succeeded(await call('iam:CreateUser', { UserName }));
+  const policy = { UserName, PolicyName: 'own', PolicyDocument: policyOf(...statements) };
+  succeeded(await call('iam:PutUserPolicy', policy));
+  return { credentials: credentialsIn(succeeded(await call('iam:CreateAccessKey', { UserName }))) };
+}
+
+/** Creates a bucket with the object `a`, under the default key if there is one. */
+async function createBucket(name: string, key?: string, ...statements: object[]): Promise<void> {
+  succeeded(await s3('PUT', `/${name}`));
+  if (key !== undefined) {
+    const rule = `<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>${key}</KMSMasterKeyID>`;
+    const body = `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>${rule}</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`;
+    const headers = { 'content-md5': hash('md5', body, 'base64') };
+    succeeded(await s3('PUT', `/${name}?encryption`, { body, headers }));
+  }
+  succeeded(await s3('PUT', `/${name}/a`, { body: 'text' }));
+  if (statements.length > 0)
+    assert.equal((await s3('PUT', `/${name}?policy`, { body: policyOf(...statements) })).status, 204);
+}
+
+const keyOf = async (path: string) =>
+  (await s3('HEAD', path)).headers['x-amz-server-side-encryption-aws-kms-key-id'];
+
+async function expectWorking(bucket: string, users: readonly S3Options[]): Promise<void> {
+  for (const user of users) {
+    succeeded(await s3('PUT', `/${bucket}/b`, { ...user, body: 'more' }));
+    assert.equal(succeeded(await s3('GET', `/${bucket}/a`, user)), 'text');
+  }
+}
+
+const preview = async (Bucket: string, KeyId: string, more = {}): Promise<PreviewRekeyResponse> =>
+  JSON.parse(succeeded(await call('lockholm:PreviewRekey', { Bucket, KeyId, ...more })));
+
+test('a pinned bucket moves by the printed steps, and its applications keep working', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  const Condition = { StringNotEquals: { 's3:x-amz-server-side-encryption-aws-kms-key-id': old } };
+  const pin = { Effect: 'Deny', Principal: '*', Action: 's3:PutObject', Resource: 'arn:aws:s3:::pinned/*' };
+  await createBucket('pinned', old, { ...pin, Condition });
+  const plain = [onBucket('pinned'), allow(USE, old)];
+  const inContext = { StringLike: { 'kms:EncryptionContext:aws:s3:arn': '*/a' } };
+  const users = {
+    plain: await createUser('plain', ...plain),
+    fenced: await createUser('fenced', ...plain, { Effect: 'Deny', Action: 'kms:*', NotResource: old }),
+    bounded: await createUser('bounded', allow([...OBJECTS, ...USE])),
+    granted: await createUser('granted', onBucket('pinned')),
+  };
+  const narrow = await createUser('narrow', onBucket('pinned'), allow(USE, old, { Condition: inContext }));
+  await createUser('unrelated', allow(USE, old));
+  const boundary = await call('iam:CreatePolicy', { PolicyName: 'limit', PolicyDocument: policyOf(...plain) });
+  const PermissionsBoundary = element(succeeded(boundary), 'Arn');
+  succeeded(await call('iam:PutUserPermissionsBoundary', { UserName: 'bounded', PermissionsBoundary }));
+  const grant = { KeyId: old, GranteePrincipal: `${IAM}:user/granted`, Operations: ['Decrypt', 'GenerateDataKey'] };
+  succeeded(await call('kms:CreateGrant', grant));
+  await expectWorking('pinned', Object.values(users));
+
+  const shown = await run(`lockholm key rekey pinned --key ${next}`, 2);
+  for (const name of [...Object.keys(users), 'narrow']) assert.ok(shown.includes(`user/${name} can no`), shown);
+  assert.doesNotMatch(shown, /user\/unrelated|--yes\n/);
+  assert.equal(await keyOf('/pinned/a'), old);
+
+  await run(commandsIn(await run(commandsIn(shown))));
+  succeeded(await call('kms:DisableKey', { KeyId: old }));
+  await expectWorking('pinned', Object.values(users));
+  assert.equal(await keyOf('/pinned/b'), next);
+  assert.ok(!(await s3('GET', '/pinned?policy')).text.includes(old));
+  // The steps give nobody more than it had.
+  const reads = [await s3('GET', '/pinned/a', narrow), await s3('GET', '/pinned/b', narrow)];
+  assert.deepEqual(reads.map(({ status }) => status), [200, 403]);
+  const direct = await call('kms:GenerateDataKey', { KeyId: next, KeySpec: 'AES_256' }, users.plain);
+  assert.match(direct.text, /AccessDenied/);
+});
+
+test('a bucket moves from SSE-S3 to a key whose policy ignores IAM', async () => {
+  const onlyRoot = { Condition: { StringEquals: { 'aws:PrincipalArn': `${IAM}:root` } } };
+  const next = await createKey({ ...toAccount, ...onlyRoot });
+  await createBucket('ticked');
+  const user = await createUser('ticker', onBucket('ticked'));
+  await run(commandsIn(await run(`lockholm key rekey ticked --key ${next}`, 2)));
+  await expectWorking('ticked', [user]);
+  assert.equal(await keyOf('/ticked/a'), next);
+});
+
+test('with --yes, a thief is named and shut out', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('robbed', old);
+  const thief = await createUser('thief', onBucket('robbed'), allow(USE, old));
+  assert.deepEqual((await preview('robbed', next, { Prefix: 'other/' })).Losses, []);
+  assert.match(await run(`lockholm key rekey robbed --key ${next} --yes`), /user\/thief can no longer read/);
+  assert.equal((await s3('GET', '/robbed/a', thief)).status, 403);
+});
+
+test('another account that uses the bucket is named, since its own policies cannot be seen', async () => {
+  const partner = { Principal: { AWS: 'arn:aws:iam::111122223333:root' } };
+  const shared = [toAccount, allow(USE, '*', partner)];
+  await createBucket('shared', await createKey(...shared), { ...onBucket('shared'), ...partner });
+  for (const [next, isCertain] of [
+    [await createKey(), true],
+    [await createKey(...shared), false],
+  ] as const) {
+    const { Losses } = await preview('shared', next);
+    assert.deepEqual(
+      Losses.map(({ Principal, IsCertain }) => [Principal, IsCertain]),
+      [[partner.Principal.AWS, isCertain]],
+    );
+  }
+});
+
+test('a key that outsiders can use makes the custody answer worse, and an equal key does not', async () => {
+  await createBucket('private', await createKey());
+  const equal = await preview('private', await createKey());
+  assert.deepEqual([equal.Losses, equal.Worse, equal.Unchecked], [[], [], []]);
+  const open = await createKey(toAccount, allow(USE, '*', { Principal: { AWS: '*' } }));
+  const { Worse } = await preview('private', open);
+  assert.ok(Worse.some(({ Before, After }) => Before.Level === 'no' && After.Level === 'for-now'), JSON.stringify(Worse));
+  assert.match(await run(`lockholm key rekey private --key ${open}`, 2), /The answer gets worse for:\n {2}\w/);
+});
+
+test('a caller who may not see the preview is asked, and can go on', async () => {
+  await createBucket('blind');
+  const { credentials } = await createUser('mover', allow(['s3:*', 'kms:*']));
+  const env = { AWS_ACCESS_KEY_ID: credentials?.accessKeyId, AWS_SECRET_ACCESS_KEY: credentials?.secretAccessKey };
+  const command = `lockholm key rekey blind --key ${await createKey()} --endpoint-url ${server.endpoint}`;
+  assert.match(await run(command, 2, env), /lockholm:PreviewRekey/);
+  await run(`${command} --yes`, 0, env);
+});
+
+test('key delete names the data under the key before it asks', async () => {
+  const key = await createKey();
+  await createBucket('needed', key);
+  assert.match(await run(`lockholm key delete ${key}`, 2), /bucket needed: 1 object, default encryption/);
+});
