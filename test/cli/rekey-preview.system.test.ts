@@ -26,7 +26,12 @@ const [s3, call] = [s3Caller(server), anyCaller(server)];
 const IAM = 'arn:aws:iam::000000000000';
 const USE = ['kms:Decrypt', 'kms:GenerateDataKey'];
 const OBJECTS = ['s3:GetObject', 's3:PutObject'];
-const allow = (Action: string | string[], Resource = '*', more = {}) => ({ Effect: 'Allow', Action, Resource, ...more });
+const allow = (Action: string | string[], Resource = '*', more = {}) => ({
+  Effect: 'Allow',
+  Action,
+  Resource,
+  ...more,
+});
 const onBucket = (bucket: string) => allow(OBJECTS, `arn:aws:s3:::${bucket}/*`);
 const toAccount = allow('kms:*', '*', { Principal: { AWS: `${IAM}:root` } });
 
@@ -98,15 +103,23 @@ test('a pinned bucket moves by the printed steps, and its applications keep work
   };
   const narrow = await createUser('narrow', onBucket('pinned'), allow(USE, old, { Condition: inContext }));
   await createUser('unrelated', allow(USE, old));
-  const boundary = await call('iam:CreatePolicy', { PolicyName: 'limit', PolicyDocument: policyOf(...plain) });
+  const boundary = await call('iam:CreatePolicy', {
+    PolicyName: 'limit',
+    PolicyDocument: policyOf(...plain),
+  });
   const PermissionsBoundary = element(succeeded(boundary), 'Arn');
   succeeded(await call('iam:PutUserPermissionsBoundary', { UserName: 'bounded', PermissionsBoundary }));
-  const grant = { KeyId: old, GranteePrincipal: `${IAM}:user/granted`, Operations: ['Decrypt', 'GenerateDataKey'] };
+  const grant = {
+    KeyId: old,
+    GranteePrincipal: `${IAM}:user/granted`,
+    Operations: ['Decrypt', 'GenerateDataKey'],
+  };
   succeeded(await call('kms:CreateGrant', grant));
   await expectWorking('pinned', Object.values(users));
 
   const shown = await run(`lockholm key rekey pinned --key ${next}`, 2);
-  for (const name of [...Object.keys(users), 'narrow']) assert.ok(shown.includes(`user/${name} can no`), shown);
+  for (const name of [...Object.keys(users), 'narrow'])
+    assert.ok(shown.includes(`user/${name} can no`), shown);
   assert.doesNotMatch(shown, /user\/unrelated|--yes\n/);
   assert.equal(await keyOf('/pinned/a'), old);
 
@@ -117,7 +130,10 @@ test('a pinned bucket moves by the printed steps, and its applications keep work
   assert.ok(!(await s3('GET', '/pinned?policy')).text.includes(old));
   // The steps give nobody more than it had.
   const reads = [await s3('GET', '/pinned/a', narrow), await s3('GET', '/pinned/b', narrow)];
-  assert.deepEqual(reads.map(({ status }) => status), [200, 403]);
+  assert.deepEqual(
+    reads.map(({ status }) => status),
+    [200, 403],
+  );
   const direct = await call('kms:GenerateDataKey', { KeyId: next, KeySpec: 'AES_256' }, users.plain);
   assert.match(direct.text, /AccessDenied/);
 });
@@ -163,14 +179,23 @@ test('a key that outsiders can use makes the custody answer worse, and an equal 
   assert.deepEqual([equal.Losses, equal.Worse, equal.Unchecked], [[], [], []]);
   const open = await createKey(toAccount, allow(USE, '*', { Principal: { AWS: '*' } }));
   const { Worse } = await preview('private', open);
-  assert.ok(Worse.some(({ Before, After }) => Before.Level === 'no' && After.Level === 'for-now'), JSON.stringify(Worse));
-  assert.match(await run(`lockholm key rekey private --key ${open}`, 2), /The answer gets worse for:\n {2}\w/);
+  assert.ok(
+    Worse.some(({ Before, After }) => Before.Level === 'no' && After.Level === 'for-now'),
+    JSON.stringify(Worse),
+  );
+  assert.match(
+    await run(`lockholm key rekey private --key ${open}`, 2),
+    /The answer gets worse for:\n {2}\w/,
+  );
 });
 
 test('a caller who may not see the preview is asked, and can go on', async () => {
   await createBucket('blind');
   const { credentials } = await createUser('mover', allow(['s3:*', 'kms:*']));
-  const env = { AWS_ACCESS_KEY_ID: credentials?.accessKeyId, AWS_SECRET_ACCESS_KEY: credentials?.secretAccessKey };
+  const env = {
+    AWS_ACCESS_KEY_ID: credentials?.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: credentials?.secretAccessKey,
+  };
   const command = `lockholm key rekey blind --key ${await createKey()} --endpoint-url ${server.endpoint}`;
   assert.match(await run(command, 2, env), /lockholm:PreviewRekey/);
   await run(`${command} --yes`, 0, env);

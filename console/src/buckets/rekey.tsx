@@ -1,7 +1,11 @@
 /** Re-encrypts the versions of a bucket, as `lockholm key rekey` does. */
+import Alert from '@cloudscape-design/components/alert';
 import { useEffect, useRef, useState } from 'react';
 import {
   isComplete,
+  needsConsent,
+  previewLines,
+  previewRequest,
   type RequestPage,
   rekeyLines,
   rekeyRequest,
@@ -12,7 +16,12 @@ import { children, childText, s3 } from '../api/s3.ts';
 import { DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { notify, warn } from '../components/notifications.tsx';
+import { Loading } from '../components/loaded.tsx';
+import { useCustody } from '../custody/queries.ts';
 import { KeyField } from '../keys/key-field.tsx';
+
+/** An ARN that is still being typed is not previewed. */
+const KEY_ARN = /:(?:key\/[\w-]{36}|alias\/[\w/-]+)$/;
 
 interface RekeyProps {
   /** A bucket, or a folder or object in it. */
@@ -67,8 +76,31 @@ function RekeyDialog({ name, needsKey, onClose }: RekeyProps & DialogProps) {
         value={key}
         onChange={setKey}
       />
+      {key && KEY_ARN.test(key) && <Preview name={name} keyArn={key} />}
       <div role="status">{progress}</div>
     </ActionModal>
+  );
+}
+
+/** Shows who would lose access under the key, and for whom the custody answer would get worse. */
+function Preview({ name, keyArn }: { readonly name: string; readonly keyArn: string }) {
+  const { data, error } = useCustody('PreviewRekey', previewRequest(name, keyArn));
+  if (error)
+    return (
+      <Alert type="warning" header="Who would lose or gain access could not be checked">
+        {error.message}
+      </Alert>
+    );
+  if (data === undefined) return <Loading />;
+  return (
+    needsConsent(data) && (
+      <Alert type="warning" header="This key changes who has access">
+        {previewLines(data).map((line) => (
+          <div key={line}>{line}</div>
+        ))}
+        {data.Steps.length > 0 && <div>This dialog’s command prints the steps that keep their access.</div>}
+      </Alert>
+    )
   );
 }
 

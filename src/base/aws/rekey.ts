@@ -4,7 +4,7 @@
  * second run resumes the first.
  */
 
-import type { AccessLoss, PreviewRekeyResponse } from './shapes/lockholm.ts';
+import type { AccessLoss, PreviewRekeyRequest, PreviewRekeyResponse } from './shapes/lockholm.ts';
 
 /** Clients can write under the old material during a pass, so passes repeat until one finds nothing to do. */
 const MAX_PASSES = 4;
@@ -82,6 +82,12 @@ export const rekeyLines = ({
     ? []
     : ['Clients keep writing under another key. Change the key that they ask for, and run this again.']),
 ];
+
+/** Returns the input of PreviewRekey for the same arguments. */
+export function previewRequest(name: string, KeyId: string): PreviewRekeyRequest {
+  const { bucket, query } = rekeyRequest(name, KeyId);
+  return { Bucket: bucket, KeyId, Prefix: query.prefix, IsExact: query.exact !== undefined };
+}
 
 /** Whether a move to another key takes something away, or could not be checked. */
 export const needsConsent = ({ Losses, Worse, Unchecked }: PreviewRekeyResponse): boolean =>

@@ -1,6 +1,6 @@
 /** Shows what `lockholm key rekey --key` would take away, and asks before it does. */
 
-import { needsConsent, previewLines, type rekeyRequest } from '../../base/aws/rekey.ts';
+import { needsConsent, previewLines, previewRequest } from '../../base/aws/rekey.ts';
 import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { commandLine, withTarget } from '../command-line.ts';
@@ -18,11 +18,10 @@ type Options = TaskOptions & { readonly yes?: true | undefined };
  */
 export async function confirmRekey(
   name: string,
-  { bucket, query }: ReturnType<typeof rekeyRequest>,
   KeyId: string,
   options: Options,
 ): Promise<Preview> {
-  const input = { Bucket: bucket, KeyId, Prefix: query.prefix, IsExact: query.exact !== undefined };
+  const input = previewRequest(name, KeyId);
   const api = await ApiClient.open(options);
   const preview = await api.call(lockholm, 'PreviewRekey', input).catch((error) => unchecked(KeyId, error));
   if (!needsConsent(preview)) return preview;

@@ -1,7 +1,7 @@
 /** Answers what moving a bucket's objects to another key would change (docs/internals/decisions/rekey.md). */
 
 import type { PreviewRekeyRequest, PreviewRekeyResponse } from '../../../base/aws/shapes/lockholm.ts';
-import { type AccountId, keyArn, parseAccountId, parseKeyId, rootArn } from '../../../base/ids.ts';
+import { type AccountId, isUniqueId, keyArn, parseAccountId, parseKeyId, rootArn } from '../../../base/ids.ts';
 import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
 import { ANYBODY, customerKeysName } from '../../../custody/names.ts';
 import {
@@ -177,7 +177,8 @@ async function principalsOf(rows: Rows, { bucket, from }: Move): Promise<readonl
       });
   const ownIds = new Set(own.map(({ id }) => id));
   const outsider = (id: AccountId): PrincipalNode => {
-    const callers = accountCallers(id, (member) => !ownIds.has(member));
+    // A grant names its grantee by a unique id, whose account this view cannot look up.
+    const callers = accountCallers(id, (member) => isUniqueId(member) && !ownIds.has(member));
     return { kind: 'account', id, name: rootArn(id), account: id, callers };
   };
   const policies = [bucket, ...from.map(({ gate }) => gate)].map((gate) => gate?.policy ?? '').join();

@@ -11,7 +11,8 @@ const [s3, call] = [s3Caller(server), anyCaller(server)];
 
 const KEY_ID = 'x-amz-server-side-encryption-aws-kms-key-id';
 const under = (key: string) => ({ 'x-amz-server-side-encryption': 'aws:kms', [KEY_ID]: key });
-const createKey = async (): Promise<string> => JSON.parse(succeeded(await call('kms:CreateKey'))).KeyMetadata.Arn;
+const createKey = async (): Promise<string> =>
+  JSON.parse(succeeded(await call('kms:CreateKey'))).KeyMetadata.Arn;
 const [old, next] = [await createKey(), await createKey()];
 
 async function rekey(bucket: string, query = ''): Promise<void> {
