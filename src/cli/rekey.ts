@@ -43,8 +43,7 @@ export function registerRekey(program: Command): void {
 
 async function rekey(name: string, options: Options): Promise<void> {
   const request = rekeyRequest(name, options.key);
-  const preview =
-    options.key === undefined ? undefined : await confirmRekey(name, options.key, options);
+  const preview = options.key === undefined ? undefined : await confirmRekey(name, options.key, options);
   const requestPage = pagesOf(await ApiClient.open(options, 's3'), request);
   const progress = progressLine();
   const result = await runRekey(requestPage, progress.show).finally(progress.end);

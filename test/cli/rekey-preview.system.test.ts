@@ -153,6 +153,9 @@ test('with --yes, a thief is named and shut out', async () => {
   await createBucket('robbed', old);
   const thief = await createUser('thief', onBucket('robbed'), allow(USE, old));
   assert.deepEqual((await preview('robbed', next, { Prefix: 'other/' })).Losses, []);
+  // The default key stays if one object moves, so writers lose nothing.
+  const [loss] = (await preview('robbed', next, { Prefix: 'a', IsExact: true })).Losses;
+  assert.deepEqual(loss?.Uses, ['read']);
   assert.match(await run(`lockholm key rekey robbed --key ${next} --yes`), /user\/thief can no longer read/);
   assert.equal((await s3('GET', '/robbed/a', thief)).status, 403);
 });

@@ -15,8 +15,8 @@ import { lockholmCommand, quote } from '../api/command.ts';
 import { children, childText, s3 } from '../api/s3.ts';
 import { DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
-import { notify, warn } from '../components/notifications.tsx';
 import { Loading } from '../components/loaded.tsx';
+import { notify, warn } from '../components/notifications.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { KeyField } from '../keys/key-field.tsx';
 

@@ -16,11 +16,7 @@ type Options = TaskOptions & { readonly yes?: true | undefined };
  * Resolves with the preview if nothing gets worse, or the user agrees. Otherwise it rejects with a Failure.
  * `name` is the command's argument.
  */
-export async function confirmRekey(
-  name: string,
-  KeyId: string,
-  options: Options,
-): Promise<Preview> {
+export async function confirmRekey(name: string, KeyId: string, options: Options): Promise<Preview> {
   const input = previewRequest(name, KeyId);
   const api = await ApiClient.open(options);
   const preview = await api.call(lockholm, 'PreviewRekey', input).catch((error) => unchecked(KeyId, error));

@@ -75,7 +75,7 @@ export class Objects implements Holdings {
   async rekey(): Promise<void> {
     const old = this.#papersKey;
     this.#papersKey = await this.#encryptWith(this.papers, await this.#keys.createKey());
-    await this.#tenant.run(`key rekey ${this.papers} --key ${this.#papersKey}`);
+    await this.#tenant.run(`key rekey ${this.papers} --key ${this.#papersKey} --yes`);
     await this.#keys.deleteKey(old);
   }
 

@@ -23,6 +23,8 @@ export interface Scope {
   readonly prefix: string;
   /** Whether `prefix` is the whole name of one object. */
   readonly isExact: boolean;
+  /** Whether writers get the new key too: as the bucket's default, or because an upload in progress moves. */
+  readonly affectsWriters: boolean;
 }
 
 /** What protects objects: a KMS key, or the S3 root. */
@@ -85,7 +87,7 @@ export class AccessCheck {
   accessOf(node: PrincipalNode, { bucket, key }: Setting, isNew: boolean): Access {
     const callers = { ...node.callers, typicalValue: (each: Condition) => this.#typicalContext(each) };
     const access = new Map<Action, readonly string[]>();
-    for (const action of ACTIONS) {
+    for (const action of this.#scope.affectsWriters ? ACTIONS : needs.read) {
       const gate = action.startsWith('s3:')
         ? this.#bucketGate(bucket, action, key, isNew)
         : this.#keyGate(key, action, isNew);

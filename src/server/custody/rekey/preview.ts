@@ -1,7 +1,14 @@
 /** Answers what moving a bucket's objects to another key would change (docs/internals/decisions/rekey.md). */
 
 import type { PreviewRekeyRequest, PreviewRekeyResponse } from '../../../base/aws/shapes/lockholm.ts';
-import { type AccountId, isUniqueId, keyArn, parseAccountId, parseKeyId, rootArn } from '../../../base/ids.ts';
+import {
+  type AccountId,
+  isUniqueId,
+  keyArn,
+  parseAccountId,
+  parseKeyId,
+  rootArn,
+} from '../../../base/ids.ts';
 import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
 import { ANYBODY, customerKeysName } from '../../../custody/names.ts';
 import {
@@ -16,7 +23,7 @@ import { Directory } from '../../platform/auth/directory/directory.ts';
 import { CallerPermissions } from '../../platform/auth/permissions.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { currentMaterialIfAny } from '../../services/kms/index.ts';
-import { getBucket, isBucketName, type StoredBucket } from '../../services/s3/index.ts';
+import { getBucket, isBucketName, type StoredBucket, uploadTable } from '../../services/s3/index.ts';
 import { SubjectError } from '../collect/found-subject.ts';
 import { bucketGate, type Gate, keyGate } from '../collect/gates.ts';
 import { type KeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
@@ -50,7 +57,8 @@ export async function previewRekey(
   const { rows } = sources;
   const bucket = isBucketName(Bucket) ? await getBucket(rows, Bucket) : undefined;
   if (bucket === undefined) throw new SubjectError(`your account has no bucket ${Bucket}`);
-  const scope = { bucket, prefix, isExact };
+  const uploads = await rows.scan(uploadTable, `${bucket.id}/${prefix}`, { limit: 1 });
+  const scope = { bucket, prefix, isExact, affectsWriters: prefix === '' || uploads.length > 0 };
   const key = await findKey(rows, bucket, KeyId);
   const { arn, aliases, gate } = await protectionOf(rows, show, key.name, key);
   if (arn === undefined || gate === undefined) throw new SubjectError(`the key ${KeyId} was deleted`);

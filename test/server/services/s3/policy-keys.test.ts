@@ -110,6 +110,15 @@ test('a caller who may not use a key cannot tell whether its alias exists', asyn
   assert.match(await messageOf('probed', good.alias), /kms:GenerateDataKey/);
 });
 
+test('a caller who may not create a volume cannot tell whether an alias exists', async () => {
+  const Condition = { StringEquals: { 'ec2:KmsKeyId': old.arn } };
+  const user = await createUser('no-volumes', { ...allow('ec2:CreateVolume'), Condition });
+  for (const KmsKeyId of [good.alias, 'alias/missing']) {
+    const input = { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true, KmsKeyId };
+    assert.equal((await call('ec2:CreateVolume', input, user)).code, 'UnauthorizedOperation');
+  }
+});
+
 test('KMS still sees the alias by which an upload names its key', async () => {
   const Condition = { StringEquals: { 'kms:RequestAlias': good.alias } };
   const user = await createUser('by-alias', allow('s3:PutObject'), { ...allow('kms:*'), Condition });
