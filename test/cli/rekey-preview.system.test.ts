@@ -13,6 +13,7 @@ import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
+// Subjects: src/server/custody/rekey/ src/cli/rekey.ts src/cli/key/ src/base/aws/rekey.ts src/policy/
 await requirePrograms('python-clients', 'bash');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rekey-preview-'));
@@ -128,7 +129,7 @@ test('a pinned bucket moves by the printed steps, and its applications keep work
   await expectWorking('pinned', Object.values(users));
   assert.equal(await keyOf('/pinned/b'), next);
   assert.ok(!(await s3('GET', '/pinned?policy')).text.includes(old));
-  // The steps give nobody more than it had.
+  // The steps give no principal more than it had.
   const reads = [await s3('GET', '/pinned/a', narrow), await s3('GET', '/pinned/b', narrow)];
   assert.deepEqual(
     reads.map(({ status }) => status),
@@ -192,7 +193,7 @@ test('a key that outsiders can use makes the custody answer worse, and an equal 
   );
 });
 
-test('a caller who may not see the preview is asked, and can go on', async () => {
+test('a caller who may not see the preview is asked, and can continue', async () => {
   await createBucket('blind');
   const { credentials } = await createUser('mover', allow(['s3:*', 'kms:*']));
   const env = {

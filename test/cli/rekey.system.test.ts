@@ -284,7 +284,13 @@ test('a rekey stops when the rights on either key end, or those on the bucket', 
     [next, 'kms:GenerateDataKey'],
   ] as const) {
     await kms.putKeyPolicy({ KeyId, Policy: policyOf(allow, { ...all, Effect: 'Deny', Action }) });
-    await expectLeft(new RegExp(`Not re-encrypted: 1\\..*${Action}`), `${Bucket}/key`, '--key', next);
+    await expectLeft(
+      new RegExp(`Not re-encrypted: 1\\..*${Action}`),
+      `${Bucket}/key`,
+      '--key',
+      next,
+      '--yes',
+    );
     await kms.putKeyPolicy({ KeyId, Policy: policyOf(allow) });
   }
   await deny(Bucket, 's3:RekeyObjects');

@@ -54,6 +54,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'rate/',
     'suppose/',
     'ask/',
+    'rekey/',
     'theft/',
     'report/',
     'html/',

@@ -32,7 +32,7 @@ export interface Protection {
   /** Absent for the S3 root. */
   readonly arn?: string;
   readonly aliases: readonly string[];
-  /** Absent for the S3 root, and for a key of another account. All users of the bucket then count as its users. */
+  /** Absent for the S3 root and another account's key, which all users of the bucket are taken to have. */
   readonly gate?: Gate;
 }
 

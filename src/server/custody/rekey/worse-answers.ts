@@ -24,7 +24,7 @@ export interface KeyInUse {
 
 /**
  * Returns the parties whose level is worse under the new key than under one of the old keys. Each old key is
- * compared by itself, because the answer for a whole bucket is that of its worst object. Rejects with
+ * compared separately, because the answer for a whole bucket is that of its worst object. Rejects with
  * SubjectError or TooManyWays.
  */
 export async function worseAnswers(

@@ -6,7 +6,7 @@ import { PipelineCall } from './call.ts';
 import { toServiceError } from './errors.ts';
 import type { InternalRequest } from './pipeline-parts.ts';
 
-/** Returns what policies and the journal see of an internal call. `time` is in milliseconds since the epoch. */
+/** Returns what policies and the journal see of an internal call. `time` is in ms since the epoch. */
 export function internalFacts({ input: _, ...request }: InternalRequest, time: number) {
   // CloudTrail shows the calling service instead of an address and a user agent.
   const from = request.caller.invokedBy ?? request.bound.service.eventSource;

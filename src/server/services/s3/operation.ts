@@ -64,7 +64,7 @@ export interface S3Operation<Input = unknown> {
   lock?(input: Input): ObjectLock | undefined;
   /** The values of `s3:LocationConstraint`. */
   location?(input: Input, call: S3Call): ConditionValues;
-  /** The encryption that the request asks for, if it creates an object or an upload. See `S3Target.choice`. */
+  /** The requested encryption, if the request creates an object or an upload. See `S3Target.choice`. */
   asked?(input: Input): RequestedEncryption | undefined;
   /** The encryption requested in the body, expressed as the equivalent upload headers. */
   encryption?(input: Input): Readonly<Record<string, string>>;

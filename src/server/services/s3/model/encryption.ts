@@ -8,6 +8,7 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument, notImplemented } from '../errors.ts';
 import { customerKeyHeaders, hasCustomerKey } from './customer-key.ts';
+import type { EncryptionChoice, ObjectEncryption } from './encryption-choice.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from './names.ts';
 import { RequestedKey } from './requested-key.ts';
 import type { BucketEncryption, ObjectRow, StoredBucket } from './rows.ts';
@@ -28,11 +29,6 @@ export const encryptionHeaders: SupportedHeaders = {
   ...customerKeyHeaders,
 };
 
-/** `SSE-C` means encryption under a customer-provided key. */
-export type ObjectEncryption =
-  | BucketEncryption
-  | { readonly algorithm: 'SSE-C'; readonly bucketKey?: boolean };
-
 type Context = Readonly<Record<string, string>>;
 
 /** The encryption that a request asks for. */
@@ -42,14 +38,6 @@ export interface RequestedEncryption {
   readonly context?: Context;
   /** Absent if the bucket's default applies. */
   readonly bucketKey?: boolean;
-}
-
-/** How new content is encrypted. */
-export interface EncryptionChoice {
-  readonly encryption: ObjectEncryption;
-  readonly context: Context | undefined;
-  /** Present if a request writes under a KMS key. */
-  readonly requestedKey?: RequestedKey | undefined;
 }
 
 /** Returns the requested encryption of the object `key`, falling back on the bucket's default. */

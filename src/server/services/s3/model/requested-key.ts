@@ -23,7 +23,7 @@ export class RequestedKey {
   /** What policies see. It stays undefined unless one of them tests the key, or the key has been used. */
   #seen: Promise<string> | undefined;
 
-  /** `isOmitted` means that the name is a default. `resolve` returns the ARN if the caller may use the key. */
+  /** `isOmitted` means that the name is a default. `resolve` finds its ARN, if the caller may use it. */
   constructor(name: string, isOmitted: boolean, resolve: () => Promise<string | undefined>) {
     this.#name = name;
     this.#isOmitted = isOmitted;

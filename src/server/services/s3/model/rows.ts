@@ -87,7 +87,7 @@ export interface BucketRow extends WrappedBucketKeys {
   readonly ownership?: Ownership | null;
   /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
   readonly lock?: BucketLock;
-  /** The last pass of a rekey that began: see rekey/overtaken-write.ts. `keyArn` is the key that it moves to. */
+  /** The last pass of a rekey that began (rekey/overtaken-write.ts). `keyArn` is its new key. */
   readonly lastRekey?: { readonly id: string; readonly prefix: string; readonly keyArn?: string };
 }
 

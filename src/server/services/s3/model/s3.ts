@@ -16,7 +16,7 @@ import type { ObjectKeys } from '../envelope/object-keys.ts';
 import type { PartList } from '../envelope/part-list.ts';
 import type { EarlyReply } from './early-reply.ts';
 import type { S3Action } from './effects.ts';
-import type { EncryptionChoice } from './encryption.ts';
+import type { EncryptionChoice } from './encryption-choice.ts';
 import type { ObjectName } from './names.ts';
 import type { ObjectReads } from './object-reads.ts';
 import type { StoredBucket } from './rows.ts';
@@ -49,7 +49,7 @@ export interface S3 {
     toArns(policy: string): Promise<string>;
   };
   readonly keys: ObjectKeys;
-  /** Returns the ARN of the key that `key` names, or undefined unless the caller may get data keys from it. */
+  /** Returns the ARN of the named key, or undefined unless the caller may get data keys from it. */
   findKeyArn(call: S3Call, key: string, context: EncryptionContext): Promise<string | undefined>;
   readonly content: ContentStore;
   /** Recently read part lists, by bucket, key and generation. */

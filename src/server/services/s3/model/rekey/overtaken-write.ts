@@ -10,7 +10,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
-import { contextOf, type EncryptionChoice } from '../encryption.ts';
+import { contextOf } from '../encryption.ts';
+import type { EncryptionChoice } from '../encryption-choice.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';

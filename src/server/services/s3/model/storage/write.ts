@@ -24,14 +24,8 @@ import { endStream, startStream } from '../../envelope/sealed-file.ts';
 import { innerSize, sealInner } from '../../envelope/two-layers.ts';
 import { type BodyChecks, checkDigests, digestsFor } from '../checks.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
-import {
-  checkKmsSignature,
-  contextOf,
-  type EncryptionChoice,
-  MANAGED_KEY,
-  type ObjectEncryption,
-  usesBucketKey,
-} from '../encryption.ts';
+import { checkKmsSignature, contextOf, MANAGED_KEY, usesBucketKey } from '../encryption.ts';
+import type { EncryptionChoice, ObjectEncryption } from '../encryption-choice.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../names.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
