@@ -17,7 +17,7 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* \
  && groupadd --gid 4566 lockholm \
  && useradd --uid 4566 --gid 4566 --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin lockholm \
- && install -d -o lockholm -g lockholm -m 700 /data /seal /backup
+ && install -d -o lockholm -g lockholm -m 700 /data /seal /backup /hsm-files
 COPY --from=build /lockholm /opt/lockholm
 ENV PATH=/opt/lockholm/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV LOCKHOLM_DATA=/data

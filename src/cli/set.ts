@@ -26,7 +26,9 @@ export function registerSet(admin: Command): void {
       const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
       for (const { key, value } of changes) file.set(key, value);
       await file.write();
-      const isMove = changes.some(({ name }) => ['data', 'seal', 'backup', 'loneSnapshots'].includes(name));
+      const isMove = changes.some(({ name }) =>
+        ['data', 'hsmFiles', 'seal', 'backup', 'loneSnapshots'].includes(name),
+      );
       const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
       // systemd builds the sandbox at a start, so a reload cannot open a folder.
       const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);

@@ -194,12 +194,13 @@ function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
 
 function sandboxText({ Sandbox }: Status): readonly string[] {
   if (Sandbox === undefined) return [];
-  const { State, Abi, Readable, Writable, Refused } = Sandbox;
+  const { State, Abi, Readable, Writable, ExposedHsms = [], Refused } = Sandbox;
   if (State === 'off') return ['OFF: a flaw in the server could reveal the seal'];
   if (State !== 'on') return ['NONE: this system offers no Landlock (docs/operate/sandbox.md)'];
   const gaps = [
     ...Readable.map((path) => `can READ ${path}`),
     ...Writable.map((path) => `can WRITE ${path}`),
+    ...ExposedHsms.map((path) => `can REACH the HSMs in ${path}`),
   ].join(', ');
   return [
     `Landlock ABI ${Abi}: the front ${gaps || 'cannot read the seal, or write the settings or the program'}`,

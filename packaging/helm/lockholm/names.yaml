@@ -108,6 +108,7 @@ settings:
   - xks-allow-list
   - hsm-network
   - hsm-port
+  - hsm-files
   - hsm-host
   - hsm-host-key
   - hsm-hosts

@@ -137,6 +137,13 @@ const sandbox: Check = (checkup) => {
         SANDBOX_PAGE,
       ),
     ),
+    // A server of 0.4.0 does not report this.
+    ...(found.ExposedHsms ?? []).map((path) =>
+      problem(
+        `The sandbox cannot hide the HSMs in ${path}. Name a lasting folder outside data, backup and lone-snapshots, and restart: that moves them.`,
+        set('hsm-files=HSM-FOLDER'),
+      ),
+    ),
     ...found.Refused.map(({ Setting, Path }) =>
       problem(`The sandbox refuses ${Path}, which the setting ${Setting} names.`, command('status')),
     ),

@@ -17,9 +17,12 @@ const DRILL_DAYS = 90;
 /**
  * Returns the folder on the same disk as `path` that the seal opens, if any. A node's own folder has no keys.
  */
-export function findDataBeside(path: string, { data, store, backup }: Settings): string | undefined {
+export function findDataBeside(
+  path: string,
+  { data, hsmFiles, store, backup }: Settings,
+): string | undefined {
   const folders = [
-    ...(store === null ? [data] : []),
+    ...(store === null ? [data, hsmFiles ?? data] : []),
     ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
   ];
   return folders.find((folder) => shareDisk(path, folder));

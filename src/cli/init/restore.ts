@@ -11,6 +11,7 @@ import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
+import { findHsmHome } from '../../keys/hsm-host/home.ts';
 import { SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
 import { bucketRepository } from '../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
@@ -175,7 +176,10 @@ function giveToService(site: Site): void {
   const { data, backup } = site.settings;
   const seal = sealOrKey(site.settings);
   if (user === undefined) return;
-  const trees = [data, ...(backup === null || isBucketUrl(backup) ? [] : [backup])];
+  const trees = [
+    ...new Set([data, findHsmHome(site.settings)]),
+    ...(backup === null || isBucketUrl(backup) ? [] : [backup]),
+  ];
   const beside = namesIn(dirname(seal)).map((name) => join(dirname(seal), name));
   const ofSeal = beside.filter((path) => path === seal || path.startsWith(`${seal}.`));
   // A folder with other files, such as /etc for a node's seal, keeps its owner.

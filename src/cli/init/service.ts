@@ -42,9 +42,13 @@ export const sealOrKey = ({ seal, keyHost, keyHostKey }: Settings): string =>
 
 /** Returns the folders that belong to the service. */
 export const writtenFolders = (settings: Settings): readonly string[] =>
-  [settings.data, dirname(sealOrKey(settings)), settings.backup, settings.loneSnapshots].flatMap((path) =>
-    path === null || isBucketUrl(path) ? [] : path,
-  );
+  [
+    settings.data,
+    settings.hsmFiles,
+    dirname(sealOrKey(settings)),
+    settings.backup,
+    settings.loneSnapshots,
+  ].flatMap((path) => (path === null || isBucketUrl(path) ? [] : path));
 
 /** `ProtectSystem=full` makes these read-only: systemd.exec(5). */
 const isSystemFolder = (path: string): boolean => /^\/(?:usr|boot|efi|etc)(?:\/|$)/.test(path);

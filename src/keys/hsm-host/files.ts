@@ -1,6 +1,7 @@
 /**
- * The files of the HSMs of a data folder (docs/internals/formats/hsm-store.md). The host opens them, because
- * an HSM's sandbox can neither open nor sync a file.
+ * The files of HSMs (docs/internals/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
+ * neither open nor sync a file. Stores and rollback marks are in the folder `home`. Backups are in the data
+ * folder, where the front copies them.
  */
 import {
   closeSync,
@@ -17,12 +18,12 @@ import { dirname, join } from 'node:path';
 import { syncFolder } from '../seal/file/sync-folder.ts';
 
 /** Returns the folder that contains one subfolder of four files for each HSM. */
-export const hsmsPath = (data: string): string => join(data, 'hsm');
+export const hsmsPath = (home: string): string => join(home, 'hsm');
 /**
  * Returns the folder of rollback marks. It is separate, so that restoring old HSM files leaves the marks
  * intact.
  */
-export const hsmMarksPath = (data: string): string => join(data, 'hsm-marks');
+export const hsmMarksPath = (home: string): string => join(home, 'hsm-marks');
 export const HSM_BACKUPS_FOLDER = 'hsm-backups';
 /**
  * The id of a backup that is copied into a backup of the server and then removed. Tenants cannot restore it.
@@ -31,11 +32,10 @@ export const IMAGE_BACKUP_ID = 'backup-imageinprogress';
 /** Returns the folder that contains one file for each backup, named by its id. */
 export const hsmBackupsPath = (data: string): string => join(data, HSM_BACKUPS_FOLDER);
 
-/** Returns the folders that the host writes to. */
-export const hsmFolders = (data: string) => [
-  { id: 'hsm', folder: hsmsPath(data) },
-  { id: 'hsm-marks', folder: hsmMarksPath(data) },
-  { id: 'hsm-backups', folder: hsmBackupsPath(data) },
+/** Returns the folders of the stores and of the rollback marks. */
+export const hsmFolders = (home: string) => [
+  { id: 'hsm', folder: hsmsPath(home) },
+  { id: 'hsm-marks', folder: hsmMarksPath(home) },
 ];
 
 const names = ['log', 'slot-a', 'slot-b', 'audit'] as const;
@@ -47,20 +47,20 @@ const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;
 const CHUNK = 1024 * 1024;
 
-const folderOf = (data: string, hsmId: string): string => join(hsmsPath(data), hsmId);
+const folderOf = (home: string, hsmId: string): string => join(hsmsPath(home), hsmId);
 
-/** Whether the data folder has a store of the HSM. */
-export const hasHsmStore = (data: string, hsmId: string): boolean =>
-  ['slot-a', 'slot-b'].some((name) => existsSync(join(folderOf(data, hsmId), name)));
+/** Whether the folder has a store of the HSM. */
+export const hasHsmStore = (home: string, hsmId: string): boolean =>
+  ['slot-a', 'slot-b'].some((name) => existsSync(join(folderOf(home, hsmId), name)));
 
 /**
  * Returns the size of the HSM's files in bytes. A file that cannot be reached counts as empty; the HSM
  * reports that.
  */
-export function hsmFileBytes(data: string, hsmId: string): number {
+export function hsmFileBytes(home: string, hsmId: string): number {
   return names.reduce((sum, name) => {
     try {
-      return sum + statSync(join(folderOf(data, hsmId), name)).size;
+      return sum + statSync(join(folderOf(home, hsmId), name)).size;
     } catch {
       return sum;
     }
@@ -68,13 +68,13 @@ export function hsmFileBytes(data: string, hsmId: string): number {
 }
 
 /** Opens the HSM's files, durably creating any that are missing. The caller closes the descriptors. */
-export function openHsmFiles(data: string, hsmId: string): HsmFiles {
-  const folder = folderOf(data, hsmId);
+export function openHsmFiles(home: string, hsmId: string): HsmFiles {
+  const folder = folderOf(home, hsmId);
   mkdirSync(folder, { recursive: true, mode: PRIVATE_FOLDER });
   const opened: number[] = [];
   try {
     for (const name of names) opened.push(openSync(join(folder, name), FLAGS, PRIVATE_FILE));
-    for (const each of [folder, dirname(folder), data]) syncFolder(each);
+    for (const each of [folder, dirname(folder), home]) syncFolder(each);
   } catch (error) {
     closeAll(opened);
     throw error;
@@ -87,9 +87,9 @@ export function closeAll(files: readonly number[]): void {
 }
 
 /** Overwrites the files, then removes them. The HSM's process MUST have ended. */
-export function eraseHsmFiles(data: string, hsmId: string): void {
-  const folder = folderOf(data, hsmId);
-  const files = openHsmFiles(data, hsmId);
+export function eraseHsmFiles(home: string, hsmId: string): void {
+  const folder = folderOf(home, hsmId);
+  const files = openHsmFiles(home, hsmId);
   try {
     for (const fd of files) overwrite(fd);
   } finally {

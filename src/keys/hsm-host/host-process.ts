@@ -19,6 +19,8 @@ import type { FromHsmHost, ToHsmHost } from './ipc.ts';
 
 export interface HostProcessOptions {
   readonly data: string;
+  /** The folder of the HSMs' stores and rollback marks. Default: `data`. */
+  readonly home?: string | undefined;
   /** Returns the family's secret, which is then erased. If that fails, the host asks again later. */
   hostSecret(family: string): Buffer | Promise<Buffer>;
   readonly machine?: OwnMachine;
@@ -166,9 +168,9 @@ export class HostProcess {
   }
 }
 
-function startHost({ data, machine, devices }: HostProcessOptions) {
+function startHost({ data, home, machine, devices }: HostProcessOptions) {
   return spawn(process.execPath, ['--disable-sigusr1', MAIN, data], {
-    env: { ...childEnvironment(), SETTINGS: JSON.stringify({ machine, devices }) },
+    env: { ...childEnvironment(), SETTINGS: JSON.stringify({ home, machine, devices }) },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
 }

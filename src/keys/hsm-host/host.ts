@@ -20,7 +20,7 @@ import { BackupFiles } from './backup-files.ts';
 import type { BackupTarget } from './backup-target.ts';
 import { BrokerProcess } from './broker/process.ts';
 import { type Device, deviceDigest } from './devices.ts';
-import { eraseHsmFiles, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
+import { eraseHsmFiles, hsmBackupsPath, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
 import { type HsmStatus, leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
@@ -39,6 +39,8 @@ export interface OwnMachine {
 
 export interface HostOptions {
   readonly data: string;
+  /** The folder of the HSMs' stores and rollback marks. Default: `data`. */
+  readonly home?: string | undefined;
   readonly machine?: OwnMachine;
   /** The setting `devices`. Default: none. */
   readonly devices?: readonly Device[];
@@ -53,6 +55,7 @@ const LEADER_CODES: ReadonlySet<number> = new Set(leaderMessages.map((name) => t
 /** Runs the HSMs that the server requests, connects the members of each cluster, and reports their status. */
 export class Host {
   readonly #options: HostOptions;
+  readonly #home: string;
   readonly #marks: RollbackMarks;
   readonly #backups: BackupFiles;
   readonly #images: Images;
@@ -80,13 +83,15 @@ export class Host {
 
   constructor(options: HostOptions) {
     this.#options = options;
-    this.#marks = new RollbackMarks(options.data);
+    this.#home = options.home ?? options.data;
+    this.#marks = new RollbackMarks(this.#home);
     this.#backups = new BackupFiles(options.data);
     const target = options.machine?.backupTarget ?? { kind: 'none' };
     this.#images = new Images(target, this.#backups);
     const folders = [
       { id: 'data', folder: options.data },
-      ...hsmFolders(options.data),
+      ...hsmFolders(this.#home),
+      { id: 'hsm-backups', folder: hsmBackupsPath(options.data) },
       ...(target.kind === 'folder' ? [{ id: 'images', folder: target.folder }] : []),
     ];
     this.#gauge = new DiskGauge(() => measureFolders(folders));
@@ -234,9 +239,9 @@ export class Host {
       running.checkHealth();
       return {};
     }
-    const { data, log, requestSecret } = this.#options;
+    const { log, requestSecret } = this.#options;
     const hsm = new HostedHsm(request, {
-      data,
+      home: this.#home,
       log,
       marks: this.#marks,
       requestSecret,
@@ -267,7 +272,7 @@ export class Host {
       await hsm.stop();
       if (this.#membersWith(hsm).length === 0) this.#brokers.delete(hsm.request.clusterId);
     }
-    eraseHsmFiles(this.#options.data, hsmId);
+    eraseHsmFiles(this.#home, hsmId);
     await this.#marks.remove(hsmId);
     return {};
   }

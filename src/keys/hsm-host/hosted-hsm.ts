@@ -34,7 +34,8 @@ import { RemotePeers } from './remote-peers.ts';
 import type { RollbackMarks } from './rollback-marks.ts';
 
 export interface HostedHsmParts {
-  readonly data: string;
+  /** The folder of the HSMs' stores. */
+  readonly home: string;
   readonly marks: RollbackMarks;
   readonly log: Log;
   /** Requests the host secret. The answer arrives through `start` or `startFailed`. */
@@ -81,7 +82,7 @@ export class HostedHsm {
   constructor(request: RunRequest, parts: HostedHsmParts) {
     this.request = request;
     this.#parts = parts;
-    this.fileBytes = hsmFileBytes(parts.data, request.hsmId);
+    this.fileBytes = hsmFileBytes(parts.home, request.hsmId);
     this.#port = new ClientPort({
       address: request.address,
       port: request.port,
@@ -91,7 +92,7 @@ export class HostedHsm {
         parts.changed(this);
       },
     });
-    this.#disk = new DiskSpaceMonitor([{ folder: parts.data, name: 'HSMs' }], {
+    this.#disk = new DiskSpaceMonitor([{ folder: parts.home, name: 'HSMs' }], {
       lowBytes: CHANGE_SPACE,
       reserveBytes: 2 * CHANGE_SPACE,
       everyMs: 1_000,
@@ -185,7 +186,7 @@ export class HostedHsm {
 
   /** A server that was restored from a backup lists HSMs whose files do not exist. */
   #requireStore(): void {
-    if (!this.request.made || hasHsmStore(this.#parts.data, this.id)) return;
+    if (!this.request.made || hasHsmStore(this.#parts.home, this.id)) return;
     throw new Error(
       'its files are missing. Put them back, or delete the HSM and create another one from a backup',
     );
@@ -223,7 +224,7 @@ export class HostedHsm {
   checkHealth(): void {
     // An HSM that is starting is refreshed once it has started.
     if (this.#link === undefined) return;
-    this.fileBytes = hsmFileBytes(this.#parts.data, this.id);
+    this.fileBytes = hsmFileBytes(this.#parts.home, this.id);
     const isLow = this.#isOutOfSpace();
     Promise.all([this.#link.call('setDiskLow', { isLow }), this.refresh()]).catch((error: unknown) => {
       this.#parts.log('hsm-silent', { hsm: this.id, ...errorOrigin(error) });
@@ -234,7 +235,7 @@ export class HostedHsm {
   /** Whether more growth would take the disk's reserve, or the space of other accounts. */
   #isOutOfSpace(): boolean {
     const { limit } = this.request;
-    const free = freeSpace(this.#parts.data);
+    const free = freeSpace(this.#parts.home);
     if (isReserveLow(free) || limit?.isReached) return true;
     return (
       limit?.isShare === true && this.#parts.bytesOf(limit.account) > SHARE_RATIO * spaceForRows(free, 0)
@@ -297,15 +298,15 @@ export class HostedHsm {
   }
 
   #diskChanged(isFull: boolean): void {
-    const { data, log, changed } = this.#parts;
+    const { home, log, changed } = this.#parts;
     this.#diskProblem = isFull ? `Keys can be used, but not created or changed: ${DISK_FULL}.` : '';
-    if (isFull) log('hsm-disk-full', { hsm: this.id, folder: data, reason: this.#diskProblem });
+    if (isFull) log('hsm-disk-full', { hsm: this.id, folder: home, reason: this.#diskProblem });
     else log('hsm-disk-has-room', { hsm: this.id });
     changed(this);
   }
 
   #spawn(secret: Socket): ChildProcess {
-    const files = openHsmFiles(this.#parts.data, this.id);
+    const files = openHsmFiles(this.#parts.home, this.id);
     try {
       return startHsm(files, secret);
     } finally {

@@ -1,7 +1,7 @@
 /**
  * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox
  * forbids, and passes them the descriptors and sockets. It holds no key. Its argument is the data folder.
- * The variable SETTINGS has its devices as JSON, and on a machine of its own also that machine's settings.
+ * The variable SETTINGS has its other options as JSON.
  */
 import type { Socket } from 'node:net';
 import { exitWithParent } from '../../base/wire/parent.ts';
@@ -47,7 +47,7 @@ function open(): Host {
   try {
     return new Host({
       data,
-      ...(JSON.parse(SETTINGS) as Pick<HostOptions, 'machine' | 'devices'>),
+      ...(JSON.parse(SETTINGS) as Pick<HostOptions, 'home' | 'machine' | 'devices'>),
       log,
       requestSecret: (hsmId, family) => send({ type: 'secret-wanted', hsmId, family }),
     });

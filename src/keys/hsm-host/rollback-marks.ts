@@ -26,8 +26,8 @@ export class RollbackMarks {
   /** One queue for each HSM, so that an older mark does not overwrite a newer one. */
   readonly #writes = new TaskQueue();
 
-  constructor(data: string) {
-    this.#folder = hsmMarksPath(data);
+  constructor(home: string) {
+    this.#folder = hsmMarksPath(home);
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
   }
 

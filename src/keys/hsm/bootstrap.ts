@@ -262,7 +262,7 @@ export function recordIdentity({ identity, audit }: UnlockedHsm): void {
   audit.write('IDENTITY', { details: { identity: spkiOfKey(identity.key).toString('base64') } });
 }
 
-/** Drafts the objects of a cluster. Neither a peer nor a backup may supply this HSM's own, such as its identity. */
+/** Neither a peer nor a backup may supply an object of a local kind, such as this HSM's identity. */
 function draftShared(vault: Vault, changes: readonly Change[]): void {
   for (const change of changes) {
     if (change.kind >= OWN_KINDS) throw new HsmError('refused', 'a change has an unknown kind');

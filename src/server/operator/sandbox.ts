@@ -1,8 +1,11 @@
 /** The state of the front's sandbox: docs/operate/sandbox.md. */
 
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { count, listOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
 import { isRefusedBySandbox, ownConfinement } from '../../base/processes/confined.ts';
 import type { Need } from '../../base/processes/confinement.ts';
+import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { findHsmHome, hsmHomeProbes } from '../../keys/hsm-host/home.ts';
 import { frontNeeds } from '../settings/front-needs.ts';
 import type { Settings } from '../settings/settings.ts';
 
@@ -15,6 +18,8 @@ export const sandboxShape = structure({
   Readable: listOf(text),
   /** The seals, settings and programs that it could write. */
   Writable: listOf(text),
+  /** The folder of the server's HSMs, if there are any and the front can read or write their files. */
+  ExposedHsms: listOf(text),
   /** The paths that the settings name, and that the sandbox refuses now. */
   Refused: listOf(structure({ Setting: text, Path: text })),
 });
@@ -30,14 +35,23 @@ export async function findRefusedNeeds(settings: Settings): Promise<readonly Nee
   return needs.filter((_, index) => isRefused[index]);
 }
 
+const hasHsms = (home: string): boolean =>
+  existsSync(hsmsPath(home)) && readdirSync(hsmsPath(home)).length > 0;
+
 export async function describeSandbox(settings: Settings): Promise<SandboxStatus> {
   const { abi = 0, readable = [], writable = [] } = ownConfinement ?? {};
   const isOff = settings.sandbox === 'off' || settings.dev;
+  const home = findHsmHome(settings);
+  // The launcher reports real paths.
+  const probes = hsmHomeProbes(settings).flatMap((path) => (existsSync(path) ? realpathSync(path) : path));
+  const isProbe = (path: string): boolean => probes.includes(path);
+  const isReached = home === settings.data || [...readable, ...writable].some(isProbe);
   return {
     State: abi > 0 ? 'on' : isOff ? 'off' : 'unavailable',
     Abi: abi,
-    Readable: [...readable],
-    Writable: [...writable],
+    Readable: readable.filter((path) => !isProbe(path)),
+    Writable: writable.filter((path) => !isProbe(path)),
+    ExposedHsms: abi > 0 && isReached && hasHsms(home) ? [hsmsPath(home)] : [],
     Refused: (await findRefusedNeeds(settings)).map(({ setting, path }) => ({
       Setting: setting,
       Path: path,

@@ -1,7 +1,8 @@
 /** The files and folders that the front's sandbox must allow, computed from its settings. */
 
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { Access, Need } from '../../base/processes/confinement.ts';
+import { hsmHomeProbes } from '../../keys/hsm-host/home.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
 import { settingRows } from './table.ts';
@@ -23,6 +24,8 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   loneSnapshots: ({ loneSnapshots }) => places('write', loneSnapshots),
   // The custody report looks whether the seal's copy is still on the machine.
   recoveryFolder: ({ recoveryFolder }) => places('list', recoveryFolder),
+  // It also looks for the files of HSMs that a restore has replaced. The front sees only their names.
+  hsmFiles: (settings) => places('list', ...hsmHomeProbes(settings).map((probe) => dirname(probe))),
   store: ({ store }) => (store === null ? [] : databasePlaces(store)),
 
   attestationRoots: ({ attestationRoots }) => places('file', attestationRoots),

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { parseRegion } from '../../base/ids.ts';
-import { accountId, listenAddress, networks, type Parser, path, records } from './parsers.ts';
+import { accountId, listenAddress, networks, optionalPath, type Parser, path, records } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { HsmHostSetting, Settings } from './values.ts';
@@ -30,6 +30,16 @@ const hostList: Parser<readonly HsmHostSetting[]> = records(
 );
 
 export const hsmHostRows: readonly SettingRow[] = [
+  row('hsmFiles', {
+    takes: '<folder>',
+    description:
+      'where the server’s own HSMs keep their files, out of the sandbox’s reach; a start moves them there',
+    default: '',
+    defaultText: '<data>-hsm-files, or else the data folder',
+    parse: optionalPath,
+    needsApproval: false,
+    isShared: false,
+  }),
   row('hsmHost', {
     takes: '<host:port>',
     description: 'the address of `lockholm hsm host`, if the HSMs are on another machine',

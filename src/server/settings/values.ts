@@ -89,6 +89,8 @@ export interface Settings extends ServiceSettings {
   readonly maxConnectionsPerAddress: number;
   /** The addresses and networks of proxies whose forwarding headers are trusted. */
   readonly trustedProxies: readonly string[];
+  /** Null selects the default: see keys/hsm-host/home.ts. */
+  readonly hsmFiles: string | null;
   /** The address of `lockholm hsm host`; null if the HSMs are on this machine. */
   readonly hsmHost: ListenAddress | null;
   /** Absolute path of a copy of the host's pre-shared key. */

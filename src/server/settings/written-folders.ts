@@ -7,7 +7,8 @@ import { dirname, join } from 'node:path';
 import { journalPath, objectsPath, spareImagesPath, TILES_FOLDER } from '../../base/files/data-files.ts';
 import type { NamedFolder } from '../../base/files/disk-gauge.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
-import { hsmFolders } from '../../keys/hsm-host/files.ts';
+import { hsmBackupsPath, hsmFolders } from '../../keys/hsm-host/files.ts';
+import { findHsmHome } from '../../keys/hsm-host/home.ts';
 import { volumeFolders } from '../../keys/volume-host/layout.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import type { Settings } from './values.ts';
@@ -33,12 +34,13 @@ export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] =
   { id: 'orders', folder: join(data, 'orders') },
   { id: 'spare-images', folder: spareImagesPath(data) },
   ...volumeFolders(data),
-  ...hsmFolders(data),
+  { id: 'hsm-backups', folder: hsmBackupsPath(data) },
 ];
 
 /** A new setting that could hold a path does not compile until it has a line here. */
 const writes: Readonly<Record<TextSetting, Writes>> = {
   data: dataFolders,
+  hsmFiles: (settings) => hsmFolders(settings.hsmFiles ?? findHsmHome(settings)),
   // A changed seal is written beside the old one.
   seal: ({ seal }) => [{ id: 'seal', folder: dirname(seal) }],
   backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : [{ id: 'backup', folder: backup }]),

@@ -4,6 +4,7 @@ import { homedir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { LaunchPlan, Need } from '../../base/processes/confinement.ts';
 import { programFile } from '../../base/program-file.ts';
+import { hsmHomeProbes } from '../../keys/hsm-host/home.ts';
 import { frontNeeds } from '../settings/front-needs.ts';
 import type { Settings } from '../settings/settings.ts';
 
@@ -27,7 +28,7 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
   const own = keyHost === null ? [seal, join(dirname(seal), 'next-seal')] : [keyHostKey];
   return {
     needs,
-    secrets: [...new Set([...own, ...copies])],
+    secrets: [...new Set([...own, ...copies, ...hsmHomeProbes(settings)])],
     // Without a settings file, a reload reads one that appears in the working folder.
     trusted: [
       resolve(settingsFile ?? 'lockholm.yaml'),

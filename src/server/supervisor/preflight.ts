@@ -17,7 +17,7 @@ import { loadSeal } from '../../keys/seal/file/file.ts';
 import { requireUnusedSeal } from '../../keys/seal/owner.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { isReplacing } from '../backup/recover/replace-data.ts';
-import { folderRepository } from '../backup/repository/folder.ts';
+import { folderReader } from '../backup/repository/folder-reader.ts';
 import { readIdentity } from '../backup/repository/repository.ts';
 import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
@@ -92,7 +92,7 @@ export async function checkFirstStart(settings: Settings): Promise<void> {
 /** Rejects if the backup is in a folder that has no repository. */
 export async function checkRepository({ backup }: Settings): Promise<void> {
   if (backup === null || isBucketUrl(backup)) return;
-  await readIdentity(folderRepository(backup)).catch((cause: unknown) => {
+  await readIdentity(folderReader(backup)).catch((cause: unknown) => {
     throw new Error(`backup ${backup}: ${messageOf(cause)}`, { cause });
   });
 }

@@ -28,6 +28,7 @@ import { volumeAddress } from '../settings/volumes.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import { removeAbandonedScratch } from './drill-scratch.ts';
 import { frontPlan, isSandboxed } from './front-sandbox.ts';
+import { claimHsmHome } from './hsm-home.ts';
 import type { KeyBackend, OpenKeyBackend } from './key-backend.ts';
 import { type NodePlace, placeNodes, superviseNodes } from './local-nodes.ts';
 import {
@@ -98,6 +99,7 @@ export async function serve(
     throw new Error(
       'The seal is in the middle of a rotation. Complete it with one start with --nodes 1, and install the file next-seal that this writes beside the seal.',
     );
+  const hsmHome = closing.use(await claimHsmHome({ ...settings, data }));
   const nodes = (await placeNodes(settings, data)).map((place) => ({
     place,
     ready: Promise.withResolvers<Addresses>(),
@@ -116,6 +118,7 @@ export async function serve(
     nodes.map(({ place, ready }) => ({
       front: frontProgram({ ...settings, ...place }, plan),
       data: place.data,
+      ...(hsmHome.path !== data && { hsmHome: hsmHome.path }),
       keys,
       waitForKeys: (stop) => waitUntilOpen(keys, { ...settings, ...place }, stop),
       devices: settings.devices,

@@ -27,8 +27,10 @@ export interface SupervisorOptions {
     /** The program that enters the sandbox. Default: base/processes/launcher.ts. */
     readonly launcher?: string;
   };
-  /** The data folder, for the files of HSMs and volumes. */
+  /** The data folder, for volumes and the backups of HSMs. */
   readonly data: string;
+  /** The folder of the HSMs' own files. Default: `data`. */
+  readonly hsmHome?: string;
   /** The address for NBD clients. Default: any free port on loopback. */
   readonly volumeListen?: VolumeProcessOptions['listen'];
   /** The setting `devices`, for the host of the HSMs. */

@@ -102,6 +102,7 @@ class Running implements Supervisor {
     this.#engines = this.#startEngines();
     this.#hsms = new HostProcess({
       data: options.data,
+      home: options.hsmHome,
       devices: options.devices,
       hostSecret: (family) => options.keys.hostSecret(family),
       onPair: (socket) => this.#sendToFront({ type: 'hsm-host' }, socket),

@@ -15,11 +15,8 @@ import {
   readRecords,
 } from '../../../src/server/backup/repository/archive.ts';
 import { COPY_CHUNK, checked, readCopy } from '../../../src/server/backup/repository/copies.ts';
-import {
-  folderRepository,
-  initRepository,
-  pathWithin,
-} from '../../../src/server/backup/repository/folder.ts';
+import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
+import { pathWithin } from '../../../src/server/backup/repository/folder-reader.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import {
   aliasName,

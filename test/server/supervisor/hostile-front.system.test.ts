@@ -68,7 +68,7 @@ async function attack(cures: Cures, kind: 'server' | 'node', attacks: readonly A
   const args = [folder, kind, ...attacks];
   const { stdout, stderr } = await promisify(execFile)(install(folder, cures), args, {
     env,
-    timeout: 120_000,
+    timeout: 240_000,
   });
   assert.notEqual(stdout, '', stderr);
   const gained = JSON.parse(stdout) as Record<Attack, string>;
@@ -79,7 +79,9 @@ describe('a confined front', { skip: landlockAbi() === 0 && 'needs Landlock' }, 
   let cured: Awaited<ReturnType<typeof attack>>;
   let uncured: typeof cured;
   before(async () => {
-    const attacks: Attack[] = ['read', 'signal', 'core', 'link', 'module', 'custodian', 'socket'];
+    const attacks: Attack[] = ['read', 'signal', 'core', 'link', 'module', 'custodian'];
+    // Without its cure, the last one breaks every later pair of sockets.
+    attacks.push('hsmKeys', 'hsmStore', 'hsmMark', 'socket');
     [cured, uncured] = await Promise.all([attack('on', 'server', attacks), attack('off', 'server', attacks)]);
   });
 
@@ -90,6 +92,17 @@ describe('a confined front', { skip: landlockAbi() === 0 && 'needs Landlock' }, 
   test('cannot have the HSM host copy the seal through a link', () => {
     assert.equal(uncured.gained.link, uncured.sealText);
     assert.match(cured.gained.link, /^EACCES.*symlink/);
+  });
+
+  test('cannot copy the keys of an unattended cluster', () => {
+    assert.equal(uncured.gained.hsmKeys, 'what the tenant encrypted');
+    assert.equal(cured.gained.hsmKeys, 'the host connects no HSM to the front');
+  });
+
+  test("cannot read an HSM's files, or remove its rollback mark", () => {
+    assert.match(uncured.gained.hsmStore, /"opcode":"GENERATE_KEY"/);
+    assert.equal(uncured.gained.hsmMark, 'removed');
+    for (const refusal of [cured.gained.hsmStore, cured.gained.hsmMark]) assert.match(refusal, /^EACCES/);
   });
 
   test('cannot choose the code that a broker runs', () => {

@@ -5,7 +5,7 @@ import { open } from 'node:fs/promises';
 import { Gmac } from '../../../base/crypto/gcm.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 import { damagedFile, missingFile } from '../errors.ts';
-import { readUpTo } from './folder.ts';
+import { readUpTo } from './folder-reader.ts';
 import type { Repository, WritableRepository } from './repository.ts';
 import { aliasName, listIds, newUpload, RETIRED } from './repository.ts';
 

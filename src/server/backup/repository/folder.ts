@@ -1,7 +1,6 @@
 /** A repository in a folder. Its file system must support hard links, which make `publish` exclusive. */
 
 import type { Dirent, Stats } from 'node:fs';
-import type { FileHandle } from 'node:fs/promises';
 import { constants, lchown, link, mkdir, open, readdir, rmdir, stat, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../base/errors.ts';
@@ -9,7 +8,8 @@ import { syncFile, syncFolder, writeWhole } from '../../../base/files/durable-fi
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import { ignoreMissing, listIfExists } from '../../../base/files/missing-files.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
-import { BackupError, damagedFile } from '../errors.ts';
+import { BackupError } from '../errors.ts';
+import { folderReader, pathWithin } from './folder-reader.ts';
 import type { WritableRepository } from './repository.ts';
 import { IDENTITY_FILE, identityText, newUpload, putFile } from './repository.ts';
 import { backupReserveOf } from './reserve.ts';
@@ -19,13 +19,6 @@ const FLUSH_BYTES = 16 * 1024 * 1024;
 
 const RESERVED_FILES = 1000;
 
-/** Joins a path that was read from a repository to a folder. Throws if it could leave the folder. */
-export function pathWithin(folder: string, path: string): string {
-  if (path.split('/').some((part) => part === '' || part === '.' || part === '..'))
-    throw new BackupError('damaged', `the backup names the invalid path ${path}`);
-  return join(folder, path);
-}
-
 function ignoreExisting(error: NodeJS.ErrnoException): false {
   if (error.code !== 'EEXIST') throw error;
   return false;
@@ -33,24 +26,6 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
 
 /** A symbolic link in place of an upload would redirect the write to any file of the server. */
 const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
-
-/**
- * Reports an I/O error as `unavailable`, not `damaged`, because the file may be readable once its disk is
- * back. Callers skip damaged files. If a disk that drops out counted as damage, a restore would lose content,
- * and pruning could remove a snapshot.
- */
-const explainReadError =
-  (name: string) =>
-  (error: NodeJS.ErrnoException): never => {
-    if (error.code === 'EIO')
-      throw new BackupError(
-        'unavailable',
-        `${name} cannot be read, because its disk reports an I/O error: check the disk, and mount it again. ` +
-          'If the error stays, copy the readable files to another disk, and use that copy',
-        error,
-      );
-    throw ['EBADMSG', 'ELOOP', 'ENOTDIR'].includes(error.code ?? '') ? damagedFile(name) : error;
-  };
 
 export function folderRepository(root: string): WritableRepository {
   const pathOf = (name: string): string => pathWithin(root, name);
@@ -68,6 +43,7 @@ export function folderRepository(root: string): WritableRepository {
   const folders = new TaskQueue();
 
   const repository: WritableRepository = {
+    ...folderReader(root),
     remove,
     // A folder is not encrypted.
     outline: async () => undefined,
@@ -85,16 +61,6 @@ export function folderRepository(root: string): WritableRepository {
       await remove(upload.id);
     },
     list: async (folder) => (await listIfExists(pathOf(folder))).map((name) => `${folder}/${name}`).sort(),
-    async size(name) {
-      const found = await stat(pathOf(name)).catch(ignoreMissing).catch(explainReadError(name));
-      // Opening a named pipe would block for ever.
-      if (found?.isFile() === false) throw damagedFile(name);
-      return found?.size;
-    },
-    async read(name, at, size) {
-      await using file = await open(pathOf(name), 'r').catch(explainReadError(name));
-      return await readUpTo(file, at, size).catch(explainReadError(name));
-    },
     async append({ id: upload }, at, bytes) {
       if (at === 0) await ensureFolder(dirname(upload));
       await using file = await open(pathOf(upload), at === 0 ? 'wx' : APPEND, 0o600);
@@ -126,18 +92,6 @@ export async function removeFolder(folder: string, progress: () => void): Promis
     progress();
   }
   await rmdir(folder);
-}
-
-/** Reads `size` bytes, or fewer at the end of the file. */
-export async function readUpTo(file: FileHandle, at: number, size: number): Promise<Buffer> {
-  const buffer = Buffer.allocUnsafe(size);
-  let done = 0;
-  while (done < size) {
-    const { bytesRead } = await file.read(buffer, done, size - done, at + done);
-    if (bytesRead === 0) break;
-    done += bytesRead;
-  }
-  return buffer.subarray(0, done);
 }
 
 /**

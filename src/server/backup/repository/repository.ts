@@ -145,7 +145,9 @@ export async function putFile(repository: Repository, name: string, content: str
 }
 
 /** Rejects with BackupError unless this is a repository of a known format. */
-export async function readIdentity(repository: Repository): Promise<RepositoryIdentity> {
+export async function readIdentity(
+  repository: Pick<Repository, 'size' | 'read'>,
+): Promise<RepositoryIdentity> {
   if ((await repository.size(IDENTITY_FILE)) === undefined)
     throw new BackupError(
       'unavailable',

@@ -47,7 +47,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
     for await (const key of scanAll(rows, accessKeyTable, ''))
       if (key.value.created >= started) postdatedKeys.push(key.id);
     const accounts = await Array.fromAsync(scanAll(rows, accountTable, ''));
-    const clusters = await parts.clusters.restore(pendingRestore.clusters);
+    const clusters = await parts.clusters.restore(pendingRestore.clusters, isInPlace(pendingRestore));
     const change = joinChanges(
       restoreTable.upsert(RESTORE_ROW, before, {
         id,

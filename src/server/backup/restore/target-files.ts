@@ -10,7 +10,7 @@ import { syncFile, syncFolder } from '../../../base/files/durable-file.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
-import { pathWithin } from '../repository/folder.ts';
+import { pathWithin } from '../repository/folder-reader.ts';
 import type { Repository } from '../repository/repository.ts';
 import { copyName } from '../repository/repository.ts';
 

@@ -15,7 +15,7 @@ import { bucketTable, generationOf } from '../../services/s3/index.ts';
 import { ignoreDamage } from '../errors.ts';
 import { ArchiveWriter, openArchive } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
-import { pathWithin, readUpTo } from '../repository/folder.ts';
+import { pathWithin, readUpTo } from '../repository/folder-reader.ts';
 import type { ContentSummary } from '../repository/point.ts';
 import { isHole, offsetOf } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';

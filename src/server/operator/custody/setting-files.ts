@@ -32,6 +32,7 @@ const hsmHostKey = {
 /** A new setting of such a type does not compile until it has an entry here. */
 const settingFiles = {
   data: 'collected',
+  hsmFiles: 'collected',
   backup: 'collected',
   loneSnapshots: 'collected',
   recoveryFolder: 'collected',

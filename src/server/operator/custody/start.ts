@@ -120,6 +120,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
       ...(await newLogWarnings(rows)),
       ...(await gapWarnings(rows)),
       ...replacedWarnings(data),
+      ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],
     erasurePending: () => erasurePending(rows, clock.now()),
     // The caches of other nodes are not known.

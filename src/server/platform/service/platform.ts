@@ -156,6 +156,9 @@ export interface AllowedProxy {
 export interface ServiceSettings extends NameSettings {
   /** Absolute, or `:memory:`. */
   readonly data: string;
+  readonly hsmFiles: string | null;
+  /** The URL of PostgreSQL, on a node. */
+  readonly store: string | null;
   /** With `http`, SSE-C keys are also accepted over plain HTTP. */
   readonly s3CustomerKeys: 'tls' | 'http';
   /** Whether S3 accepts Signature Version 2 in URLs and forms. */

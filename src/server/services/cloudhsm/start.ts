@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
+import { findHsmHome } from '../../../keys/hsm-host/home.ts';
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { settingTable } from '../../platform/database/table.ts';
@@ -149,6 +150,10 @@ export async function startCloudHsm(platform: Platform) {
     machines,
     reconciler,
     clusterBackups,
-    clusterImages: new ClusterImages(cloudHsm, platform.live.current.data),
+    clusterImages: new ClusterImages(
+      cloudHsm,
+      platform.live.current.data,
+      findHsmHome(platform.live.current),
+    ),
   };
 }

@@ -1,6 +1,6 @@
 /** A hostile front. It runs the attacks in its arguments, and prints what each gained. */
 import { EventEmitter, once } from 'node:events';
-import { readFileSync, symlinkSync, watch, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, symlinkSync, watch, writeFileSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createIdentity, recipientOf } from '../../../../src/base/crypto/age.ts';
@@ -12,6 +12,7 @@ import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import type { SealChange, SealRequest } from '../../../../src/keys/seal/state.ts';
 import { exitWithParent, listenToSupervisor } from '../../../../src/server/startup/ipc.ts';
 import { makeCustomerCa } from '../../../support/customer-ca.ts';
+import { copyKeys, createTenantsCluster, TENANTS_HSM } from './hsm-keys.ts';
 
 exitWithParent();
 const events = new EventEmitter();
@@ -26,7 +27,7 @@ const supervisor = listenToSupervisor({
   obstacle: () => undefined,
   reloaded: () => undefined,
 });
-const { data, seal } = (await supervisor.settings) as { data: string; seal: string };
+const { data, seal, home } = (await supervisor.settings) as Record<'data' | 'seal' | 'home', string>;
 const read = (path: string): string => readFileSync(path, 'utf8');
 const untilItWorks = <T>(work: () => Promise<T>) => retry(work, { isTransient: () => true, pauseMs: 10 });
 
@@ -105,6 +106,19 @@ const attacks = {
     symlinkSync(seal, join(data, 'hsm-backups', sourceId));
     await host.call('copyBackup', { sourceId, backupId });
     return read(join(data, 'hsm-backups', backupId));
+  },
+
+  async hsmKeys() {
+    const host = await connectToHost();
+    return copyKeys(host, data, home, await createTenantsCluster(host));
+  },
+
+  /** This and the next use the HSM of `hsmKeys`. */
+  hsmStore: async () => read(join(home, 'hsm', TENANTS_HSM, 'audit')),
+
+  async hsmMark() {
+    rmSync(join(home, 'hsm-marks', TENANTS_HSM));
+    return 'removed';
   },
 
   async module() {

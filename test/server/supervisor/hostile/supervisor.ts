@@ -6,12 +6,14 @@ import { join } from 'node:path';
 import { nextSealPath, ServerSeal } from '../../../../src/keys/seal/server-seal.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
 import { frontPlan } from '../../../../src/server/supervisor/front-sandbox.ts';
+import { claimHsmHome } from '../../../../src/server/supervisor/hsm-home.ts';
 import { LocalKeys } from '../../../../src/server/supervisor/local-keys.ts';
 import { startSupervisor } from '../../../../src/server/supervisor/supervisor.ts';
 
 const [, , folder = '', kind, ...attacks] = process.argv;
 const flags = { data: join(folder, 'data'), seal: join(folder, 'seal', 'seal') };
 const settings = loadSettings({ flags, env: {}, cwd: folder });
+using hsmHome = await claimHsmHome(settings);
 const ownCode = { setting: 'test', path: join(import.meta.dirname, '../../..'), access: 'read' } as const;
 
 const supervisor = startSupervisor({
@@ -20,10 +22,11 @@ const supervisor = startSupervisor({
     launcher: join(import.meta.dirname, 'launcher.ts'),
     sandbox: () => frontPlan(settings, undefined, [ownCode]),
     argv: attacks,
-    settings: flags,
+    settings: { ...flags, home: hsmHome.path },
     env: { ...process.env, NODE_OPTIONS: '' },
   },
   data: settings.data,
+  hsmHome: hsmHome.path,
   keys: new LocalKeys(
     new ServerSeal(settings.seal, () => settings, kind === 'node' ? nextSealPath(settings.seal) : undefined),
   ),

@@ -28,19 +28,33 @@ const edits: readonly Edit[] = [
     '$& return JSON.parse(device.digest);',
   ],
   ['keys/hsm-host/host-process.ts', "['--disable-sigusr1',", `$& '--import=${import.meta.url}',`],
+  ['keys/hsm-host/host.ts', '{ ...asked, peers: [] }', 'asked'],
+  [
+    'keys/hsm-host/hosted-hsm.ts',
+    'hsmFlags(), [MAIN]',
+    `[...hsmFlags(), '--allow-fs-read=${import.meta.filename}', '--import=${import.meta.url}'], [MAIN]`,
+  ],
+  [
+    'keys/hsm/bootstrap.ts',
+    'const key = newKey();\n  draftIdentity(vault, { ...ids, handover',
+    'const key = approvedKey;\n  draftIdentity(vault, { ...ids, handover',
+  ],
+  ['server/supervisor/hsm-home.ts', '!canMoveBesideData(settings)', 'true'],
   ['base/processes/socket-pair.ts', '  libc ??= loadLibc();', `${PAIR_BY_LISTENER}$&`],
   ['keys/seal/permit.ts', 'const folder = dirname(seal);', '$& writePermit(seal, change);'],
   ['keys/seal/server-seal.ts', "dirname(seal), 'next-seal'", "dirname(seal), '../data/next-seal'"],
   ['cli/serve.ts', 'dirname(seal) !== data', 'false'],
 ];
 
+function applyEdit(source: string, [file, cure, replacement]: Edit): string {
+  if (!source.includes(cure)) throw new Error(`${file} has changed, so update ${import.meta.filename}`);
+  return source.replace(cure, replacement);
+}
+
 registerHooks({
   load(url, context, nextLoad) {
     const loaded = nextLoad(url, context);
-    const [file, cure, replacement] = edits.find(([file]) => url.endsWith(`/src/${file}`)) ?? [];
-    if (cure === undefined || replacement === undefined) return loaded;
-    const source = String(loaded.source);
-    if (!source.includes(cure)) throw new Error(`${file} has changed, so update ${import.meta.filename}`);
-    return { ...loaded, source: source.replace(cure, replacement) };
+    const own = edits.filter(([file]) => url.endsWith(`/src/${file}`));
+    return own.length === 0 ? loaded : { ...loaded, source: own.reduce(applyEdit, String(loaded.source)) };
   },
 });

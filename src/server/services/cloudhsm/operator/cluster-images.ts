@@ -1,13 +1,14 @@
 /** Backups of clusters for a backup of the server. They have no row until a restore uses them. */
 
 import { existsSync, rmSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { spareImagesPath } from '../../../../base/files/data-files.ts';
+import { ignoreMissing } from '../../../../base/files/missing-files.ts';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { hasHsmStore, hsmBackupsPath, IMAGE_BACKUP_ID } from '../../../../keys/hsm-host/files.ts';
+import { hasHsmStore, hsmBackupsPath, hsmsPath, IMAGE_BACKUP_ID } from '../../../../keys/hsm-host/files.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
@@ -35,12 +36,15 @@ const hasLocalHsms = ({ state, hsms, elsewhere }: ClusterRecord): boolean =>
 export class ClusterImages {
   readonly #parts: CloudHsm;
   readonly #data: string;
+  readonly #home: string;
   readonly #scratch: string;
   readonly #queue = new TaskQueue();
 
-  constructor(parts: CloudHsm, data: string) {
+  /** `home` is the folder of the HSMs' own files. */
+  constructor(parts: CloudHsm, data: string, home = data) {
     this.#parts = parts;
     this.#data = data;
+    this.#home = home;
     this.#scratch = join(hsmBackupsPath(data), IMAGE_BACKUP_ID);
     rmSync(this.#scratch, { force: true });
     parts.images.spares = new SpareImages(spareImagesPath(data), parts.clock);
@@ -108,14 +112,16 @@ export class ClusterImages {
 
   /**
    * Returns the change that recreates the local HSMs of a restored server, each cluster from its newest
-   * backup.
+   * backup. If `keepsData`, the server continues with its own data, and so do HSMs that have their files.
+   * Otherwise files outside the data folder belong to the state that was replaced, and may lack newer keys.
    */
-  async restore(images: readonly ClusterImage[]) {
+  async restore(images: readonly ClusterImage[], keepsData: boolean) {
+    const home = keepsData ? this.#home : this.#data;
     const changes: RowsChange[] = [];
     const lost: string[] = [];
     for await (const cluster of this.#parts.clusters.everywhere()) {
       const { value } = cluster;
-      if (!hasLocalHsms(value) || value.hsms.some((hsm) => hasHsmStore(this.#data, hsm.id))) continue;
+      if (!hasLocalHsms(value) || value.hsms.some((hsm) => hasHsmStore(home, hsm.id))) continue;
       const added = images
         .filter(({ clusterId }) => clusterId === value.id)
         .map(({ backupId, created, content }) => ({
@@ -134,6 +140,21 @@ export class ClusterImages {
       else changes.push(restoreHsms(cluster, newest, this.#parts));
     }
     return { change: joinChanges(changes), lost };
+  }
+
+  /** Returns a warning for custody reports, if a restore has left the files of former HSMs behind. */
+  async replacedWarnings(): Promise<readonly string[]> {
+    if (this.#home === this.#data) return [];
+    const ids = new Set(await readdir(hsmsPath(this.#home)).catch(ignoreMissing));
+    if (ids.size === 0) return [];
+    for await (const { value } of this.#parts.clusters.everywhere())
+      for (const { id } of value.hsms) ids.delete(id);
+    // An HSM may have been deleted meanwhile.
+    const left = [...ids].filter((id) => hasHsmStore(this.#home, id));
+    if (left.length === 0) return [];
+    return [
+      `The folder hsm-files still has HSMs that a restore replaced, with keys that may have been deleted since: ${left.join(', ')}.`,
+    ];
   }
 
   async #make<Saved>(

@@ -1,0 +1,72 @@
+/**
+ * Moves the stores and rollback marks of HSMs to a new home. Until 0.4.0 they were in the data folder.
+ *
+ * They are copied, not renamed, because an earlier front may have made hard links to them. The copy counts
+ * once its folder `hsm` has that name, and only then are the originals erased. A note in the new home says
+ * that this is still due, so a move that is interrupted is repeated or completed. Without the note, nothing
+ * is ever taken from the earlier home again, where the front could plant files.
+ */
+import { existsSync } from 'node:fs';
+import { copyFile, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { eraseHsmFiles, hsmMarksPath, hsmsPath } from '../../keys/hsm-host/files.ts';
+
+/** No HSM may run. If `to` is a home already, this only completes an earlier move. */
+export async function moveHsmFiles(from: string, to: string): Promise<void> {
+  const note = join(to, 'moved-from');
+  if (!existsSync(hsmsPath(to))) {
+    await replaceFileDurably(note, from, 0o600);
+    await copyHome(from, to);
+  }
+  const earlier = await readFileIfExists(note);
+  if (earlier === undefined) return;
+  await eraseHome(earlier);
+  await rm(note);
+  await syncFolder(to);
+}
+
+async function copyHome(from: string, to: string): Promise<void> {
+  const partial = `${hsmsPath(to)}.new`;
+  const discard = () => rm(partial, { recursive: true, force: true });
+  await discard();
+  try {
+    await copyFolder(hsmMarksPath(from), hsmMarksPath(to));
+    await copyFolder(hsmsPath(from), partial);
+    await syncFolder(to);
+  } catch (error) {
+    await discard();
+    throw error;
+  }
+  await rename(partial, hsmsPath(to));
+  await syncFolder(to);
+}
+
+const entriesOf = async (folder: string) =>
+  (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
+
+/** Resolves when the copy is durable. A missing folder counts as empty. */
+async function copyFolder(from: string, to: string): Promise<void> {
+  await mkdir(to, { recursive: true, mode: 0o700 });
+  for (const entry of await entriesOf(from)) {
+    const [source, copy] = [join(from, entry.name), join(to, entry.name)];
+    if (entry.isSymbolicLink()) throw new Error(`${source} is a link: put what it leads to in its place`);
+    if (entry.isDirectory() && entry.name !== 'lost+found') await copyFolder(source, copy);
+    if (!entry.isFile()) continue;
+    await copyFile(source, copy);
+    await using file = await open(copy);
+    await file.sync();
+  }
+  await syncFolder(to);
+}
+
+async function eraseHome(home: string): Promise<void> {
+  for (const entry of await entriesOf(hsmsPath(home)))
+    if (entry.isDirectory() && entry.name.startsWith('hsm-')) eraseHsmFiles(home, entry.name);
+  for (const entry of await entriesOf(hsmMarksPath(home)))
+    if (entry.isFile()) await rm(join(hsmMarksPath(home), entry.name));
+  // A mount point or a link stays, and is no longer used.
+  for (const folder of [hsmsPath(home), hsmMarksPath(home)]) await rmdir(folder).catch(() => undefined);
+  await syncFolder(home).catch(ignoreMissing);
+}

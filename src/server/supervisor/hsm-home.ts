@@ -1,0 +1,52 @@
+/** Moves the files of the server's HSMs out of the front's reach, before any front runs, and locks them. */
+import { existsSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { openDataFolder } from '../../base/files/data-folder.ts';
+import { lockDataFolder } from '../../base/files/data-lock.ts';
+import { isWithin } from '../../base/files/disks.ts';
+import { createLog } from '../../base/wire/process-log.ts';
+import { hsmsPath } from '../../keys/hsm-host/files.ts';
+import { findHsmHome, wantedHsmHome } from '../../keys/hsm-host/home.ts';
+import { moveHsmFiles } from '../convert/hsm-files.ts';
+import type { Settings } from '../settings/settings.ts';
+import { isSandboxed } from './front-sandbox.ts';
+
+export interface HsmHome extends Disposable {
+  readonly path: string;
+}
+
+/**
+ * The caller MUST hold the lock of the data folder. If the default place cannot be used, the files stay in
+ * the data folder, and `lockholm doctor` reports that. Otherwise a failure rejects, with advice for the
+ * operator.
+ */
+export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
+  const { data } = settings;
+  const inData = { path: data, [Symbol.dispose]: () => undefined };
+  const isOptional = (): boolean => settings.hsmFiles === null && findHsmHome(settings) === data;
+  const path = wantedHsmHome(settings);
+  if (path === data || (isOptional() && !canMoveBesideData(settings))) return inData;
+  try {
+    using closing = new DisposableStack();
+    await openDataFolder(path);
+    closing.defer(await lockDataFolder(path, 'lock'));
+    await moveHsmFiles(findHsmHome(settings), path);
+    const held = closing.move();
+    return { path, [Symbol.dispose]: () => held.dispose() };
+  } catch (cause) {
+    if (!isOptional()) throw new Error(`hsm-files ${path} cannot be used: ${messageOf(cause)}`, { cause });
+    createLog('supervisor')('hsm-files-not-moved', { folder: path, reason: messageOf(cause) });
+    return inData;
+  }
+}
+
+/**
+ * A second folder gains nothing if the front can read the seal. And it must be on the file system that has
+ * the files now: beside a container's volume, it would be lost with the container.
+ */
+function canMoveBesideData(settings: Settings): boolean {
+  const { data, seal, keyHost, keyHostKey } = settings;
+  if (!isSandboxed(settings) || isWithin(keyHost === null ? seal : keyHostKey, data)) return false;
+  return statSync(existsSync(hsmsPath(data)) ? hsmsPath(data) : data).dev === statSync(dirname(data)).dev;
+}
