@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { startKeyHost } from '../../test/support/key-host.ts';
 import type { Contender } from '../contenders/contender.ts';
 import { credentialsIn, lockholm, programIn } from '../contenders/lockholm.ts';
-import type { Input } from '../requests.ts';
+import type { Input, Target } from '../requests.ts';
 import type { Workbench } from '../workbench.ts';
 import { makeKey, makeWorkload } from '../workload.ts';
 import type { Group, Subject, Trial } from './group.ts';
@@ -33,15 +33,24 @@ async function prepare(contender: Contender, bench: Workbench, ...otherPids: num
 const SIGNING_KEYS = 1000;
 const KEY_SPEC = 'ECC_NIST_P256';
 
-async function signTrials(servers: readonly KmsSubject[], { options }: Workbench): Promise<readonly Trial[]> {
-  const signers = await Array.fromAsync(servers, async (server) => {
-    const inputs: Input[] = await Array.fromAsync({ length: SIGNING_KEYS }, async () => ({
-      KeyId: await makeKey(server.target, { KeySpec: KEY_SPEC, KeyUsage: 'SIGN_VERIFY' }),
-      Message: randomBytes(64).toString('base64'),
-      SigningAlgorithm: 'ECDSA_SHA_256',
-    }));
-    return { server, inputs };
+/** Creates the signing keys, 50 at a time, and returns a request for each. */
+async function signRequests(target: Target): Promise<readonly Input[]> {
+  const create = async (): Promise<Input> => ({
+    KeyId: await makeKey(target, { KeySpec: KEY_SPEC, KeyUsage: 'SIGN_VERIFY' }),
+    Message: randomBytes(64).toString('base64'),
+    SigningAlgorithm: 'ECDSA_SHA_256',
   });
+  const inputs: Input[] = [];
+  while (inputs.length < SIGNING_KEYS)
+    inputs.push(...(await Promise.all(Array.from({ length: 50 }, create))));
+  return inputs;
+}
+
+async function signTrials(servers: readonly KmsSubject[], { options }: Workbench): Promise<readonly Trial[]> {
+  const signers = await Array.fromAsync(servers, async (server) => ({
+    server,
+    inputs: await signRequests(server.target),
+  }));
   const subjectsWith = (keys: number, connections: number): readonly Subject[] =>
     signers.map(({ server, inputs }) => kmsSubject(server, 'Sign', inputs.slice(0, keys), connections));
   return [1, SIGNING_KEYS].flatMap((keys) =>
