@@ -74,7 +74,7 @@ const rules: readonly FixedRule[] = [
 
 /** Returns the rule that decides the request, if any. `callerArn` is empty for a caller without an ARN. */
 export const findFixedRule = (
-  { action, resource }: AccessRequest,
+  { action, resource }: Pick<AccessRequest, 'action' | 'resource'>,
   callerArn: string,
 ): FixedRule | undefined =>
   rules.find(

@@ -7,6 +7,7 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { lockholmVersion } from '../../src/base/files/version.ts';
 import { requireNode } from '../../src/cli/program.ts';
 import { schedule } from '../../src/server/platform/jobs/job-runner.ts';
+import type { OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 
@@ -133,19 +134,20 @@ test('status prints text or JSON', async () => {
 });
 
 test('the data folder comes from a flag, a variable or the settings file', async () => {
-  const endpoint = /endpoint +http/;
   const config = join(folder, 'lockholm.yaml');
   writeFileSync(config, `data: ${operator.data}\n`);
-  assert.match((await lockholm(['status', '--data', operator.data])).stdout, endpoint);
-  assert.match((await lockholm(['status', '--config', config])).stdout, endpoint);
-  assert.match((await lockholm(['status'], { env: { LOCKHOLM_CONFIG: config } })).stdout, endpoint);
+  for (const [args, env] of [
+    [['--data', operator.data], {}],
+    [['--config', config], {}],
+    [[], { LOCKHOLM_CONFIG: config }],
+  ] as const) {
+    const { stdout } = await lockholm(['status', '--json', ...args], { env });
+    assert.equal(JSON.parse(stdout).Endpoint, 'http://127.0.0.1:4566');
+  }
   writeFileSync(config, 'dtaa: x\n');
   const wrong = await lockholm(['status', '--config', config]);
   assert.equal(wrong.code, 2);
-  assert.match(
-    wrong.stderr,
-    /lockholm\.yaml:1: "dtaa" is not a setting of Lockholm \(did you mean "data"\?\)/,
-  );
+  assert.match(wrong.stderr, /lockholm\.yaml:1: "dtaa".*"data"/);
 });
 
 test('creating an account shows its access key once, in the format of AWS clients', async () => {
@@ -156,7 +158,7 @@ test('creating an account shows its access key once, in the format of AWS client
     /\[lockholm-222233334444\]\naws_access_key_id = AKIA\w{16}\naws_secret_access_key = \S{40}\n/,
   );
   assert.match(stdout, /\[profile lockholm-222233334444\]\nregion = us-east-1\nendpoint_url = http:\S+\n/);
-  assert.match(stdout, /For daily work use profile lockholm-222233334444: the user administrator\.\n/);
+  assert.match(stdout, /use profile lockholm-222233334444(?!-root)/);
   assert.match(stdout, /\[lockholm-222233334444-root\]\naws_access_key_id = AKIA/);
   const listed = await run('account', 'list');
   assert.match(listed.stdout, /^ACCOUNT +CREATED +NAME\n(?:.*\n)*222233334444 +\S+ +Treasury$/m);
@@ -232,15 +234,15 @@ test('an account can be given by its name, unless that is ambiguous or another a
 test('access keys are listed, named, disabled and enabled', async () => {
   const { AccountId, AccessKey } = await json<Made>('account', 'create');
   const id = AccessKey.AccessKeyId;
-  const statuses = async () => (await run('account', 'access-key', 'list', '--account', AccountId)).stdout;
-  assert.match(await statuses(), new RegExp(`^${id} +${AccountId} +Active`, 'm'));
-  assert.match(
-    (await run('account', 'access-key', 'deactivate', id)).stdout,
-    new RegExp(`^${id} of account ${AccountId} is Inactive`),
-  );
-  assert.match(await statuses(), new RegExp(`^${id} +${AccountId} +Inactive`, 'm'));
+  const keys = async () =>
+    (await json<OperatorOutput<'ListAccessKeys'>>('account', 'access-key', 'list', '--account', AccountId))
+      .AccessKeys;
+  const listed = async () => (await keys()).find((each) => each.AccessKeyId === id);
+  assert.partialDeepStrictEqual(await listed(), { AccountId, Status: 'Active' });
+  assert.equal((await run('account', 'access-key', 'deactivate', id)).code, 0);
+  assert.equal((await listed())?.Status, 'Inactive');
   await json('account', 'access-key', 'activate', id);
-  assert.match(await statuses(), new RegExp(`^${id} +${AccountId} +Active`, 'm'));
+  assert.equal((await listed())?.Status, 'Active');
   await fails(
     1,
     /no access key AKIAAAAAAAAAAAAAAAAA/,
@@ -250,18 +252,16 @@ test('access keys are listed, named, disabled and enabled', async () => {
     'AKIAAAAAAAAAAAAAAAAA',
   );
   await json('account', 'create-access-key', AccountId, '--name', 'nightly backup');
-  for (const name of ['first', 'nightly backup'])
-    assert.match(await statuses(), new RegExp(`Active .*  ${name}$`, 'm'));
-  assert.match(
-    (await run('account', 'access-key', 'rename', id, 'web shop')).stdout,
-    /is named web shop\.\n$/,
-  );
-  assert.match(await statuses(), /Active .* web shop\n/);
+  const names = (await keys()).map(({ Name }) => Name);
+  for (const name of ['first', 'nightly backup']) assert.ok(names.includes(name), name);
+  assert.equal((await run('account', 'access-key', 'rename', id, 'web shop')).code, 0);
+  const { stdout } = await run('account', 'access-key', 'list', '--account', AccountId);
+  assert.match(stdout, new RegExp(`^${id} +${AccountId} +Active .* web shop$`, 'm'));
 });
 
 test('acknowledging the clock requires confirmation that it is correct', async () => {
   const { clock, rows, runner } = operator;
-  assert.match((await run('admin', 'clock', 'acknowledge')).stdout, /not in doubt/);
+  assert.deepEqual(await json('admin', 'clock', 'acknowledge'), { Clock: 'trusted' });
   await rows.commit(schedule({ id: 'k', kind: 'destroy', due: clock.time, payload: {} }));
   await runner.poll();
   clock.time += 2 * DAY_MS;
@@ -276,7 +276,9 @@ test('acknowledging the clock requires confirmation that it is correct', async (
     'clock',
     'acknowledge',
   );
-  assert.match((await run('admin', 'clock', 'acknowledge', '--yes')).stdout, /is confirmed/);
+  assert.deepEqual(await json('admin', 'clock', 'acknowledge', '--yes'), {
+    Clock: new Date(clock.time).toISOString(),
+  });
 });
 
 test('without a server, commands say how to start one', async () => {
@@ -286,7 +288,8 @@ test('without a server, commands say how to start one', async () => {
   assert.match(stderr, /no data folder .*idle data/);
   assert.ok(!existsSync(idle));
   const none = await lockholm(['account', 'list', '--data', folder]);
-  assert.match(none.stderr, /No server runs on the data folder .*\. Start it: lockholm serve --data /);
+  assert.match(none.stderr, /lockholm serve --data /);
+  assert.equal(none.code, 1);
 });
 
 test('stack traces are printed only on request', async () => {

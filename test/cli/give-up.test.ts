@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { PassThrough, Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
+import type { Cluster, Hsm } from '../../src/base/aws/shapes/cloudhsmv2.ts';
 import { terminal } from '../../src/cli/hsm/prompt.ts';
 import { registerHsm } from '../../src/cli/hsm.ts';
 import { registerVolume } from '../../src/cli/volume.ts';
-import { assertRefused, scriptServer } from './scripted-server.ts';
+import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
-const lost = { HsmId: 'hsm-lost', State: 'DEGRADED' };
-const withCluster = (t: TestContext, changes: object = {}) =>
+const lost = { HsmId: 'hsm-lost', State: 'DEGRADED' } as const;
+const withCluster = (t: TestContext, changes: Cluster = {}) =>
   scriptServer(t, registerHsm, {
     DescribeClusters: { Clusters: [{ ClusterId: 'cluster-a', State: 'ACTIVE', Hsms: [lost], ...changes }] },
     GetHsmImage: { KeyIds: ['a', 'b'], NewerKeyIds: [] },
@@ -29,7 +30,7 @@ test('an HSM is erased only if the user types yes', async (t) => {
   assert.match((await typing('yes')).stdout, /hsm-lost was given up/);
 });
 
-const withOther = (State: string) => ({ Hsms: [lost, { HsmId: 'hsm-other', State }] });
+const withOther = (State: Hsm['State']) => ({ Hsms: [lost, { HsmId: 'hsm-other', State }] });
 for (const [what, changes, loss] of [
   ['was never activated', { State: 'UNINITIALIZED' }, /cluster-a has no keys yet/],
   ['has another HSM', withOther('ACTIVE'), /has its keys only in hsm-other\./],
@@ -46,7 +47,7 @@ test('an unknown HSM is not given up', async (t) => {
 
 test('a machine that is unknown or still answers is not given up', async (t) => {
   const { run } = scriptServer(t, registerHsm, {
-    ListHsmMachines: { Machines: [{ MachineId: 'machine_a', Connected: true }] },
+    ListHsmMachines: { Machines: [hsmMachine({ MachineId: 'machine_a', Connected: true })] },
   });
   assertRefused(await run('hsm', 'machine', 'give-up', 'machine_a', '--yes'), /answers, so it is not lost/);
   assertRefused(await run('hsm', 'machine', 'give-up', 'machine_b', '--yes'), /has no machine machine_b/);
@@ -58,9 +59,12 @@ for (const [register, words, preview, operation] of [
 ] as const)
   test(`${words[0]} give-up-host --request only writes a request, even with --yes`, async (t) => {
     const statement = { operation, input: {}, effects: [], notAfter: 'tomorrow' };
+    const drafted = { Request: JSON.stringify({ statement }), Needs: 'ben' };
     const { run, calls, openSocket } = scriptServer(t, register, {
-      [preview]: { Effects: [], Disks: [] },
-      [`Request${operation}`]: { Request: JSON.stringify({ statement }), Needs: 'ben' },
+      GiveUpHsmHost: { Effects: [] },
+      DescribeVolumeHost: { GivenUp: false, Effects: [], Disks: [] },
+      RequestGiveUpHsmHost: drafted,
+      RequestGiveUpVolumeHost: drafted,
     });
     await openSocket();
     const outcome = await run(...words, '--yes', '--request', 'file', '--by', 'ana', '--reason', 'fire');

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { decryptBytes } from '../../src/base/crypto/age.ts';
-import { chooseBackupTarget } from '../../src/cli/hsm/machine/backup-target.ts';
+import { type BackupOptions, chooseBackupTarget } from '../../src/cli/hsm/machine/backup-target.ts';
 import { readRecoveryKey } from '../../src/cli/hsm/recovery-key.ts';
 import { keysText, openNewestBackup } from '../../src/cli/key-store/newest-backup.ts';
 import type { ClusterSecrets } from '../../src/cli/key-store/secrets.ts';
@@ -91,9 +91,9 @@ test('a backup that is missing, damaged, or not opened by the secrets is refused
 
 test('a machine keeps its target unless another is named, and never replaces a recovery key', async (t) => {
   t.mock.method(console, 'error', () => undefined);
-  const stored = { kind: 'recovery-key', recipient: 'earlier' };
-  const host = { data: folder, hasHadHsms: true, backupTarget: stored };
-  const choose = (options: object) => chooseBackupTarget(options as never, host as never);
+  const stored = { kind: 'recovery-key', recipient: 'earlier' } as const;
+  const host = { data: folder, hostId: undefined, hasHadHsms: true, backupTarget: stored };
+  const choose = (options: BackupOptions) => chooseBackupTarget(options, host);
   assert.deepEqual(await choose({}), stored);
   assert.deepEqual(await choose({ recoveryKey: join(folder, 'moved-away') }), stored);
   assert.deepEqual(await choose({ recoveryKey: keyFile }), { ...stored, recipient: key.recipient });

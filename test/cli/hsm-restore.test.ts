@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import timers from 'node:timers/promises';
 import type { Command } from 'commander';
+import type { Cluster } from '../../src/base/aws/shapes/cloudhsmv2.ts';
+import type { HsmMachine } from '../../src/base/aws/shapes/lockholm.ts';
 import { decryptBytes, identitiesIn, recipientOf } from '../../src/base/crypto/age.ts';
 import { parseAccountId } from '../../src/base/ids.ts';
 import { ApiFailure } from '../../src/cli/api-client.ts';
@@ -16,7 +18,7 @@ import { tenantMachineId } from '../../src/keys/hsm-host/tenant-machine-id.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { replaceBuiltin } from '../support/replace-builtin.ts';
 import vectors from '../vectors/hsm-image.json' with { type: 'json' };
-import { assertRefused, scriptServer } from './scripted-server.ts';
+import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
 const { clusterId: ClusterId } = vectors;
 const account = parseAccountId('111122223333') ?? assert.fail();
@@ -24,28 +26,33 @@ const [identity = ''] = identitiesIn(vectors.recoveryKey);
 const Recipient = await recipientOf(identity);
 const Part = Buffer.from(vectors.image, 'base64');
 const backup = checkBackup(Buffer.from((await decryptBytes(identity, Part)) ?? []), vectors.unlockCode);
-const survivor = { HsmId: 'hsm-a', State: 'ACTIVE', AvailabilityZone: 'a', EniIp: '127.0.0.1' };
-const machine = {
+const survivor = { HsmId: 'hsm-a', State: 'ACTIVE', AvailabilityZone: 'a', EniIp: '127.0.0.1' } as const;
+const machine = hsmMachine({
   MachineId: 'other',
   Address: 'old.test',
-  Zones: [],
   AddedBy: `arn:aws:iam::${account}:root`,
-};
+});
 
 /** The command `host` has the steps of `hsm host --restore`, without a running host. */
 function register(program: Command): void {
   registerKeyStore(program);
   addRecoveryOptions(addRegistrationOptions(program.command('host'))).action(async (options) => {
     const folder = { data: 'data', hostId: 'own' };
-    const steps = await planMachineRestore({ ...options, data: 'data', restore: 'secrets' }, folder as never);
+    const steps = await planMachineRestore({ ...options, data: 'data', restore: 'secrets' }, folder);
     await steps.giveUp();
     await steps.restore('127.0.0.1');
   });
 }
 
-function setUp(t: TestContext, changes: object = {}, Machines: readonly object[] = []) {
+function setUp(t: TestContext, changes: Cluster = {}, Machines: readonly HsmMachine[] = []) {
   const Certificates = { ClusterCertificate: backup.clusterCertificate };
-  const cluster = { ClusterId, State: 'ACTIVE', SubnetMapping: { a: 'a', b: 'b' }, Certificates, ...changes };
+  const cluster: Cluster = {
+    ClusterId,
+    State: 'ACTIVE',
+    SubnetMapping: { a: 'a', b: 'b' },
+    Certificates,
+    ...changes,
+  };
   const image = { BackupId: 'backup-22222222222', Created: 0, Target: 'recovery-key', Recipient, Part };
   const server = scriptServer(t, register, {
     DescribeClusters: { Clusters: [cluster] },

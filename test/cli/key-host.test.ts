@@ -72,7 +72,15 @@ test('seal move keeps a seal that is being rotated, and continues once the seal 
 
 test('a change of the seal is not sent if its permit cannot be written', async (t) => {
   const { data, home, answers, calls, openSocket } = setUp(t);
-  answers.DescribeSeal = { Path: join(home, 'unmounted', 'seal') };
+  answers.DescribeSeal = {
+    Path: join(home, 'unmounted', 'seal'),
+    Sealed: false,
+    Generation: 1,
+    Rotating: false,
+    Slots: [],
+    RemovedSlots: [],
+    Retired: [],
+  };
   await openSocket();
   await assert.rejects(callOperator(data, 'RotateSeal', {}), /this command must write to \S+unmounted/);
   assert.deepEqual(calls, ['DescribeSeal']);
@@ -80,7 +88,12 @@ test('a change of the seal is not sent if its permit cannot be written', async (
 
 test('a rotation whose renewal is stuck warns that an old seal still opens new data', async (t) => {
   const { data, answers, calls, openSocket } = setUp(t);
-  answers.DescribeDomain = () => (calls.length === 1 ? { PendingRenewal: 'A host is down.' } : {});
+  answers.DescribeDomain = () => ({
+    Epoch: 1,
+    CurrentKey: 1,
+    Keys: [],
+    ...(calls.length === 1 && { PendingRenewal: 'A host is down.' }),
+  });
   await openSocket();
   t.mock.method(performance, 'now', () => calls.length * 3_600_000);
   await assert.rejects(waitForRenewal(data), /Do not rotate again.*opens some new data: A host is down/s);

@@ -7,13 +7,34 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import type { Command } from 'commander';
+import type * as cloudhsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
+import type * as kms from '../../src/base/aws/shapes/kms.ts';
+import type * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
+import type { Model, NameIn, OutputOf } from '../../src/base/aws/shapes/operation-model.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import { resolveDataFolders } from '../../src/cli/program.ts';
+import type { CutOff } from '../../src/server/key-host/operator.ts';
+import type { DraftedRequest } from '../../src/server/operator/custodians/gate.ts';
 import { placeOperatorSocket } from '../../src/server/operator/socket.ts';
+import type { OperatorName, OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
 import { inThisProcess, type Outcome } from '../support/command-line.ts';
 
+/** An operation without an output answers with an empty object. */
+type OutputsOf<M extends Model> = {
+  [Name in NameIn<M>]: undefined extends OutputOf<M, Name> ? Record<string, never> : OutputOf<M, Name>;
+};
+
+/** What the public APIs, the operator's socket and a key host's socket return, by operation. */
+type Outputs = OutputsOf<typeof kms> &
+  OutputsOf<typeof cloudhsm> &
+  OutputsOf<typeof lockholm> & { [Name in OperatorName]: OperatorOutput<Name> } & {
+    [Name in OperatorName as `Request${Name}`]: DraftedRequest;
+  } & { CutOff: CutOff };
+
 /** Each operation has an output, an error, or a function that returns one of them. */
-export type Answers = Record<string, object>;
+export type Answers = {
+  [Name in keyof Outputs]?: Outputs[Name] | Error | (() => Outputs[Name] | Error);
+};
 
 export function scriptServer(t: TestContext, register: (program: Command) => void, answers: Answers = {}) {
   const home = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-cli-')));
@@ -33,8 +54,9 @@ export function scriptServer(t: TestContext, register: (program: Command) => voi
   const calls: string[] = [];
   function answer(name: string): object {
     calls.push(name);
-    const found = answers[name] ?? new Error(`${name} was not expected.`);
-    return typeof found === 'function' ? found() : found;
+    const [, found] = Object.entries(answers).find(([each]) => each === name) ?? [];
+    if (!(name in answers)) return new Error(`${name} was not expected.`);
+    return typeof found === 'function' ? found() : (found ?? {});
   }
   t.mock.method(ApiClient.prototype, 'call', async (_model: unknown, name: string) => {
     const output = answer(name);
@@ -75,3 +97,16 @@ export function assertRefused({ code, stderr }: Outcome, message: RegExp, exitCo
   assert.match(stderr, message);
   assert.equal(code, exitCode);
 }
+
+/** Returns a tenant's machine that does not answer, as ListHsmMachines describes it. */
+export const hsmMachine = (given: Partial<lockholm.HsmMachine>): lockholm.HsmMachine => ({
+  MachineId: 'machine_a',
+  Address: 'a.test',
+  Port: 2223,
+  Zones: [],
+  AddedBy: 'arn:aws:iam::111122223333:root',
+  Added: 0,
+  OnServer: false,
+  Connected: false,
+  ...given,
+});

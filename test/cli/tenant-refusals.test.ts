@@ -2,19 +2,30 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import type { HsmMachine } from '../../src/base/aws/shapes/lockholm.ts';
 import { createIdentity, encryptToRecipient, recipientOf } from '../../src/base/crypto/age.ts';
 import { registerAccount } from '../../src/cli/account.ts';
 import { ApiFailure } from '../../src/cli/api-client.ts';
 import { registerCustody } from '../../src/cli/custody.ts';
 import { OWN_HARDWARE } from '../../src/custody/laws.ts';
-import { assertRefused, scriptServer } from './scripted-server.ts';
+import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
 const SECURE = ['account', 'secure', '--yes'];
 const DECLARE = ['custody', 'declare', '--endpoint-url', 'http://127.0.0.1:1'];
 const CREDENTIALS = '[default]\naws_access_key_id = OLD\naws_secret_access_key = old\n';
 const stolen = {
   SecureAccount: new ApiFailure(400, 'StolenCredentialException'),
-  GetCheckpoint: { Account: '111122223333' },
+  GetCheckpoint: {
+    Account: '111122223333',
+    Note: '',
+    LogKey: '',
+    Origin: '',
+    Size: 0,
+    Time: 0,
+    First: 0,
+    Witnesses: [],
+    Earlier: [],
+  },
 };
 
 test('a stolen key is not replaced if no file could store the new one', async (t) => {
@@ -60,11 +71,11 @@ test('a tenant cannot declare the law of a provider without naming one', async (
 });
 
 test('a provider is declared only for exactly one machine', async (t) => {
-  const Machines: object[] = [];
+  const Machines: HsmMachine[] = [];
   const { run } = scriptServer(t, registerCustody, { ListHsmMachines: { Machines }, DeclareHsmMachine: {} });
   const declare = (...more: string[]) => run(...DECLARE, '--provider', 'Hoster', ...more);
   assertRefused(await declare(), /The account has no HSM machine/, 2);
-  Machines.push({ MachineId: 'a', Address: 'a.test' }, { MachineId: 'b', Address: 'b.test' });
+  Machines.push(...['a', 'b'].map((id) => hsmMachine({ MachineId: id, Address: `${id}.test` })));
   assertRefused(await declare(), /with --machine: a \(a\.test\), b \(b\.test\)/, 2);
   assert.deepEqual(JSON.parse((await declare('--machine', 'b.test', '--json')).stdout), { MachineId: 'b' });
 });

@@ -45,7 +45,7 @@ import { NODES_DATABASE } from './one-server.ts';
 
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account');
 export const OTHER_ACCOUNT = assertDefined(parseAccountId('444455556666'), 'account');
-export const REGION = 'eu-central-1';
+export const REGION = assertDefined(parseRegion('eu-central-1'), 'Region');
 
 export const root = (account: AccountId): Caller => ({
   type: 'Root',

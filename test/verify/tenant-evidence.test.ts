@@ -24,6 +24,7 @@ import {
 } from '../../src/server/custody/report/signed.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';
 import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
+import { newCall } from '../support/calls.ts';
 import { signedBy } from '../support/custodians.ts';
 import {
   approvalBy,
@@ -188,10 +189,7 @@ test('a finding is refused if its entry would lose the signatures', async () => 
   const finding = { verdict: 'justified', note: '€'.repeat(1000) } as const;
   const Finding = JSON.stringify(signedBy({ statement: action.statement, finding, signatures: [] }, 'rae'));
   const operation = reviewAction({ rows: rows as never, sealedRules: () => 0 });
-  await assert.rejects(
-    async () => operation.run({ Finding }, { record: {} } as never, null),
-    /Shorten the note/,
-  );
+  await assert.rejects(async () => operation.run({ Finding }, newCall(), null), /Shorten the note/);
 });
 
 test('a forged approval fails the check, which names its entry', async () => {

@@ -129,7 +129,10 @@ export function withIncompletePoints(record: BackupRecord, from: number, to: num
 }
 
 /** Returns the record of a repository that was pruned up to a snapshot. */
-export function withoutPointsBefore({ incomplete, ...rest }: BackupRecord, kept: Point): BackupRecord {
+export function withoutPointsBefore(
+  { incomplete, ...rest }: BackupRecord,
+  kept: Pick<Point, 'number' | 'time' | 'domainKeys' | 'clusters' | 'staleClusters'>,
+): BackupRecord {
   const record: BackupRecord =
     incomplete && incomplete.to > kept.time
       ? withIncompletePoints(rest, Math.max(incomplete.from, kept.time), incomplete.to)

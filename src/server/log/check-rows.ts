@@ -26,6 +26,10 @@ const NEEDED_TO_ACCEPT = [
   actionTable,
 ];
 
+interface SavedFront extends Pick<StartContext, 'log'> {
+  readonly freshRows: { readonly log: Pick<FreshRows['log'], 'hasUnsavedChanges' | 'catchUp' | 'save'> };
+}
+
 interface CheckedFront extends StartContext {
   readonly freshRows: FreshRows;
   readonly leader: Leader;
@@ -111,7 +115,7 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedFront): vo
 }
 
 /** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
-export async function saveRowStates({ log, freshRows }: CheckedFront) {
+export async function saveRowStates({ log, freshRows }: SavedFront) {
   const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);
   await freshRows.log.catchUp().then(saveChanges).catch(notSaved(log));
 }

@@ -12,7 +12,10 @@ import { settingTable } from '../platform/database/table.ts';
  * A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked
  * one.
  */
-export const commitsForHosts = ({ gate }: Pick<PostgresStore, 'gate'>, rows: Rows): Commits => ({
+export const commitsForHosts = (
+  { gate }: { readonly gate: Pick<PostgresStore['gate'], 'lastLine' | 'lacks'> },
+  rows: Rows,
+): Commits => ({
   get lastLine() {
     return gate.lastLine;
   },

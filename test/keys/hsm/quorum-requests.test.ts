@@ -154,5 +154,5 @@ test('a quorum is not changed beside an outdated member, and a member that misse
 
 test('a client finds requests neither in other errors nor on an HSM of version 0.3.0', async () => {
   assert.equal(requestIdOf(new HsmError('refused', 'request 0123456789ab has expired')), undefined);
-  assert.deepEqual(await pendingRequests({ hasQuorums: false, call: assert.fail } as never), []);
+  assert.deepEqual(await pendingRequests({ hasQuorums: false, call: assert.fail }), []);
 });

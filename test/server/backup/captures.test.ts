@@ -5,6 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { JsonLog } from '../../../src/base/log.ts';
 import { BLOCK_SIZE } from '../../../src/keys/volume-host/layout.ts';
 import { openLocalVolumes } from '../../../src/keys/volume-host/local.ts';
 import { manifestIds } from '../../../src/keys/volume-host/manifests.ts';
@@ -37,7 +38,7 @@ test('a capture is not removed if another node completes it while the removal wa
     sha256: '',
   };
   const mayRemove = () => rows.commit(captureTable.insert(completed, capture)).then(() => true);
-  const log = { warn: assert.fail } as unknown as CapturesParts['log'];
+  const log = new JsonLog('warn', assert.fail);
   await new Captures({ data, rows, clock, log, host, signal: new AbortController().signal, mayRemove }).drop(
     [],
   );

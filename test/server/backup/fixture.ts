@@ -12,6 +12,7 @@ import { folderRepository, initRepository } from '../../../src/server/backup/rep
 import { guardRemovals, type UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
+import type { ContinuousParts } from '../../../src/server/backup/write/continuous.ts';
 import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { PointWriter } from '../../../src/server/backup/write/point-writer.ts';
 import { Pruner } from '../../../src/server/backup/write/prune.ts';
@@ -21,6 +22,7 @@ import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../../src/server/platform/database/table.ts';
+import { silentLog } from '../../support/calls.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../../support/journal.ts';
 import { event, NODE, temporaryFolder } from '../platform/audit/sample.ts';
 import { row } from '../platform/database/fixtures.ts';
@@ -130,3 +132,16 @@ export async function setUp(t: TestContext) {
     },
   };
 }
+
+/** The parts of a continuous backup on a healthy server, except for its source and its repository. */
+export const usualParts: Omit<ContinuousParts, 'source' | 'path'> = {
+  log: silentLog,
+  days: () => 7,
+  guard: { check: async () => undefined },
+  continues: () => undefined,
+  beforeCut: () => async () => undefined,
+  behind: () => undefined,
+  isDiskNearlyFull: () => false,
+  isClosed: () => false,
+  captureEveryMs: () => 300_000,
+};

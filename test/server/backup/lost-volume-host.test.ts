@@ -1,51 +1,63 @@
 /** Giving up a volume host that does not answer, on a node without a repository. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { giveUpVolumeHost } from '../../../src/server/backup/operations/give-up-volume-host.ts';
 import { fillReplacementHosts } from '../../../src/server/backup/volumes/replacement-host.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { admitHost, findHost } from '../../../src/server/services/ec2/host-record.ts';
+import { newCall, silentLog, soleTerm, US_EAST } from '../../support/calls.ts';
+import { openJournal } from '../../support/journal.ts';
 import { overwriteRow } from '../../support/rows.ts';
-import { failWith, ignore, memoryRows } from './in-memory.ts';
+import { temporaryFolder, temporaryRows } from '../platform/database/temporary.ts';
+import { failWith, ignore } from './in-memory.ts';
 
-function setUp(isDrill = false) {
-  const rows = memoryRows();
+async function setUp(t: TestContext, isDrill = false) {
+  const rows = await temporaryRows(t);
+  const folder = await temporaryFolder();
+  const journal = await openJournal(folder.path, { node: 'test', clock: Date, isLazy: true });
+  t.after(() => journal.close().then(folder.remove));
   const volumeHost = { machine: 'volumes', call: failWith(new Error('lost')) };
-  const operation = giveUpVolumeHost({ rows, volumeHost, suspension: { isDrill: () => isDrill } } as never);
+  const operation = giveUpVolumeHost({ rows, volumeHost, suspension: { isDrill: () => isDrill } });
   const events = {
     clock: Date,
-    region: 'us-east-1',
+    region: US_EAST,
     encodeEvent: createEncoder('test'),
-    journal: { append: ignore },
+    journal,
   };
   return {
     rows,
     admit: (id: string) => admitHost(rows, id, 'volumes'),
-    giveUp: async () => operation.run({}, { time: 1, commit: rows.commit } as never, null),
+    giveUp: async () => operation.run({}, newCall({ commit: (change) => rows.commit(change) }), null),
     fill: (id: string) =>
       new Promise((resolve) => {
-        const prepareWith = (prepare: (id: string) => Promise<void>) => resolve(prepare(id));
         const lead = fillReplacementHosts({
           rows,
           events,
-          log: { info: ignore },
-          volumeHost: { prepareWith },
-        } as never);
-        lead({ run: (work: () => unknown) => work() } as never);
+          log: silentLog,
+          place: undefined,
+          volumeHost: {
+            problem: undefined,
+            prepareWith(prepare) {
+              resolve(prepare(id, volumeHost));
+              return ignore;
+            },
+          },
+        });
+        lead(soleTerm);
       }),
   };
 }
 
-test('neither a drill nor a server that never had a volume host can give one up', async () => {
-  const drill = setUp(true);
+test('neither a drill nor a server that never had a volume host can give one up', async (t) => {
+  const drill = await setUp(t, true);
   await drill.admit('lost');
   await assert.rejects(drill.giveUp(), /Promote this server first/);
-  await assert.rejects(setUp().giveUp(), /never used a separate volume host/);
+  await assert.rejects((await setUp(t)).giveUp(), /never used a separate volume host/);
 });
 
-test('giving up a host can be repeated, and the next is admitted after it was filled', async () => {
-  const { rows, admit, giveUp, fill } = setUp();
+test('giving up a host can be repeated, and the next is admitted after it was filled', async (t) => {
+  const { rows, admit, giveUp, fill } = await setUp(t);
   await admit('lost');
   await giveUp();
   await giveUp();
@@ -55,8 +67,8 @@ test('giving up a host can be repeated, and the next is admitted after it was fi
   await admit('new');
 });
 
-test('a leader without the repository does not write off the volumes that are in it', async () => {
-  const { rows, admit, giveUp, fill } = setUp();
+test('a leader without the repository does not write off the volumes that are in it', async (t) => {
+  const { rows, admit, giveUp, fill } = await setUp(t);
   await admit('lost');
   await giveUp();
   await overwriteRow(rows, 'volume-capture', 'capture', { id: 'capture', time: 1 });

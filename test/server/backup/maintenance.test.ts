@@ -3,11 +3,9 @@ import assert from 'node:assert/strict';
 import { rename } from 'node:fs/promises';
 import { test } from 'node:test';
 import { missingFile } from '../../../src/server/backup/errors.ts';
-import { ContinuousBackup, type ContinuousParts } from '../../../src/server/backup/write/continuous.ts';
-import { setUp } from './fixture.ts';
+import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
+import { setUp, usualParts } from './fixture.ts';
 import { until } from './site.ts';
-
-const ignore = () => undefined;
 
 test('maintenance that mistook an outage for damage is repeated when the outage ends', async (t) => {
   const { source, rows, file } = await setUp(t);
@@ -16,16 +14,11 @@ test('maintenance that mistook an outage for damage is repeated when the outage 
   const check = t.mock.fn(async () => undefined);
   check.mock.mockImplementationOnce(() => Promise.reject(missingFile('snapshot')));
   const backup = new ContinuousBackup({
+    ...usualParts,
     source: { ...source, rows },
     path: file('.'),
-    days: () => 7,
     guard: { check },
-    log: { error: ignore, warn: ignore, info: ignore },
-    beforeCut: () => ignore,
-    isDiskNearlyFull: () => false,
-    isClosed: () => false,
-    captureEveryMs: () => 300_000,
-  } as unknown as ContinuousParts);
+  });
   await using _ = { [Symbol.asyncDispose]: () => backup.stop() };
   await backup.start();
   await until(async () => backup.problem !== undefined);

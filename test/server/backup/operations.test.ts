@@ -16,14 +16,13 @@ import { HAND_OVER_ROW, handOverTable } from '../../../src/server/backup/nodes/r
 import { backupProblems, type WatchedBackup } from '../../../src/server/backup/problems.ts';
 import { type BackupRecord, backupTable, withoutPointsBefore } from '../../../src/server/backup/record.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
-import type { Point } from '../../../src/server/backup/repository/point.ts';
 import { Activation } from '../../../src/server/backup/restore/activation.ts';
 import { RESTORE_ROW, restoreTable, Suspension } from '../../../src/server/backup/restore/suspension.ts';
 import { HandOver } from '../../../src/server/backup/stop/hand-over.ts';
 import { accessKeyTable } from '../../../src/server/platform/auth/access-keys.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
-import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
+import { newCall } from '../../support/calls.ts';
 import { deleteRow, overwriteRow } from '../../support/rows.ts';
 import { ACCOUNT, temporaryFolder } from '../platform/audit/sample.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
@@ -79,16 +78,11 @@ async function serverIn({ restore, backup, stage = 'failed', continuous, parts: 
   await parts.suspension.load();
   const find = (name: string) =>
     backupSubsystem.operatorOperations(parts).find((each) => each.name === name) ?? assert.fail(name);
-  const facts = {
-    time: DAY_MS,
-    eventId: 'event',
-    record: { resources: [] },
-    commit: (change: RowsChange) => rows.commit(change),
-  };
   return {
     parts,
     find,
-    call: async (name: string, input = {}) => find(name).run(input, facts as never, null),
+    call: async (name: string, input = {}) =>
+      find(name).run(input, newCall({ time: DAY_MS, commit: (change) => rows.commit(change) }), null),
   };
 }
 
@@ -248,7 +242,7 @@ test('pruning does not shorten the record of a repository whose provider may kee
     created: 1,
     holds: { domainKeys: [1, 2] },
   };
-  const kept = { number: 5, time: 50, domainKeys: [2], clusters: [] } as unknown as Point;
+  const kept = { number: 5, time: 50, domainKeys: [2], clusters: [], staleClusters: [] };
   assert.deepEqual(withoutPointsBefore(record, kept), {
     ...record,
     firstPoint: 5,

@@ -10,7 +10,7 @@ import { unsavedKeysPath } from '../../../src/base/files/data-files.ts';
 import { firstRetained } from '../../../src/cli/audit/journal.ts';
 import { folderRepository } from '../../../src/server/backup/repository/folder.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
-import { ContinuousBackup, type ContinuousParts } from '../../../src/server/backup/write/continuous.ts';
+import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import type { DomainDescription } from '../../../src/server/seal/operations/describe-domain.ts';
 import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
@@ -18,7 +18,7 @@ import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { processesOf } from '../../support/processes.ts';
 import { allowLoneSnapshots } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
-import { setUp } from './fixture.ts';
+import { setUp, usualParts } from './fixture.ts';
 import { filesIn, startSite, until } from './site.ts';
 
 allowLoneSnapshots();
@@ -111,14 +111,10 @@ test('a point that is stuck inside the server is reported once a call stops wait
   const { source, file } = await setUp(t);
   const hung = Promise.withResolvers<never>();
   const backup = new ContinuousBackup({
+    ...usualParts,
     source: { ...source, clusters: { take: () => hung.promise, takeRemote: async () => [] } },
     path: file('.'),
-    log: { error: () => undefined, warn: () => undefined },
-    beforeCut: () => undefined,
-    isDiskNearlyFull: () => false,
-    isClosed: () => false,
-    captureEveryMs: () => 300_000,
-  } as unknown as ContinuousParts);
+  });
   await backup.start();
   const outcome = [await backup.save(), backup.problem !== undefined];
   hung.reject(new Error('ended'));

@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ContinuousBackup, type ContinuousParts } from '../../../src/server/backup/write/continuous.ts';
-import { setUp } from './fixture.ts';
+import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
+import { setUp, usualParts } from './fixture.ts';
 import { until } from './site.ts';
 
 test('calls wait as long for a slow leader as for a new one, before new keys are refused', async (t) => {
@@ -16,14 +16,11 @@ test('calls wait as long for a slow leader as for a new one, before new keys are
   const cut = t.mock.fn(() => slow.promise);
   const isDiskNearlyFull = t.mock.fn(() => false);
   const backup = new ContinuousBackup({
+    ...usualParts,
     source: { ...source, isNode: true, cut },
     path: file('.'),
-    log: { error: () => undefined, warn: () => undefined },
-    beforeCut: () => undefined,
     isDiskNearlyFull,
-    isClosed: () => false,
-    captureEveryMs: () => 300_000,
-  } as unknown as ContinuousParts);
+  });
   await backup.start();
   const saving = backup.save();
   await until(async () => cut.mock.callCount() > 0);

@@ -8,9 +8,9 @@ import { closeSeal } from '../../../src/server/custody/ask/seal-remedy.ts';
 import { recordNodeHost, withNodes } from '../../../src/server/custody/collect/node-hosts.ts';
 import type { NodeHost } from '../../../src/server/custody/collect/sources.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
-import type { Rows } from '../../../src/server/platform/database/rows-contract.ts';
 import { both, needs } from '../../custody/verdicts.ts';
 import { startKms } from '../../support/kms.ts';
+import { temporaryRows } from '../platform/database/temporary.ts';
 import { importing } from '../services/kms/importing.ts';
 import { commandOnly, declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
 import { reportedCells } from './running.ts';
@@ -145,8 +145,8 @@ test('the advice on the seal is for the weakest node', async (t) => {
   assert.match(await steps(), /^lockholm seal remove file/);
 });
 
-test('a node counts the database even without the rows of hosts', async () => {
-  const rows = { scan: async () => [] } as unknown as Rows;
+test('a node counts the database even without the rows of hosts', async (t) => {
+  const rows = await temporaryRows(t);
   assert.equal((await withNodes(machine, rows, 1)).nodes, undefined);
   assert.equal((await withNodes(machine, rows, 1, true)).nodes?.since, 0);
 });

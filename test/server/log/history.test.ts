@@ -103,7 +103,7 @@ it('a change is decided once the repository and the database have it, and is awa
 it("a copy of the database remembers that it lacked a host's commit after it has pruned that position", async (t) => {
   const rows = await emptyRows(t);
   const ask = (answer?: boolean) =>
-    commitsForHosts({ gate: { lacks: async () => answer } } as never, rows).lacks('commit', 'host');
+    commitsForHosts({ gate: { lacks: async () => answer, lastLine: '' } }, rows).lacks('commit', 'host');
   const answers = await Array.fromAsync([undefined, true, true, undefined, false, undefined], ask);
   assert.deepEqual(answers, [false, true, true, true, false, false]);
 });

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { syncBuiltinESMExports } from 'node:module';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
+import type { Caller } from '../../../src/base/aws/call.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { TlogError } from '../../../src/base/tlog/merkle.ts';
 import { saveRowStates, watchRows } from '../../../src/server/log/check-rows.ts';
@@ -15,19 +16,20 @@ import {
 import { treeOperations } from '../../../src/server/log/operations/tree.ts';
 import { indexJob } from '../../../src/server/log/rebuild-indexes.ts';
 import { tables } from '../../../src/server/operator/subsystems.ts';
-import type { FreshRows } from '../../../src/server/platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';
 import { nameTable } from '../../../src/server/platform/auth/directory/directory.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
-import type { JobContext, JobRequest } from '../../../src/server/platform/jobs/job-runner.ts';
+import type { OperatorOperation } from '../../../src/server/platform/service/operator/operation.ts';
 import { externalKeyTable } from '../../../src/server/services/kms/external-store.ts';
+import { jobContext, newCall, silentLog } from '../../support/calls.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
-import { temporaryStore } from '../platform/database/temporary.ts';
+import { temporaryRows, temporaryStore } from '../platform/database/temporary.ts';
 
 const OWN = '111122223333';
 const OTHER = '444455556666';
+const REBUILD = { id: 'all', kind: 'rebuild', due: 0, payload: {} };
 
 async function rowsWith(
   t: TestContext,
@@ -50,7 +52,7 @@ test('a rebuild frees the names of removed users, and returns theirs to revived 
     ...[user('AIDA1', 'd'), user('AIDA2', 'd'), user('AIDA3', 'd'), named('d', 'AIDA2')],
     user('AIDAUNNAMED', 'e'),
   ]);
-  await indexJob(rows, tables, store).run({} as JobRequest, { signal: t.signal } as JobContext);
+  await indexJob(rows, tables, store).run(REBUILD, jobContext());
   const ids = (await rows.scan(nameTable, '', { limit: 10 })).map(({ value }) => value.id);
   assert.deepEqual(ids, [null, 'AIDAREVIVED', 'AIDAFORMER', 'AIDA2', 'AIDAUNNAMED']);
 });
@@ -61,7 +63,7 @@ test('a rebuild frees the external key of a removed KMS key, and reserves that o
     ['key', `${OWN}/us-east-1/1`, { account: OWN, region: 'us-east-1', id: '1', inExternalStore }],
     ['external-key', `${OWN}/us-east-1/cks-1/removed`, { keyId: '2' }],
   ]);
-  await indexJob(rows, tables, store).run({} as JobRequest, { signal: t.signal } as JobContext);
+  await indexJob(rows, tables, store).run(REBUILD, jobContext());
   const entries = (await rows.scan(externalKeyTable, '', { limit: 10 })).map(({ id, value }) => [id, value]);
   assert.deepEqual(entries, [[`${OWN}/us-east-1/cks-1/revived`, { keyId: '1' }]]);
 });
@@ -71,6 +73,7 @@ test('a tenant learns of refused rows of its own account only, and of no order',
     ['iam-name', `${OWN}/policy/deny`, { id: 'ANPAOWN' }],
     ['bucket-by-account', `${OWN}/own`, {}],
   ]);
+  const found = { version: 1, state: '' };
   for (const [table, id, owner, expected] of [
     ['key', `${OWN}/us-east-1/1`, undefined, [OWN]],
     ['access-key', 'AKIA1', OTHER, [OTHER]],
@@ -83,26 +86,21 @@ test('a tenant learns of refused rows of its own account only, and of no order',
     ['order-disclosed', `${OWN}/order`, OWN, []],
   ] as const) {
     const fresh = {
-      refused: new Map([[keyOf({ table, id }), { table, id, owner }]]),
-    } as unknown as FreshRows;
+      refused: new Map([[keyOf({ table, id }), { table, id, owner, kind: 'revived', found } as const]]),
+    };
     const told = [];
     for (const account of [OWN, OTHER]) if (await hasRefusedRows(fresh, rows, account)) told.push(account);
     assert.deepEqual(told, expected, `${table} ${id}`);
   }
 });
 
-/** Runs an operation without the pipeline, and so without a call. */
-async function run(
-  operations: readonly { name: string; run(...args: never[]): unknown }[],
-  name: string,
-  input = {},
-) {
-  return (operations.find((each) => each.name === name) ?? assert.fail()).run(input as never);
-}
+/** Runs an operation without the pipeline. */
+const run = async (operations: readonly OperatorOperation[], name: string, input = {}) =>
+  (operations.find((each) => each.name === name) ?? assert.fail()).run(input, newCall(), null);
 
 test('a held server lets only its operator read, accept rows and begin a new log', () => {
-  const attempt = (type: string, name: string, readOnly = false) =>
-    requireAllowedWhileHeld({ caller: { type }, bound: { operation: { name, readOnly } } } as never);
+  const attempt = (type: Caller['type'], name: string, readOnly = false) =>
+    requireAllowedWhileHeld({ caller: { type }, bound: { operation: { name, readOnly } } });
   attempt('Operator', 'CheckRows', true);
   attempt('Operator', 'AcceptRows');
   attempt('Operator', 'BeginNewLog');
@@ -110,10 +108,10 @@ test('a held server lets only its operator read, accept rows and begin a new log
   assert.throws(() => attempt('Root', 'Decrypt', true), /held by refused rows/);
 });
 
-test('rows are not accepted if none is refused, or if others were listed', async () => {
+test('rows are not accepted if none is refused, or if others were listed', async (t) => {
   const refused: object[] = [];
   const fresh = { holdIfIncomplete() {}, compare: () => refused, log: { isIncomplete: false } };
-  const operations = refusedRowOperations(fresh as never, {} as never);
+  const operations = refusedRowOperations(fresh as never, await temporaryRows(t));
   const { Digest } = (await run(operations, 'CheckRows')) as { Digest: string };
   await assert.rejects(run(operations, 'AcceptRows', { Digest }), { code: 'RowsChangedException' });
   refused.push({ table: 'access-key', id: 'AKIA1', kind: 'revived' });
@@ -142,15 +140,17 @@ test('all rows are compared at a start, and then once a day', async (t) => {
 
 test('the states of rows are stored at a stop, if they have changed', async (t) => {
   for (const hasUnsavedChanges of [true, false]) {
-    const log = { hasUnsavedChanges, catchUp: async () => undefined, save: t.mock.fn() };
-    await saveRowStates({ freshRows: { log } } as never);
+    const log = { hasUnsavedChanges, catchUp: async () => undefined, save: t.mock.fn(async () => undefined) };
+    await saveRowStates({ log: silentLog, freshRows: { log } });
     assert.equal(log.save.mock.callCount(), Number(hasUnsavedChanges));
   }
 });
 
-test('CreateCheckpoint tells an outage from a damaged log, and a defect from both', async () => {
+test('CreateCheckpoint tells an outage from a damaged log, and a defect from both', async (t) => {
+  const rows = await temporaryRows(t);
+  const tiles = { read: assert.fail };
   const failWith = (error: Error) =>
-    run(treeOperations({ publish: () => Promise.reject(error) } as never, {} as never), 'CreateCheckpoint');
+    run(treeOperations({ publish: () => Promise.reject(error), tiles }, rows), 'CreateCheckpoint');
   await assert.rejects(failWith(new StoreError('unavailable', 'outage')), {
     code: 'CheckpointDelayedException',
   });
@@ -160,11 +160,12 @@ test('CreateCheckpoint tells an outage from a damaged log, and a defect from bot
   await assert.rejects(failWith(new RangeError('defect')), RangeError);
 });
 
-test('ReadTiles ends at a damaged tile, but an outage does not make one look missing', async () => {
+test('ReadTiles ends at a damaged tile, but an outage does not make one look missing', async (t) => {
+  const rows = await temporaryRows(t);
   const failSecond = (error: Error) => {
     const read = async (_prefix: string, _level: number, index: number) =>
       index === 1 ? assert.fail(error) : Buffer.alloc(3);
-    return run(treeOperations({ tiles: { read } } as never, {} as never), 'ReadTiles', {
+    return run(treeOperations({ publish: () => assert.fail(), tiles: { read } }, rows), 'ReadTiles', {
       Prefix: 'p',
       Level: 0,
       Index: 0,

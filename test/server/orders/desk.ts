@@ -20,9 +20,9 @@ import {
 import type { EventFacts } from '../../../src/server/platform/audit/contract.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
-import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { actionTable } from '../../../src/server/platform/service/custodians/actions.ts';
 import { RULES_ROW, rulesTable } from '../../../src/server/platform/service/custodians/rules.ts';
+import { jobContext, newCall } from '../../support/calls.ts';
 import { withFaults } from '../../support/faults.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { ACCOUNT } from '../platform/audit/sample.ts';
@@ -76,9 +76,11 @@ export async function openDesk() {
 
   async function call(name: string, input: object) {
     const operation = ordersSubsystem.operatorOperations(parts).find((each) => each.name === name);
-    const commit = (change: RowsChange) => rows.commit(change);
-    const facts = { time: NOW, record: {}, approved: { statement }, commit };
-    return assertDefined(operation, name).run(input, facts as never, null);
+    const facts = {
+      ...newCall({ time: NOW, commit: (change) => rows.commit(change) }),
+      approved: { statement },
+    };
+    return assertDefined(operation, name).run(input, facts, null);
   }
 
   async function open(input: object = {}) {
@@ -94,9 +96,7 @@ export async function openDesk() {
       overwrite: async (change: Partial<Order>) =>
         overwriteRow(rows, orderTable.name, id, { ...(await read()), ...change }),
       run: async (job: OrderJob, now = NOW) =>
-        ordersSubsystem
-          .jobs(parts)
-          [job]?.run({ id } as never, { now, signal: new AbortController().signal } as never),
+        ordersSubsystem.jobs(parts)[job]?.run({ id, kind: job, due: now, payload: {} }, jobContext(now)),
       hasArchive: () => parts.archives.has({ order: id, attempt: 1 }),
     };
   }

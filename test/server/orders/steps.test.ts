@@ -11,6 +11,7 @@ import { dataKeysOf } from '../../../src/server/orders/read-item.ts';
 import { itemRowId, itemTable } from '../../../src/server/orders/records.ts';
 import { ItemDamaged } from '../../../src/server/platform/service/disclosure.ts';
 import type { Rules } from '../../../src/verify/approvals/rules.ts';
+import { newCall } from '../../support/calls.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { deleteRow } from '../../support/rows.ts';
 import { keyArn, temporaryFolder } from '../platform/audit/sample.ts';
@@ -182,7 +183,7 @@ test('an item that was damaged or deleted after the approval yields a statement'
 });
 
 test('a service cannot create data keys in the name of an order', async () => {
-  const generating = dataKeysOf(() => assert.fail()).generate({} as never, keyArn(), { 'aws:s3:arn': 'arn' });
+  const generating = dataKeysOf(() => assert.fail()).generate(newCall(), keyArn(), { 'aws:s3:arn': 'arn' });
   await assert.rejects(generating, /an order can only decrypt/);
 });
 

@@ -1,45 +1,51 @@
 /** The steps after a theft, if they come too early or are repeated. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
+import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
 import { requireRecipient } from '../../../src/server/platform/service/custodians/recipients.ts';
 import { connectionKeyRenewer } from '../../../src/server/services/ec2/renewal.ts';
 import {
   createRecoveryKey,
   secureAccount,
 } from '../../../src/server/services/lockholm/theft/secure-account.ts';
+import { newCall } from '../../support/calls.ts';
+import { ACCOUNT, root } from '../../support/kms.ts';
+import { localEngine } from '../../support/local-engine.ts';
 import { overwriteRow } from '../../support/rows.ts';
-import { ignore, memoryRows } from '../backup/in-memory.ts';
+import { ignore } from '../backup/in-memory.ts';
+import { temporaryRows } from '../platform/database/temporary.ts';
 
-const account = '111122223333';
+const account = ACCOUNT;
 const code = 'ValidationException';
 
 /** The theft is reported at time 2, and the rotation is at time 3. No call may change anything. */
-async function setUp(secured?: number) {
-  const rows = memoryRows();
+async function setUp(t: TestContext, secured?: number) {
+  const rows = await temporaryRows(t);
   await overwriteRow(rows, 'account', account, { id: account, created: 1, secured });
   await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 5 });
   await rows.commit(await reportTheft(rows, 2));
   if (secured !== undefined) await recordStolenSealEnded(rows, async () => ({ rotated: 3 }));
-  const call = {
-    account,
-    caller: { type: 'Root', accessKeyId: 'key' },
-    record: {},
-    commit: () => assert.fail('it commits'),
+  const call = newCall({ account, caller: { ...root(account), accessKeyId: 'key' } });
+  const parts = {
+    rows,
+    engine: localEngine(),
+    clock: Date,
+    guard: new ClockGuard({ rows, lastTime: () => 0 }),
   };
   return async ({ bind }: Pick<typeof secureAccount, 'bind'>) =>
-    bind({ rows, clock: Date } as never, '').run({}, call as never, () => undefined);
+    bind(parts, '').run({}, call, () => undefined);
 }
 
-test('an account cannot be secured while the stolen seal is in use', async () => {
-  const run = await setUp();
+test('an account cannot be secured while the stolen seal is in use', async (t) => {
+  const run = await setUp(t);
   for (const operation of [createRecoveryKey, secureAccount])
     await assert.rejects(run(operation), { code, message: /stolen seal is still in use/ });
 });
 
-test('a secured account gets no recovery key, and securing it again ends no session', async () => {
-  const run = await setUp(4);
+test('a secured account gets no recovery key, and securing it again ends no session', async (t) => {
+  const run = await setUp(t, 4);
   await assert.rejects(run(createRecoveryKey), { code, message: /secured already/ });
   assert.partialDeepStrictEqual(await run(secureAccount), { IsSecured: true });
 });
@@ -56,12 +62,8 @@ test('a repeated renewal does not cut off a volume again, but the next theft doe
   for (const [sealGeneration, commits] of [
     [2, 0],
     [3, 1],
-  ]) {
-    await connectionKeyRenewer.renew(
-      stored as never,
-      { isStolen: true, sealGeneration } as never,
-      parts as never,
-    );
+  ] as const) {
+    await connectionKeyRenewer.renew(stored as never, { isStolen: true, sealGeneration }, parts as never);
     assert.equal(commit.mock.callCount(), commits);
   }
 });

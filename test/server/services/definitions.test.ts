@@ -9,7 +9,6 @@ import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
 import { allTables, tables } from '../../../src/server/operator/subsystems.ts';
 import type { Rows } from '../../../src/server/platform/database/rows-contract.ts';
 import { FIRST_SCHEMA, newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
-import type { Table } from '../../../src/server/platform/database/table.ts';
 import { buildService } from '../../../src/server/platform/service/build.ts';
 import type { OperationRow, ServiceCall } from '../../../src/server/platform/service/operation.ts';
 import { created, existing } from '../../../src/server/platform/service/resolvers.ts';
@@ -21,7 +20,10 @@ import { services } from '../../../src/server/services/index.ts';
 import { kmsService } from '../../../src/server/services/kms/index.ts';
 import { keyResource } from '../../../src/server/services/kms/resources.ts';
 import { compatibility } from '../../../tools/generate/compatibility.ts';
+import { withFaults } from '../../support/faults.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/kms.ts';
+import { localEngine } from '../../support/local-engine.ts';
+import { temporaryRows, temporaryStore } from '../platform/database/temporary.ts';
 
 const build = (row: Partial<OperationRow<null>>) => {
   const bind = () => ({ resolve: () => ({ resolved: null, targets: [] }), run: () => 'done' });
@@ -113,24 +115,27 @@ test('creating a resource with tags needs the permission to tag', async () => {
   );
 });
 
-test('a write to a table that no subsystem lists is refused', () => {
-  const store = guardTokens({ commit: () => undefined } as never, {} as never, tables);
+test('a write to a table that no subsystem lists is refused', async (t) => {
+  const opened = await temporaryStore();
+  t.after(opened.destroy);
+  const store = guardTokens(opened.store, { settled: assert.fail, refresh: assert.fail }, tables);
   assert.throws(
     () => store.commit({ put: [{ table: 'unlisted' } as never] }),
     /not in the tables of any subsystem/,
   );
 });
 
-test('a rotation that an older version began visits every table, whatever their order was', async () => {
+test('a rotation that an older version began visits every table, whatever their order was', async (t) => {
   const scanned: string[] = [];
-  const rows = {
-    scan: async ({ name }: Table<object>) => {
+  const rows = withFaults(await temporaryRows(t), {
+    scan: async ({ name }) => {
       scanned.push(name);
       return [];
     },
-  };
+  });
+  const parts = { rows, tables, engine: localEngine(), target: 1 };
   let cursor: RewrapCursor | undefined = { table: 'material', after: 'a', seen: 0, rewrapped: 0 };
-  while (cursor !== undefined) cursor = await rewrapPage(cursor, { rows, tables } as never);
+  while (cursor !== undefined) cursor = await rewrapPage(cursor, parts);
   assert.deepEqual(
     scanned.sort(),
     tokenTables(tables)

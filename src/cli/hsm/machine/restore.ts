@@ -40,7 +40,10 @@ const POLL_MS = 500;
  * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the
  * steps that follow once the host runs: `giveUp` before the machine is added, and `restore` afterwards.
  */
-export async function planMachineRestore(options: MachineRestoreOptions, { data, hostId }: HostFolder) {
+export async function planMachineRestore(
+  options: MachineRestoreOptions,
+  { data, hostId }: Pick<HostFolder, 'data' | 'hostId'>,
+) {
   if (!existsSync(options.restore)) throw new Failure(`The folder ${options.restore} does not exist.`);
   const api = await ApiClient.open(options);
   const zones = options.zones?.split(',');

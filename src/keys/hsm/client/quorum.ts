@@ -13,7 +13,9 @@ export function requestIdOf(error: unknown): string | undefined {
  * Returns the requests that this HSM holds, oldest first: all for an administrator, and its own for a crypto
  * user. Each member of a cluster holds other requests, and an HSM of version 0.3.0 holds none.
  */
-export async function pendingRequests(connection: HsmConnection): Promise<readonly PendingRequest[]> {
+export async function pendingRequests(
+  connection: Pick<HsmConnection, 'hasQuorums' | 'call'>,
+): Promise<readonly PendingRequest[]> {
   if (!connection.hasQuorums) return [];
   const all: PendingRequest[] = [];
   for (;;) {

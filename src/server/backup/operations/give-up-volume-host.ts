@@ -9,6 +9,11 @@ import { findHost, giveUpHost, isGivenUp, settleRestoredDisks } from '../../serv
 import type { WatchedBackup } from '../problems.ts';
 import { capturedTimes } from '../volumes/captures.ts';
 
+interface Parts extends Pick<WatchedBackup, 'rows'> {
+  readonly volumeHost: Pick<WatchedBackup['volumeHost'], 'machine' | 'call'>;
+  readonly suspension: Pick<WatchedBackup['suspension'], 'isDrill'>;
+}
+
 const ANSWER_MS = 5000;
 
 const EFFECTS = [
@@ -18,7 +23,7 @@ const EFFECTS = [
 ];
 
 /** Returns what would be lost by giving up the volume host. */
-export const describeVolumeHost = (parts: WatchedBackup) =>
+export const describeVolumeHost = (parts: Parts) =>
   operatorOperation({
     name: 'DescribeVolumeHost',
     input: structure({}),
@@ -42,7 +47,7 @@ export const describeVolumeHost = (parts: WatchedBackup) =>
   });
 
 /** Ends the wait for a volume host that is lost. It can be repeated. */
-export const giveUpVolumeHost = (parts: WatchedBackup) =>
+export const giveUpVolumeHost = (parts: Parts) =>
   operatorOperation({
     name: 'GiveUpVolumeHost',
     input: structure({}),
@@ -70,13 +75,13 @@ export const giveUpVolumeHost = (parts: WatchedBackup) =>
     },
   });
 
-async function requireHost({ rows, volumeHost }: WatchedBackup) {
+async function requireHost({ rows, volumeHost }: Parts) {
   const host = volumeHost.machine === undefined ? undefined : await findHost(rows);
   if (host === undefined) throw validationError('This server has never used a separate volume host.');
   return host;
 }
 
-const isAnswering = ({ volumeHost }: WatchedBackup): Promise<boolean> =>
+const isAnswering = ({ volumeHost }: Parts): Promise<boolean> =>
   Promise.race([
     volumeHost.call('identify', {}).then(
       () => true,

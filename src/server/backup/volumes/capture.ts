@@ -4,7 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import type { VolumeCalls, VolumeClient } from '../../../keys/volume-host/client.ts';
+import type { VolumeCalls } from '../../../keys/volume-host/client.ts';
 import type { VolumeError } from '../../../keys/volume-host/errors.ts';
 import { BLOCK_SIZE, CAPTURES_FOLDER } from '../../../keys/volume-host/layout.ts';
 import { defineTable } from '../../platform/database/table.ts';
@@ -112,7 +112,7 @@ export class Manifest {
   }
 
   /** Returns undefined if the manifest is missing or differs from what the row says. */
-  static async readFromHost(host: VolumeClient, capture: Capture): Promise<Manifest | undefined> {
+  static async readFromHost(host: VolumeCalls, capture: Capture): Promise<Manifest | undefined> {
     const parts: Uint8Array[] = [];
     for (let at = 0; at <= maxSizeOf(capture); at += BLOCK_SIZE) {
       const part = await host.call('readManifest', { id: capture.id, at }).catch(ignoreLostOnHost);

@@ -42,7 +42,7 @@ export interface CapturesParts {
   readonly rows: Rows;
   readonly clock: Clock;
   readonly log: Log;
-  readonly host: VolumeClient;
+  readonly host: Pick<VolumeClient, 'call' | 'machine' | 'state'>;
   /** Aborts when the server stops. Reading a large volume would otherwise delay that. */
   readonly signal: AbortSignal;
   /** See `BackupView.mayRemove`. */

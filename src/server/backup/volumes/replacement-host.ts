@@ -27,7 +27,7 @@ interface ReplacementParts {
   readonly rows: Rows;
   readonly log: Log;
   readonly events: EventParts;
-  readonly volumeHost: VolumeClient;
+  readonly volumeHost: Pick<VolumeClient, 'prepareWith' | 'problem'>;
   /** Undefined if this node has no repository. */
   readonly place: RepositoryPlace | undefined;
 }

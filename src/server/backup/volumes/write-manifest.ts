@@ -2,7 +2,7 @@
  * Writes the manifest of a frozen image. The host hashes only the blocks that no earlier manifest describes.
  */
 
-import type { VolumeClient } from '../../../keys/volume-host/client.ts';
+import type { VolumeCalls } from '../../../keys/volume-host/client.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { MAX_PAGE } from '../../../keys/volume-host/messages.ts';
 import { type Capture, encodeEntry, ignoreLostOnHost, Manifest, UNMAPPED } from './capture.ts';
@@ -19,7 +19,7 @@ export interface ManifestSources {
 type FrozenImage = Pick<Capture, 'id' | 'size'>;
 
 export async function writeManifest(
-  host: VolumeClient,
+  host: VolumeCalls,
   image: FrozenImage,
   { known, base }: ManifestSources,
   signal: AbortSignal,
@@ -42,7 +42,7 @@ export async function writeManifest(
 }
 
 /** Returns a function that finds the hash of a block which has not changed since the known capture. */
-async function loadKnownHashes(host: VolumeClient, { id, size }: FrozenImage, known: readonly Capture[]) {
+async function loadKnownHashes(host: VolumeCalls, { id, size }: FrozenImage, known: readonly Capture[]) {
   const [earlier, base] = known;
   const own = earlier && (await Manifest.readFromHost(host, earlier));
   if (earlier === undefined || own === undefined) return undefined;
@@ -55,7 +55,7 @@ async function loadKnownHashes(host: VolumeClient, { id, size }: FrozenImage, kn
 
 /** Yields the mapped blocks of an image, or those in which it differs from the image `since`. */
 async function* listPages(
-  host: VolumeClient,
+  host: VolumeCalls,
   id: string,
   since: string | undefined,
 ): AsyncGenerator<readonly { readonly index: number; readonly inSecond?: boolean }[]> {

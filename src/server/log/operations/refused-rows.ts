@@ -121,11 +121,16 @@ export const refusedRowOperations = (freshRows: FreshRows, rows: Rows) => [
   }),
 ];
 
+interface HeldCall {
+  readonly caller: Pick<PipelineCall['caller'], 'type'>;
+  readonly bound: { readonly operation: Pick<PipelineCall['bound']['operation'], 'name' | 'readOnly'> };
+}
+
 /**
  * A server that started on refused rows may have them in memory, so it only lets the operator read and
  * accept.
  */
-export function requireAllowedWhileHeld({ caller, bound: { operation } }: PipelineCall): void {
+export function requireAllowedWhileHeld({ caller, bound: { operation } }: HeldCall): void {
   if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
     return;
   throw new RefusedRowError('the server is held by refused rows: run lockholm admin rows check');
@@ -144,7 +149,11 @@ const TENANT_TABLES = new Set(
 );
 
 /** Whether this node has found rows of an account that contradict the journal. */
-export async function hasRefusedRows(freshRows: FreshRows, rows: Rows, account: string): Promise<boolean> {
+export async function hasRefusedRows(
+  freshRows: Pick<FreshRows, 'refused'>,
+  rows: Rows,
+  account: string,
+): Promise<boolean> {
   const refused = [...freshRows.refused.values()].filter(({ table }) => TENANT_TABLES.has(table));
   const isOwn = ({ table, id, owner }: RefusedRow) =>
     (owner ?? (table === bucketTable.name ? '' : id.split('/', 1)[0])) === account;

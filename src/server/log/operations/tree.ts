@@ -55,7 +55,10 @@ export const describeCheckpoint = (checkpoint: PublishedCheckpoint, doubt?: stri
   ...(doubt !== undefined && { Doubt: doubt }),
 });
 
-export const treeOperations = (tree: ServerTree, rows: Rows) => [
+export const treeOperations = (
+  tree: Pick<ServerTree, 'publish'> & { readonly tiles: Pick<ServerTree['tiles'], 'read'> },
+  rows: Rows,
+) => [
   operatorOperation({
     name: 'CreateCheckpoint',
     input: structure({}),

@@ -30,7 +30,11 @@ export class RequestQuotas {
   /**
    * Counts a request, or throws ThrottlingException. `key` is the request's key, and `spec` its KeyPairSpec.
    */
-  count(call: ServiceCall, key: KeyRecord | undefined, spec: unknown): void {
+  count(
+    call: ServiceCall,
+    key: Pick<KeyRecord, 'keySpec' | 'inStore' | 'inExternalStore'> | undefined,
+    spec: unknown,
+  ): void {
     if (!this.#isOn() || this.#counted.has(call)) return;
     this.#counted.add(call);
     const { account, region, time } = call;
@@ -129,7 +133,7 @@ const others: Readonly<Record<string, number>> = {
 
 function quotasOf(
   { operation, region }: Pick<ServiceCall, 'operation' | 'region'>,
-  key: KeyRecord | undefined,
+  key: Pick<KeyRecord, 'keySpec' | 'inStore' | 'inExternalStore'> | undefined,
   spec: unknown,
 ): readonly Quota[] {
   if (operation.startsWith(DATA_KEY_PAIR)) {

@@ -10,13 +10,13 @@ import { refuseCopiedFolder } from '../../../../src/server/backup/recover/copied
 import { writeCopy } from '../../../../src/server/backup/repository/copies.ts';
 import { guardRemovals } from '../../../../src/server/backup/repository/removals.ts';
 import { firstRetained, pointName } from '../../../../src/server/backup/repository/repository.ts';
-import { ContinuousBackup, type ContinuousParts } from '../../../../src/server/backup/write/continuous.ts';
+import { ContinuousBackup } from '../../../../src/server/backup/write/continuous.ts';
 import { PointWriter } from '../../../../src/server/backup/write/point-writer.ts';
 import { openSession, readOwnHead } from '../../../../src/server/backup/write/session.ts';
 import { knownBackups } from '../../../../src/server/operator/custody/machine.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
-import { setUp } from '../fixture.ts';
+import { setUp, usualParts } from '../fixture.ts';
 import { until } from '../site.ts';
 
 const ignore = () => undefined;
@@ -28,15 +28,11 @@ test('nothing is destroyed until the repository has been compared, and a later o
   const away = file('../away');
   await using closing = new AsyncDisposableStack();
   const backup = new ContinuousBackup({
+    ...usualParts,
     // Each point fails, so the outage continues after the repository has answered.
     source: { ...source, rows, isNode: true, cut: () => Promise.reject(new Error('outage')) },
     path,
-    log: { error: ignore, warn: ignore },
-    beforeCut: ignore,
-    isDiskNearlyFull: () => false,
-    isClosed: () => false,
-    captureEveryMs: () => 300_000,
-  } as unknown as ContinuousParts);
+  });
   closing.defer(() => backup.stop());
   const ran: string[] = [];
   const run = async ({ kind }: { kind: string }) => void ran.push(kind);

@@ -204,7 +204,7 @@ test('an account can still object when the clock has jumped past the notice', as
   clock.time += 8 * DAY_MS;
   const call = { account, time: clock.time, record: {}, commit: rows.commit.bind(rows) };
   const asTenant = ({ bind }: typeof getRootRecipient | typeof putRootRecipient, input: object) =>
-    bind(operator as never, '').run(input as never, call as never, (() => null) as never);
+    bind(operator as never, '').run(input, call as never, () => null);
   assert.partialDeepStrictEqual(await asTenant(getRootRecipient, {}), {
     Recipient: owner.recipient,
     Announced: { Recipient: thief.recipient },

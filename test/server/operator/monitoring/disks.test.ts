@@ -50,7 +50,7 @@ test('each folder is reported if its own disk is nearly full', async (t) => {
     bavail: path === low ? 3 : 80,
     files: 0,
   });
-  using _disk = replaceBuiltin(fs, 'statfs', statfs as never);
+  using _disk = replaceBuiltin(fs, 'statfs', statfs);
   for (const [id, folder] of Object.entries({
     database: 'data',
     journal: 'data/journal',
@@ -83,7 +83,7 @@ test('`doctor` names a disk that is low, also if no server runs', async (t) => {
     blocks: 80,
     bavail: path === settings.backup ? 3 : 80,
   });
-  using _disk = replaceBuiltin(fs, 'statfs', statfs as never);
+  using _disk = replaceBuiltin(fs, 'statfs', statfs);
   assert.match(
     JSON.stringify(await operationChecks.disks({ settings } as Checkup)),
     /"problem".*backup has 3 MiB free.*df -h \S+repo"/,

@@ -1,27 +1,36 @@
 /** After a theft, the thief can set any recipient. Only the last that custodians gave the account counts. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { after, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
-import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import type { TrustedTime } from '../../../../src/server/platform/jobs/clock-guard.ts';
+import { actionTable } from '../../../../src/server/platform/service/custodians/actions.ts';
 import {
   findConfirmedRecipient,
   type RootRecipient,
   recipientAt,
+  recipientTable,
 } from '../../../../src/server/platform/service/custodians/recipients.ts';
+import { overwriteRow } from '../../../support/rows.ts';
+import { temporaryRows } from '../database/temporary.ts';
 
 const NOW = (30 * DAY_MS) as TrustedTime;
 const approved = (operation: string, Recipient: string) => ({
-  id: operation,
+  id: operation === 'CreateAccount' ? '1' : '2',
   value: { accounts: [FIRST_ACCOUNT], time: 0, statement: { operation, input: { Recipient } } },
 });
 
-function confirmedWith(value: RootRecipient, time = NOW): Promise<string | undefined> {
-  const actions = [approved('CreateAccount', 'first'), approved('AnnounceRootRecipient', 'announced')];
-  const rows = { get: async () => ({ value }), scan: async () => actions.splice(0) };
-  return findConfirmedRecipient(rows as unknown as Rows, FIRST_ACCOUNT, time);
+const rows = await temporaryRows({ after });
+for (const { id, value } of [
+  approved('CreateAccount', 'first'),
+  approved('AnnounceRootRecipient', 'announced'),
+])
+  await overwriteRow(rows, actionTable.name, id, value);
+
+async function confirmedWith(value: RootRecipient, time = NOW): Promise<string | undefined> {
+  await overwriteRow(rows, recipientTable.name, FIRST_ACCOUNT, value);
+  return findConfirmedRecipient(rows, FIRST_ACCOUNT, time);
 }
 
 test('a recipient to which the account objected is never confirmed', async () => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
-import type { Call } from '../../../../src/base/aws/call.ts';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { parsePolicy } from '../../../../src/policy/document.ts';
+import { bindOperations } from '../../../../src/server/platform/api/services.ts';
 import { accessKeyTable } from '../../../../src/server/platform/auth/access-keys.ts';
 import { accessKeyDeletion } from '../../../../src/server/platform/auth/directory/access-key-deletion.ts';
 import { Directory } from '../../../../src/server/platform/auth/directory/directory.ts';
@@ -20,9 +20,11 @@ import {
   toPrincipalArns,
   toPrincipalIds,
 } from '../../../../src/server/platform/auth/directory/principal-ids.ts';
+import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { buildService } from '../../../../src/server/platform/service/build.ts';
-import type { Iam } from '../../../../src/server/services/iam/iam.ts';
 import { iamService } from '../../../../src/server/services/iam/index.ts';
+import { newCall } from '../../../support/calls.ts';
+import { localEngine } from '../../../support/local-engine.ts';
 import { createEntity } from './entities.ts';
 import { accessKeyId, account, openWorld } from './world.ts';
 
@@ -40,19 +42,24 @@ test('a user who is renamed during a lookup is not found under the old name', as
   assert.equal(await reader.find(FIRST_ACCOUNT, 'user', 'old'), undefined);
 });
 
+function iamOperation(rows: Rows, name: string) {
+  const parts = {
+    rows,
+    directory: new Directory(rows),
+    engine: localEngine(),
+    clock: Date,
+    lastUse: async () => undefined,
+  };
+  const all = bindOperations(buildService(iamService, parts)).map(({ operation }) => operation);
+  return all.find((each) => each.name === name) ?? assert.fail(name);
+}
+
 test('an IAM call does not act on a user who was created after it was authorised', async (t) => {
   const { rows, close } = await openWorld({});
   t.after(close);
   const directory = new Directory(rows);
-  const operation =
-    buildService(iamService, { rows, directory } as unknown as Iam).operations.get('TagUser') ??
-    assert.fail();
-  const call = {
-    account,
-    caller: {},
-    record: { resources: [] },
-    commit: rows.commit.bind(rows),
-  } as unknown as Call;
+  const operation = iamOperation(rows, 'TagUser');
+  const call = newCall({ account, commit: (change) => rows.commit(change) });
   const input = { UserName: 'admin', Tags: [{ Key: 'a', Value: 'b' }] };
   const { resolved } = await operation.resolve(input, call);
   const user = { account, name: 'admin', path: '/protected/', tags: [] } as unknown as User;
@@ -63,15 +70,14 @@ test('an IAM call does not act on a user who was created after it was authorised
 test('the event of an IAM call names its own resource, not those of further permissions', async (t) => {
   const { rows, close } = await openWorld({});
   t.after(close);
-  const { operations } = buildService(iamService, { rows } as unknown as Iam);
-  const call = { account: FIRST_ACCOUNT, caller: {}, record: { resources: [] } } as unknown as Call;
+  const call = newCall();
   const input = { InstanceProfileName: 'web', RoleName: 'reader' };
-  const resolution = await operations.get('AddRoleToInstanceProfile')?.resolve(input, call);
+  const resolution = await iamOperation(rows, 'AddRoleToInstanceProfile').resolve(input, call);
   const [profile, role] = ['instance-profile/web', 'role/reader'].map(
     (name) => `arn:aws:iam::${FIRST_ACCOUNT}:${name}`,
   );
   assert.deepEqual(
-    resolution?.targets.map(({ resource }) => resource),
+    resolution.targets.map(({ resource }) => resource),
     [profile, role],
   );
   assert.deepEqual(call.record.resources, [profile]);

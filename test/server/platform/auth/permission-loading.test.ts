@@ -1,13 +1,15 @@
 /** The authorizer when rows are not cached, change during a call, or are expensive. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Call, Caller, Target } from '../../../../src/base/aws/call.ts';
-import { BudgetExceeded, StepBudget } from '../../../../src/base/scheduling/step-budget.ts';
+import type { Caller, SessionClaims, Target } from '../../../../src/base/aws/call.ts';
+import { BudgetExceeded } from '../../../../src/base/scheduling/step-budget.ts';
 import { CallerPermissions } from '../../../../src/server/platform/auth/permissions.ts';
 import { PolicyAuthorizer } from '../../../../src/server/platform/auth/policy-authorizer.ts';
 import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
+import { newCall } from '../../../support/calls.ts';
+import { ACCOUNT } from '../../../support/kms.ts';
 
-const account = '111122223333';
+const account = ACCOUNT;
 const target = { action: 's3:DeleteObject', resource: 'arn:aws:s3:::b/a', account } as Target;
 const text = (Effect: string, more = {}) =>
   JSON.stringify({ Statement: { Effect, Action: '*', Resource: '*', ...more } });
@@ -28,7 +30,11 @@ const user = (...attached: string[]) => ({
 });
 
 /** The row `DENY` never enters the cache, as if a commit overlapped with each read. */
-function setUp(attached: string[], session?: object, onRead = (_id: string): void => undefined) {
+function setUp(
+  attached: string[],
+  claims?: Partial<SessionClaims>,
+  onRead = (_id: string): void => undefined,
+) {
   const values: Record<string, object> = {
     USER: user(...attached),
     ALLOW: policy('Allow'),
@@ -44,19 +50,20 @@ function setUp(attached: string[], session?: object, onRead = (_id: string): voi
       return find(id);
     },
   } as unknown as Rows;
-  const caller = {
+  const session: SessionClaims = {
     type: 'IAMUser',
     account,
-    arn: `arn:aws:iam::${account}:user/u`,
-    principalId: 'USER',
-    session,
+    accessKeyId: 'A',
+    source: 'USER',
+    issued: 0,
+    expires: 1,
+    ...claims,
   };
-  const call = {
-    caller,
+  const arn = `arn:aws:iam::${account}:user/u`;
+  const call = newCall({
     account,
-    budget: new StepBudget(),
-    record: { allowedBy: [] },
-  } as unknown as Call<never>;
+    caller: { type: 'IAMUser', account, arn, principalId: 'USER', ...(claims && { session }) },
+  });
   const authorizer = new PolicyAuthorizer(rows);
   return { rows, values, call, authorize: async (asked = target) => authorizer.authorize(call, asked) };
 }
@@ -168,7 +175,7 @@ test('not even a Deny stops an action that needs no permission', () =>
   setUp(['DENY']).authorize({ ...target, needsNoPermission: true }));
 
 /** The caller has the id of a user who is denied everything. */
-function authorizeAs(caller: Partial<Caller>, more: Partial<Target> = {}, session?: object) {
+function authorizeAs(caller: Partial<Caller>, more: Partial<Target> = {}, session?: Partial<SessionClaims>) {
   const { call, authorize } = setUp(['DENY'], session);
   Object.assign(call.caller, caller);
   return authorize({ ...target, ...more });

@@ -13,7 +13,7 @@ import {
 import vector from '../../../vectors/session-token.json' with { type: 'json' };
 
 test('a token and its secret match docs/internals/formats/session-token.md', () => {
-  assert.equal(encodeSession(vector.claims as unknown as SessionClaims), vector.token);
+  assert.equal(encodeSession(decodeSession(vector.token) ?? assert.fail()), vector.token);
   assert.deepEqual(decodeSession(vector.token), vector.claims);
   const keys = [{ id: 3, created: 0, key: createSecretKey(vector.sessionKey, 'hex') }];
   assert.equal(sessionSecret(keys, 3, claimsBytes(vector.token)).toString(), vector.secret);

@@ -54,7 +54,7 @@ test('a Deny that exempts only deleted principals still applies to everyone with
 
 test('no policy allows a change to a role under /aws-reserved/', () => {
   const resource = 'arn:aws:iam::000000000000:role/aws-reserved/sso.amazonaws.com/Admin';
-  const decide = (action: string) => findFixedRule({ action, resource } as never, ROOT)?.isAllowed;
+  const decide = (action: string) => findFixedRule({ action, resource }, ROOT)?.isAllowed;
   for (const action of ['createrole', 'putrolepolicy', 'updateassumerolepolicy', 'updaterole', 'tagrole'])
     assert.equal(decide(`iam:${action}`), false, action);
   assert.equal(decide('iam:getrole'), undefined);

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { systemClock } from '../../../../src/base/clock.ts';
 import type { AliasName, KeyId, Region } from '../../../../src/base/ids.ts';
-import { type Engine, EngineError } from '../../../../src/keys/engine/protocol/messages.ts';
+import { EngineError } from '../../../../src/keys/engine/protocol/messages.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { settingTable } from '../../../../src/server/platform/database/table.ts';
 import { withCommit } from '../../../../src/server/platform/database/with-commit.ts';
@@ -21,7 +21,9 @@ import { keyStoreRowId } from '../../../../src/server/services/kms/key-store.ts'
 import { startKms } from '../../../../src/server/services/kms/start.ts';
 import { PinnedRows } from '../../../../src/server/services/s3/model/pinned-rows.ts';
 import { bucketTable, getObject, objectTable } from '../../../../src/server/services/s3/model/rows.ts';
+import { withFaults } from '../../../support/faults.ts';
 import { ACCOUNT, REGION } from '../../../support/kms.ts';
+import { localEngine } from '../../../support/local-engine.ts';
 import { deleteRow, overwriteRow } from '../../../support/rows.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 import { temporaryStore } from './temporary.ts';
@@ -83,8 +85,12 @@ test('a call reads no object of a bucket that another node has given to another 
 
 test('a token of a new domain key is tried again, even if a concurrent call has loaded that key', async () => {
   let calls = 0;
-  const call = async () => (calls++ === 0 ? Promise.reject(new EngineError('unknown-domain-key', '')) : {});
-  await reloadingEngine({ call } as unknown as Engine, async () => false).call('forgetAll', {});
+  const real = localEngine();
+  const engine = withFaults(real, {
+    call: (name, request) =>
+      calls++ === 0 ? Promise.reject(new EngineError('unknown-domain-key', '')) : real.call(name, request),
+  });
+  await reloadingEngine(engine, async () => false).call('forgetAll', {});
   assert.equal(calls, 2);
 });
 

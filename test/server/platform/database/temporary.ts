@@ -1,12 +1,15 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { openRows } from '../../../../src/server/platform/database/rows.ts';
+import type { FrontRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import {
   openSqliteStore,
   type SqliteOptions,
   type SqliteStore,
 } from '../../../../src/server/platform/database/sqlite/store.ts';
 import type { OpenStore } from './fixtures.ts';
+import { HmacAuthenticator } from './hmac-authenticator.ts';
 
 export async function temporaryFolder(): Promise<{ path: string; remove(): Promise<void> }> {
   const path = await mkdtemp(join(tmpdir(), 'lockholm-store-'));
@@ -33,4 +36,11 @@ export async function temporaryStore(
       await folder.remove();
     },
   };
+}
+
+/** Real rows in a store of their own, which is removed after the test. */
+export async function temporaryRows(t: { after(cleanUp: () => Promise<void>): void }): Promise<FrontRows> {
+  const { store, destroy } = await temporaryStore();
+  t.after(destroy);
+  return openRows(store, new HmacAuthenticator());
 }

@@ -1,21 +1,21 @@
 /** What a tenant cannot declare about the provider of its HSM machine. */
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { after, test } from 'node:test';
+import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { OWN_HARDWARE } from '../../../../src/custody/laws.ts';
 import { declareHsmMachine } from '../../../../src/server/services/cloudhsm/machines/declare.ts';
 import { tenantMachineTable } from '../../../../src/server/services/cloudhsm/machines/machine.ts';
+import { newCall } from '../../../support/calls.ts';
 import { overwriteRow } from '../../../support/rows.ts';
-import { memoryRows } from '../../backup/in-memory.ts';
+import { temporaryRows } from '../../platform/database/temporary.ts';
 
-const rows = memoryRows();
-await overwriteRow(rows, tenantMachineTable.name, 'account/machine', { host: 'hsm.example' });
-const call = { account: 'account', caller: { type: 'Root' }, time: 1, commit: rows.commit };
+const rows = await temporaryRows({ after });
+await overwriteRow(rows, tenantMachineTable.name, `${FIRST_ACCOUNT}/machine`, { host: 'hsm.example' });
+const call = newCall({ commit: (change) => rows.commit(change) });
 
 const declare = async (Provider: string, Laws: string[] = []) =>
-  declareHsmMachine
-    .bind({ rows } as never, '')
-    .run({ MachineId: 'machine', Provider, Laws }, call as never, () => undefined);
+  declareHsmMachine.bind({ rows }, '').run({ MachineId: 'machine', Provider, Laws }, call, () => undefined);
 
 test('a provider has no control characters, and own hardware has no laws of its own', async () => {
   const code = 'ValidationException';

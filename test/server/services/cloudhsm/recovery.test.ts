@@ -10,6 +10,7 @@ import {
 import { createHsm } from '../../../../src/server/services/cloudhsm/operations/create-hsm.ts';
 import { giveUpHsmHost } from '../../../../src/server/services/cloudhsm/operator/give-up-hsm-host.ts';
 import { MAX_HSMS } from '../../../../src/server/services/cloudhsm/rules/new-cluster.ts';
+import { newCall } from '../../../support/calls.ts';
 
 const cluster = {
   id: 'cluster-1',
@@ -31,7 +32,7 @@ async function run(
     clusterBackups: { keysSince: async () => [], keysMissingFrom: async () => [] },
     backups: { get: async () => undefined },
   };
-  return bind({ cloudHsm } as never, '').run(input, {} as never, () => ({
+  return bind({ cloudHsm } as never, '').run(input, newCall(), () => ({
     value: { ...cluster, ...changed },
   }));
 }
@@ -79,7 +80,7 @@ async function add({ bind }: Pick<typeof giveUpHsm, 'bind'> | typeof createHsm, 
   const value = { ...cluster, subnets: { zone: 'subnet' }, elsewhere: 'm', ...given.cluster };
   return bind({ ...cloudHsm, cloudHsm } as never, '').run(
     { AvailabilityZone: 'zone', BackupId: 'backup-1' },
-    {} as never,
+    newCall(),
     () => ({ value }),
   );
 }
@@ -125,7 +126,7 @@ test('only an unreachable host can be given up, and a cluster with another keeps
     host: { remote: [{ machineId: 'alive' }] },
     images: { newestOf: () => undefined },
   } as never);
-  const giveUp = async (Host: string) => operation.run({ Host, DryRun: true }, {} as never, null);
+  const giveUp = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
   for (const name of ['alive', 'unknown']) await assert.rejects(giveUp(name), { code: 'NotFoundException' });
   assert.match(JSON.stringify(await giveUp('lost')), /keeps its keys on other machines/);
 });

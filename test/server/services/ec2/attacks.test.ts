@@ -2,13 +2,14 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { Term } from '../../../../src/base/scheduling/term.ts';
+import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { VolumeError } from '../../../../src/keys/volume-host/errors.ts';
-import { Captures, type CapturesParts } from '../../../../src/server/backup/volumes/captures.ts';
+import { Captures } from '../../../../src/server/backup/volumes/captures.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
-import { JobRunner, type JobRunnerOptions } from '../../../../src/server/platform/jobs/job-runner.ts';
-import type { OperationRow, ServiceCall } from '../../../../src/server/platform/service/operation.ts';
+import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
+import { JobRunner } from '../../../../src/server/platform/jobs/job-runner.ts';
+import type { OperationRow } from '../../../../src/server/platform/service/operation.ts';
 import { completeSnapshot, putSnapshotBlock } from '../../../../src/server/services/ebs/operations/index.ts';
 import { Attachments } from '../../../../src/server/services/ec2/attachments.ts';
 import { scheduleFor, Undo } from '../../../../src/server/services/ec2/cleanup.ts';
@@ -24,10 +25,22 @@ import {
   type VolumeRecord,
   volumeTable,
 } from '../../../../src/server/services/ec2/tables.ts';
+import { newCall, silentLog, soleTerm, US_EAST } from '../../../support/calls.ts';
 import { blockOf, putInput } from '../../../support/ebs.ts';
 import { setUp } from '../../backup/fixture.ts';
 
 const clock = { now: () => 1 };
+const attachment: Attachment = {
+  id: 'attach-1',
+  instanceId: 'i-1',
+  device: '/dev/sdf',
+  time: 0,
+  state: 'attached',
+  salt: '',
+  grants: [],
+  slot: '',
+  keyHolders: ['ana'],
+};
 const ledger = { heldOfShare: async () => undefined };
 
 async function withVolumes(t: TestContext, count: number, members: Partial<VolumeRecord> = {}) {
@@ -51,8 +64,7 @@ test('a late export of a detached volume is ended, even on a host that has forgo
   const call = async (name: string) => sent.push(name);
   const volumeHost = { call, callIf: (_: unknown, name: string) => call(name) };
   const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
-  const ended = { id: 'attach-1', salt: '', keyHolders: ['ana'] } as unknown as Attachment;
-  await assert.rejects(attachments.serve(volumes[0] ?? assert.fail(), ended, Buffer.alloc(64)), {
+  await assert.rejects(attachments.serve(volumes[0] ?? assert.fail(), attachment, Buffer.alloc(64)), {
     code: 'state',
   });
   assert.deepEqual(sent, ['attach', 'detach']);
@@ -66,19 +78,13 @@ function recordingHost(reply: object = {}) {
     (await isDue()) ? call(name) : undefined;
   return { sent, call, callIf };
 }
-const attachment = {
-  id: 'attach-1',
-  salt: '',
-  state: 'attached',
-  keyHolders: ['ana'],
-} as unknown as Attachment;
 
 test('a former leader exports nothing, and no node exports what was detached', async (t) => {
   const { rows, volumes } = await withVolumes(t, 1, { attachment });
   const [volume = assert.fail()] = volumes;
   const volumeHost = recordingHost();
   const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
-  const ended = { confirm: () => Promise.reject(new Error('deposed')) } as unknown as Term;
+  const ended = { ...soleTerm, confirm: () => Promise.reject(new Error('deposed')) };
   await assert.rejects(attachments.serve(volume, attachment, Buffer.alloc(64), ended), /deposed/);
   await assert.rejects(
     attachments.serve(volume, { ...attachment, id: 'attach-0' }, Buffer.alloc(64)),
@@ -106,7 +112,7 @@ test('the leader does not end an attachment that another node has just made', as
     catchUp: () => rows.commit(volumeTable.upsert('new', undefined, volume)).catch(() => undefined),
   };
   const attachments = new Attachments({ rows, ledger, volumeHost, peers } as unknown as Ec2);
-  t.after(attachments.lead({ run: (work) => work() } as Term));
+  t.after(attachments.lead(soleTerm));
   await attachments.reconcile();
   assert.deepEqual(new Set(volumeHost.sent), new Set(['status']));
 });
@@ -129,7 +135,7 @@ test('long copies take only one place in the job runner', async (t) => {
   const host = Promise.withResolvers();
   const ec2 = { rows, clock, volumeHost: { call: () => host.promise } } as unknown as Ec2;
   const handlers = volumeJobs(ec2);
-  const guard = { check: async () => undefined };
+  const guard = new ClockGuard({ rows, lastTime: () => 0 });
   const runner = new JobRunner({
     rows,
     clock,
@@ -137,7 +143,7 @@ test('long copies take only one place in the job runner', async (t) => {
     handlers,
     owner: 'a',
     log() {},
-  } as unknown as JobRunnerOptions);
+  });
   await runner.poll();
   const { running } = runner.status();
   host.resolve({ frozen: true });
@@ -149,8 +155,9 @@ test('a backup waits once for a volume host that is down, not once for each volu
   const { rows, volumes } = await withVolumes(t, 3);
   const call = t.mock.fn(() => Promise.reject(new VolumeError('unavailable', 'down')));
   const { data } = (await setUp(t)).source;
-  const parts = { rows, clock, data, host: { call }, log: { error() {} }, signal: t.signal };
-  const { failed } = await new Captures(parts as unknown as CapturesParts).take(true);
+  const host = { call, machine: undefined, state: 'connected' } as const;
+  const parts = { rows, clock, data, host, log: silentLog, signal: t.signal, mayRemove: async () => true };
+  const { failed } = await new Captures(parts).take(true);
   assert.deepEqual([failed, call.mock.callCount()], [volumes.map(({ id }) => id), 1]);
 });
 
@@ -160,12 +167,23 @@ test('a backup waits once for a volume host that is down, not once for each volu
  */
 async function withSnapshot(t: TestContext, state: SnapshotRecord['state']) {
   const { rows } = await withVolumes(t, 0);
-  const scope = { account: '000000000000', region: 'us-east-1' };
-  const value = { ...scope, id: 'snap-00000000', size: 1, state, earlier: [] } as unknown as SnapshotRecord;
+  const value: SnapshotRecord = {
+    account: FIRST_ACCOUNT,
+    region: US_EAST,
+    id: 'snap-00000000',
+    pool: 'pool',
+    volumeId: 'vol-ffffffff',
+    description: '',
+    created: 0,
+    size: 1,
+    state,
+    tags: [],
+    earlier: [],
+    sharedWith: [],
+  };
   await rows.commit(snapshotTable.insert(rowId(value, value.id), value));
   const found = (await rows.get(snapshotTable, rowId(value, value.id))) ?? assert.fail();
-  const commit: ServiceCall['commit'] = async (change) => void (await rows.commit(change));
-  const call = { ...scope, time: 1, record: {}, commit, commitStep: commit } as unknown as ServiceCall;
+  const call = newCall({ commit: (change) => rows.commit(change) });
   const depsOf = (onMessage: () => Promise<unknown> = async () => undefined) =>
     ({ rows, clock, ledger, volumeHost: { call: onMessage, callIf: onMessage } }) as unknown as Ec2;
   const run = async (row: OperationRow<Ec2>, input: object, onMessage?: () => Promise<unknown>) =>

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { Call } from '../../../../src/base/aws/call.ts';
 import { rootArn } from '../../../../src/base/ids.ts';
-import { StepBudget } from '../../../../src/base/scheduling/step-budget.ts';
 import { PolicyAuthorizer } from '../../../../src/server/platform/auth/policy-authorizer.ts';
 import { untypedTable } from '../../../../src/server/platform/database/table.ts';
+import { newCall } from '../../../support/calls.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms, type TestKms } from '../../../support/kms.ts';
 
 let kms: TestKms;
@@ -248,13 +247,7 @@ test("the key owner gets an event for each allowed cross-account call, without t
 
 test('a key policy and a trust policy with identical text are evaluated separately', () => {
   const arn = `arn:aws:iam::${ACCOUNT}:root`;
-  const caller = { type: 'Root', account: ACCOUNT, arn, principalId: ACCOUNT };
-  const call = {
-    caller,
-    account: ACCOUNT,
-    record: { allowedBy: [] },
-    budget: new StepBudget(),
-  } as unknown as Call<never>;
+  const call = newCall({ account: ACCOUNT });
   const policy = JSON.stringify({ Statement: { Effect: 'Allow', Principal: { AWS: arn }, Action: '*' } });
   const target = { resource: '*', account: ACCOUNT, policy, policyIsRequired: true };
   const authorizer = new PolicyAuthorizer(kms.rows);

@@ -1,6 +1,7 @@
 /** Imports of key material in tests of KMS. */
 
 import assert from 'node:assert/strict';
+import { parseKeyId } from '../../../../src/base/ids.ts';
 import { tables } from '../../../../src/server/operator/subsystems.ts';
 import { dueTimeOf, jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
 import type { TokenRow } from '../../../../src/server/seal/domain-keys/token-rows.ts';
@@ -55,7 +56,10 @@ export function importing(kms: () => TestKms) {
     }
   }
   const lineage = async (KeyId: string, materialId: string): Promise<readonly LineageRecord[]> => {
-    const key = await kms().kms.keys.get({ account: ACCOUNT, region: REGION as never }, KeyId as never);
+    const key = await kms().kms.keys.get(
+      { account: ACCOUNT, region: REGION },
+      parseKeyId(KeyId) ?? assert.fail(KeyId),
+    );
     assert.ok(key);
     const found = await kms().rows.scan(lineageTable, lineagePrefix(key.value, materialId), {
       limit: 100,

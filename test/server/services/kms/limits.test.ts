@@ -32,10 +32,13 @@ test('the context of a new ciphertext has at most 8,150 bytes', async () => {
 
 test('an earlier ciphertext with a larger context can be decrypted and re-encrypted', async () => {
   const { keys, materials, backend } = kms.kms;
-  const key = await keys.get({ account: ACCOUNT, region: REGION as never }, KeyId);
+  const key = await keys.get({ account: ACCOUNT, region: REGION }, KeyId);
   assert.ok(key);
   const request = { use: 'encrypt', context: canonicalContext(large), plaintext: plain } as const;
-  const { reply } = await backend.use<'encrypt'>((await materials.current(key.value)) as never, request);
+  const { reply } = await backend.use<'encrypt'>(
+    (await materials.current(key.value)) ?? assert.fail(),
+    request,
+  );
   const CiphertextBlob = reply.ciphertext;
   const { Plaintext } = await kms.call('Decrypt', { CiphertextBlob, EncryptionContext: large });
   assert.deepEqual(Buffer.from(Plaintext), plain);

@@ -49,8 +49,7 @@ test('a receipt is recorded once, matched by the wrapped bytes, and lists what l
   const [left, ...others] = await exportsOf(kms.rows, ACCOUNT, 'abcd');
   assert.deepEqual([left?.wrappedHash, left?.time, others], [wrappedHash, 7, []]);
   const { KeyMaterialId } = await kms.call('ImportKeyMaterial', input);
-  const [record] =
-    (await lineageOf(kms.rows, { ...accountRegion, id: KeyId } as never)).get(KeyMaterialId) ?? [];
+  const [record] = (await lineageOf(kms.rows, { ...accountRegion, id: KeyId })).get(KeyMaterialId) ?? [];
   assert.deepEqual(record?.arrival?.from, from);
   assert.deepEqual(record?.holders.at(-1), receipt.holders[0]);
 });
@@ -61,7 +60,7 @@ test('the lineage of a key has all its materials, and stays when the key is dest
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
   await pass(8);
   await runJobs();
-  const found = await lineageOf(kms.rows, { ...accountRegion, id: KeyId } as never);
+  const found = await lineageOf(kms.rows, { ...accountRegion, id: KeyId });
   assert.deepEqual(
     [...found.values()].map((records) => records.map(({ event }) => event)),
     [

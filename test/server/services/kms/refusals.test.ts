@@ -4,9 +4,10 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { EngineError } from '../../../../src/keys/engine/protocol/messages.ts';
+import { externalStoreTable } from '../../../../src/server/services/kms/external-store.ts';
 import { granteeTable } from '../../../../src/server/services/kms/grants.ts';
 import { keyTable } from '../../../../src/server/services/kms/key.ts';
-import { externalBackend } from '../../../../src/server/services/kms/key-stores/external/backend.ts';
+import { keyStoreRowId } from '../../../../src/server/services/kms/key-store.ts';
 import {
   destroyWhenDue,
   expireWhenDue,
@@ -14,6 +15,7 @@ import {
 } from '../../../../src/server/services/kms/maintenance.ts';
 import { findNamedKey } from '../../../../src/server/services/kms/operator/find-key.ts';
 import { materialIdOf, OrderKeys } from '../../../../src/server/services/kms/order-keys.ts';
+import { newCall, US_EAST } from '../../../support/calls.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, REGION, startKms } from '../../../support/kms.ts';
 import { needsOneServer } from '../../../support/one-server.ts';
 import { deleteRow, overwriteRow } from '../../../support/rows.ts';
@@ -244,12 +246,20 @@ test('a legal order never uses a key in a CloudHSM key store, and states whether
 });
 
 test('an external key is not used outside a call, or if its store was disconnected during the call', async () => {
-  const stores = { getExternal: async () => ({ value: { state: 'DISCONNECTED' } }) };
-  const backend = externalBackend({} as never, stores as never, {} as never);
-  const material = { keyArn: KeyId, store: { id: 'cks-1' } } as never;
+  const { keyStores } = kms.stores;
+  const store = { account: ACCOUNT, region: US_EAST, id: 'cks-1' };
+  const record = { ...store, name: 'outside', type: 'EXTERNAL_KEY_STORE', state: 'DISCONNECTED' };
+  await overwriteRow(kms.rows, externalStoreTable.name, keyStoreRowId(store, store.id), record);
+  assert.ok(await keyStores.getExternal(store, store.id));
+  const { backend } = kms.kms;
+  const ids = { keyArn: KeyId, materialId: 'material' };
+  const inner = { ...ids, backend: 'engine', binding: Buffer.of(), token: Buffer.of() } as const;
+  const material = { ...ids, backend: 'external', inner, store, xksKeyId: 'key', name: Buffer.of() } as const;
   const use = { use: 'encrypt', plaintext: Plaintext, context: Buffer.of() } as const;
-  await assert.rejects(backend.use(material, use), /only a call of KMS/);
-  await assert.rejects(backend.use(material, use, {} as never), { code: 'KMSInvalidStateException' });
+  await assert.rejects(async () => backend.use(material, use), /only a call of KMS/);
+  await assert.rejects(async () => backend.use(material, use, newCall()), {
+    code: 'KMSInvalidStateException',
+  });
 });
 
 test('if a restored server destroys a primary key, its replica becomes primary and rotates', async () => {

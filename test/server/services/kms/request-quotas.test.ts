@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import type { KeyRecord } from '../../../../src/server/services/kms/key.ts';
 import { RequestQuotas } from '../../../../src/server/services/kms/request-quotas.ts';
+import { newCall } from '../../../support/calls.ts';
 import { OTHER_ACCOUNT, startKms, type TestKms } from '../../../support/kms.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 
@@ -38,8 +40,8 @@ test("with AWS's quotas, requests over the per-second limit are throttled separa
 
 test('RSA keys share a quota of 1,000 calls a second, which other kinds of keys do not use', () => {
   const quotas = new RequestQuotas(() => true);
-  const call = { operation: 'Decrypt', account: OTHER_ACCOUNT, region: 'us-east-1', time: 0 };
-  const count = (keySpec: string) => quotas.count({ ...call } as never, { keySpec } as never, undefined);
+  const count = (keySpec: KeyRecord['keySpec']) =>
+    quotas.count(newCall({ operation: 'Decrypt', account: OTHER_ACCOUNT, time: 0 }), { keySpec }, undefined);
   for (let i = 0; i < 1000; i += 1) count('RSA_2048');
   assert.throws(() => count('RSA_4096'), { code: 'ThrottlingException' });
   count('SYMMETRIC_DEFAULT');

@@ -40,9 +40,7 @@ test('uploads older than the configured age are removed with their part files', 
   /** Runs the check that a server makes when it starts, and every hour. */
   const look = async (days: number, mayDestroy: AbandonedParts['mayDestroy']): Promise<Set<string>> => {
     const failed = assert.ifError;
-    const reclaimer = new StorageReclaimer({ rows, files, failed } as unknown as ConstructorParameters<
-      typeof StorageReclaimer
-    >[0]);
+    const reclaimer = new StorageReclaimer({ rows, files, packs: undefined, failed });
     const commit: AbandonedParts['commit'] = async ({ id }, _, change) => {
       await rows.commit(change);
       ended.push(id);

@@ -14,6 +14,8 @@ import { objectTable } from '../../../../src/server/services/s3/model/rows.ts';
 import { ContentRows } from '../../../../src/server/services/s3/model/storage/content-rows.ts';
 import { sweep } from '../../../../src/server/services/s3/model/storage/sweep.ts';
 import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
+import { overwriteRow } from '../../../support/rows.ts';
+import { temporaryRows } from '../../platform/database/temporary.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 ** 2;
@@ -92,7 +94,7 @@ test('a file that cannot be removed is reported, and the others are removed', as
   assert.ok(!fs.existsSync(files.path(other)));
 });
 
-test('an object beyond the end of a truncated pack is reported as missing', async () => {
+test('an object beyond the end of a truncated pack is reported as missing', async (t) => {
   await using folder = await temporaryFolder();
   const files = await ObjectFiles.open(folder.path('objects'), assert.ifError);
   const written = await Packs.open(folder.path('packs'));
@@ -105,10 +107,8 @@ test('an object beyond the end of a truncated pack is reported as missing', asyn
     id: `bucket/${key}`,
     value: { generation: files.newName(), place },
   }));
-  const rows = {
-    scan: async (table: unknown) => (table === objectTable ? objects : []),
-    get: async (_: unknown, id: string) => objects.find((row) => row.id === id),
-  } as never;
+  const rows = await temporaryRows(t);
+  for (const { id, value } of objects) await overwriteRow(rows, objectTable.name, id, value);
   const found = { files: await files.list(), packs: await packs.sizes() };
   const { missing } = await sweep(found, rows, new ContentRows(rows), files, packs, async () => []);
   assert.deepEqual(missing, ['bucket/cut']);

@@ -42,7 +42,7 @@ import {
   shared,
 } from './in-process.ts';
 
-const s3 = shared as unknown as S3;
+const s3 = shared;
 const SSE = 'x-amz-server-side-encryption';
 const fault = new Error('the disk failed');
 const fail = (): never => {

@@ -4,9 +4,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { LruCache, MIB } from '../../../../src/base/lru-cache.ts';
-import { StepBudget } from '../../../../src/base/scheduling/step-budget.ts';
+import { ServerNames } from '../../../../src/server/platform/api/bucket-host.ts';
 import { writeXml } from '../../../../src/server/platform/api/rest-xml/xml.ts';
-import type { RowsChange } from '../../../../src/server/platform/database/rows-contract.ts';
 import { DataKeys } from '../../../../src/server/platform/service/data-keys.ts';
 import { toOperationRow } from '../../../../src/server/services/s3/behaviour.ts';
 import { BodyThreads } from '../../../../src/server/services/s3/content/body-threads.ts';
@@ -21,7 +20,8 @@ import type { S3Answer } from '../../../../src/server/services/s3/operation.ts';
 import { operationTable } from '../../../../src/server/services/s3/operation-table.ts';
 import { internalRequest } from '../../../../src/server/services/s3/requests/internal-request.ts';
 import { element } from '../../../support/any-service.ts';
-import { ACCOUNT, root, startKms } from '../../../support/kms.ts';
+import { newCall } from '../../../support/calls.ts';
+import { ACCOUNT, startKms } from '../../../support/kms.ts';
 
 /** `unsaved` is the id of the key material that the backup lacks. */
 export const backup = { unsaved: 'none' };
@@ -46,16 +46,21 @@ export const roots = new S3Roots({
 });
 const reservation = { grow: () => undefined, [Symbol.dispose]: () => undefined };
 export const dataKeys = new DataKeys((operation, _, input) => kms.call(operation, input));
-export const shared = {
+export const shared: S3 = {
   rows,
   clock,
   reclaimer,
   regions: [],
+  scheme: 'http',
+  names: new ServerNames({ dev: false, s3Domain: [], publicUrl: null, consoleUrl: null, xksUrl: null }),
+  principals: { toIds: async (policy) => policy, toArns: async (policy) => policy },
+  findKeyArn: () => assert.fail('no test expects a key to be looked up'),
+  ledger: { reserve: async () => reservation },
   authorizer: { authorize: (_call: unknown, _target: { readonly action: string }): void => undefined },
   keys: new ObjectKeys(roots, dataKeys),
   content: folderStore(files, packs, threads),
   partLists: new LruCache({ bytes: MIB, sizeOf: () => 1 }),
-  disk: { reserve: async () => reservation },
+  disk: { problem: undefined, reserve: async () => reservation },
   trustedTime: async () => clock.time,
 };
 export const keyArn: string = (await kms.call('CreateKey')).KeyMetadata.Arn;
@@ -69,19 +74,15 @@ export async function send(method: string, target: string, body = '', headers = 
     delete rivals[moment];
     await rival?.();
   };
-  const s3 = { ...shared, ledger: { reserve: () => once('read') } } as unknown as S3;
+  const s3 = { ...shared, ledger: { reserve: () => once('read').then(() => reservation) } };
   const { name, input } = await internalRequest(method, target, Buffer.from(body), headers);
   const row = operationTable.find((each) => each.name === name) ?? assert.fail(name);
   const { resolve, run } = toOperationRow(row).bind({ s3 }, '');
-  const call = {
+  const call = newCall({
     account: ACCOUNT,
-    caller: root(ACCOUNT),
-    region: 'us-east-1',
     time: clock.time,
-    budget: new StepBudget(),
-    record: { resources: [] },
-    commit: (change: RowsChange) => once('commit').then(() => rows.commit(change)),
-  } as never;
+    commit: (change) => once('commit').then(() => rows.commit(change)),
+  });
   const answer = (await run(input, call, (await resolve(input, call)).resolved)) as S3Answer;
   const headerOf = (header: string) =>
     answer.headers?.find((_, i, all) => all[i - 1]?.toLowerCase() === header);

@@ -10,7 +10,6 @@ import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycl
 import { startUploadExpiry } from '../../../../src/server/services/s3/model/multipart/abandoned-uploads.ts';
 import { partTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
 import { getBucket } from '../../../../src/server/services/s3/model/rows.ts';
-import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
 import {
   type CheckState,
   StorageCheck,
@@ -21,8 +20,9 @@ import { completeMultipartUpload } from '../../../../src/server/services/s3/oper
 import { startStorageCheck } from '../../../../src/server/services/s3/operator/storage-check.ts';
 import { internalRequest } from '../../../../src/server/services/s3/requests/internal-request.ts';
 import { element } from '../../../support/any-service.ts';
+import { newCall } from '../../../support/calls.ts';
 import { withFaults } from '../../../support/faults.ts';
-import { ACCOUNT, root } from '../../../support/kms.ts';
+import { ACCOUNT } from '../../../support/kms.ts';
 import {
   clock,
   countFiles,
@@ -38,8 +38,8 @@ import {
   shared,
 } from './in-process.ts';
 
-const s3 = { ...shared, ledger: { reserve: () => undefined } } as unknown as S3;
-const call = { caller: root(ACCOUNT), region: 'us-east-1', record: {} } as never;
+const s3 = shared;
+const call = newCall({ account: ACCOUNT });
 /** Markers that start a rekey at its uploads, or at its versions. */
 const [AT_UPLOADS, AT_VERSIONS] = [':', '0:'].map((text) => Buffer.from(text).toString('base64url'));
 
@@ -164,7 +164,7 @@ test('a repeated completion fails if it has already sent the id of another versi
   early.offer([], version.slice(0, -1) + (version.endsWith('0') ? '1' : '0'));
   early.send();
   const { input } = (await internalRequest('POST', path, Buffer.from(body))).input;
-  const target = { name: bucket.id, key: 'key', bucket, early } as never;
+  const target = { name: bucket.id, key: 'key', bucket, early, may: async () => true };
   await assert.rejects(async () => completeMultipartUpload.run(input as never, target, call, s3), {
     code: 'SlowDown',
   });
@@ -196,16 +196,22 @@ test('a read gives up on an object that is overwritten five times in a row', asy
 test('a body that ends early is refused under one layer or two, and leaves no file', async () => {
   const bucket = await createBucket('short');
   const before = await countFiles();
-  for (const algorithm of ['AES256', 'aws:kms:dsse']) {
+  for (const algorithm of ['AES256', 'aws:kms:dsse'] as const) {
     const payload = {
       length: LARGE.length + 1,
+      trailers: new Map<string, string>(),
       async *[Symbol.asyncIterator]() {
         yield Buffer.from(LARGE);
       },
     };
     // The length must be blamed, and not the digest.
-    const content = { payload, checks: { md5: 'of the whole body' }, encryption: { algorithm, key: keyArn } };
-    await assert.rejects(writeObject(content as never, 'key', bucket, call, s3), { code: 'IncompleteBody' });
+    const content = {
+      payload,
+      checks: { md5: 'of the whole body' },
+      encryption: { algorithm, key: keyArn },
+      context: undefined,
+    };
+    await assert.rejects(writeObject(content, 'key', bucket, call, s3), { code: 'IncompleteBody' });
   }
   assert.equal(await countFiles(), before);
 });

@@ -40,9 +40,10 @@ before(async () => {
   const content = { remove, release: () => ({}) };
   const reclaimer = new StorageReclaimer({
     rows,
-    files: content,
+    files: { remove, finishRemovals: async () => undefined },
+    packs: undefined,
     failed: assert.ifError,
-  } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
+  });
   s3 = {
     rows,
     content,

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mock, test } from 'node:test';
 import type { AccountId } from '../../../../src/base/ids.ts';
+import { DataKeys } from '../../../../src/server/platform/service/data-keys.ts';
 import { ObjectKey } from '../../../../src/server/services/s3/envelope/object-key.ts';
 import { ObjectKeys, type Wrap } from '../../../../src/server/services/s3/envelope/object-keys.ts';
+import { newCall } from '../../../support/calls.ts';
 
 const dataKey = randomBytes(32);
 const binding = { bucket: 'papers', key: 'a', version: 'null', generation: randomBytes(16) };
@@ -13,9 +15,12 @@ const underRoot = { by: 's3-root', dataKey: 'AAAA', objectKey } as const;
 
 function createKeys() {
   const unwrap = mock.fn(async () => Buffer.from(dataKey));
-  const keys = new ObjectKeys({ unwrap } as never, { unwrap } as never);
+  const keys = new ObjectKeys(
+    { unwrap, current: assert.fail, generate: assert.fail },
+    new DataKeys(async () => ({ Plaintext: await unwrap() })),
+  );
   const open = (wrap: Exclude<Wrap, { by: 'customer' }> = underRoot, account = '1', arn = 'papers') =>
-    keys.open(binding, account as AccountId, wrap, { arn }, {} as never);
+    keys.open(binding, account as AccountId, wrap, { arn }, newCall());
   return { open, unwrap: unwrap.mock };
 }
 

@@ -2,11 +2,12 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, rmdir, stat, truncate, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { readSmallFile } from '../../../../src/server/services/s3/content/file-bytes.ts';
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
 import { type Packed, Packs } from '../../../../src/server/services/s3/content/packs.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { overwriteRow } from '../../../support/rows.ts';
+import { temporaryRows } from '../../platform/database/temporary.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;
@@ -95,7 +96,7 @@ test('a truncated pack is left alone, because an operator may be restoring it', 
   assert.equal((await readdir(all.path)).length, 2);
 });
 
-test('a pack that cannot be rewritten is retried, and does not block reclaiming others', async () => {
+test('a pack that cannot be rewritten is retried, and does not block reclaiming others', async (t) => {
   await using all = await openPacks();
   const cut = 'aa'.repeat(16);
   const whole = 'bb'.repeat(16);
@@ -106,11 +107,12 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
     { pack: whole, at: 0, size: 10 },
     { pack: whole, at: 10, size: 10 },
   ];
-  const scan = async () => places.map((place, i) => ({ id: `bucket/${i}`, version: 1, value: { place } }));
+  const rows = await temporaryRows(t);
+  for (const [i, place] of places.entries()) await overwriteRow(rows, 'object', `bucket/${i}`, { place });
   const failed = Promise.withResolvers<unknown>();
   const files = await ObjectFiles.open(all.path, failed.reject);
   const reclaimer = new StorageReclaimer({
-    rows: { scan } as unknown as Rows,
+    rows,
     files,
     packs: all.packs,
     failed: failed.resolve,
@@ -128,13 +130,13 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
   await files.close();
 });
 
-test('compaction waits for backups, and keeps the packs if the server stops first', async () => {
+test('compaction waits for backups, and keeps the packs if the server stops first', async (t) => {
   await using all = await openPacks();
   await writeFile(all.packs.path({ pack: 'aa'.repeat(16) }), 'garbage');
   for (const isCopied of [false, true]) {
     const reclaimer = new StorageReclaimer({
-      rows: { scan: async () => [] } as unknown as Rows,
-      files: { finishRemovals: async () => undefined } as unknown as ObjectFiles,
+      rows: await temporaryRows(t),
+      files: { remove: () => undefined, finishRemovals: async () => undefined },
       packs: all.packs,
       mayRemove: async () => isCopied,
       failed: assert.ifError,

@@ -9,27 +9,37 @@ import {
   collectUnused,
   unusedContentTable,
 } from '../../../../src/server/services/s3/content/bucket/bucket-store.ts';
+import { ContentBucket } from '../../../../src/server/services/s3/content/bucket/content-bucket.ts';
 import { encodeMarker } from '../../../../src/server/services/s3/content/bucket/marker.ts';
 import { getClaim, Ownership } from '../../../../src/server/services/s3/content/bucket/ownership.ts';
 import { BucketUpkeep } from '../../../../src/server/services/s3/model/storage/bucket-upkeep.ts';
 import { claimBucket } from '../../../../src/server/services/s3/model/storage/claim-content.ts';
 import { claimStorage } from '../../../../src/server/services/s3/operator/claim-storage.ts';
+import { newCall } from '../../../support/calls.ts';
+import { withFaults } from '../../../support/faults.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 import { HmacAuthenticator } from '../../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../../platform/database/temporary.ts';
 
 const OWN = { owner: 'own', lease: 'second' };
 const FOREIGN = { owner: 'foreign', lease: 'other' };
-const call = { commit: async () => undefined } as never;
+const call = newCall({ commit: async () => undefined });
 
 /** `previous` is null if the server has not written its marker yet. */
 async function claiming(t: TestContext, marker: typeof OWN, previous: string | null = 'first') {
   const { store, destroy } = await temporaryStore();
   t.after(destroy);
   const rows = await openRows(store, new HmacAuthenticator());
-  const url = 's3://bucket/prefix';
-  const client = { url, get: async () => encodeMarker(marker), put: t.mock.fn() };
-  const bucket = { client, settings: { url, endpoint: 'https://s3.example' } } as never;
+  const settings = {
+    url: 's3://bucket/prefix',
+    endpoint: 'https://s3.example',
+    region: 'us-east-1',
+    ca: null,
+    credentials: null,
+  };
+  const real = new ContentBucket(settings, tmpdir());
+  const client = { get: async () => encodeMarker(marker), put: t.mock.fn(async () => true) };
+  const bucket = withFaults(real, { client: withFaults(real.client, client) });
   const ownership = new Ownership(bucket, rows);
   await ownership.record(OWN, previous, 0);
   const parts = { rows, clock: { now: () => 0 }, log: { error: () => undefined } };

@@ -2,30 +2,30 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
+import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
+import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
 import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
-import type { S3, S3Call } from '../../../../src/server/services/s3/model/s3.ts';
+import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
 import { putRow } from '../../../../src/server/services/s3/model/versions/put-row.ts';
+import { newCall } from '../../../support/calls.ts';
+import { overwriteRow } from '../../../support/rows.ts';
+import { temporaryRows } from '../../platform/database/temporary.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;
 
-test('space written for small objects while the engine was unavailable is reclaimed', async () => {
+test('space written for small objects while the engine was unavailable is reclaimed', async (t) => {
   await using folder = await temporaryFolder();
   const packs = await Packs.open(folder.path('packs'));
-  const rows = {
-    peek: () => undefined,
-    get: async () => ({ value: { account: 'own' } }),
-    scan: async () => [],
-  };
-  const reclaimer = new StorageReclaimer({
-    rows,
-    packs,
-    failed: assert.ifError,
-  } as unknown as ConstructorParameters<typeof StorageReclaimer>[0]);
+  const rows = await temporaryRows(t);
+  await overwriteRow(rows, 'bucket', 'bucket', { account: FIRST_ACCOUNT });
+  const files = await ObjectFiles.open(folder.path('objects'), assert.ifError);
+  await using _ = { [Symbol.asyncDispose]: () => files.close() };
+  const reclaimer = new StorageReclaimer({ rows, files, packs, failed: assert.ifError });
   const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
   const s3 = { content: { packs }, reclaimer, rows, keys } as unknown as S3;
-  const call = { account: 'own', commit: () => assert.fail('it has no key') } as unknown as S3Call;
+  const call = newCall();
   const put = async (): Promise<string> => {
     const packed = packs.add(randomBytes(MIB));
     const wrap = Promise.reject(new Error('the engine is away'));

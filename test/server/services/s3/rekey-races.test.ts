@@ -6,7 +6,6 @@ import { ItemGone } from '../../../../src/server/platform/service/disclosure.ts'
 import { bucketDisclosure } from '../../../../src/server/services/s3/disclosure.ts';
 import { toObstacle } from '../../../../src/server/services/s3/model/rekey/obstacle.ts';
 import { getBucket } from '../../../../src/server/services/s3/model/rows.ts';
-import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
 import { element } from '../../../support/any-service.ts';
 import { ACCOUNT, root } from '../../../support/kms.ts';
 import { deleteRow, overwriteRow } from '../../../support/rows.ts';
@@ -96,7 +95,7 @@ test('parts that arrive or are replaced meanwhile move with their upload', async
 test('a legal order still finds a version without an id after rekeys, but not after an overwrite', async () => {
   await send('PUT', '/ordered');
   await send('PUT', '/ordered/key', 'text');
-  const started = { s3: shared as unknown as S3 };
+  const started = { s3: shared };
   const bucket = (await getBucket(rows, 'ordered')) ?? assert.fail();
   const [item = assert.fail()] = await Array.fromAsync(bucketDisclosure.items(bucket, '', started));
   const access = { dataKeys, call: { caller: root(ACCOUNT), region: bucket.value.region } };

@@ -27,9 +27,11 @@ import {
   parseRequestTarget,
 } from '../../../../src/server/services/s3/operations/shared/request.ts';
 import { findOperation } from '../../../../src/server/services/s3/requests/find-operation.ts';
+import { newCall } from '../../../support/calls.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 import { HmacAuthenticator } from '../../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../../platform/database/temporary.ts';
+import { shared } from './in-process.ts';
 
 const { store, destroy } = await temporaryStore();
 after(destroy);
@@ -140,11 +142,11 @@ for (const [method, target, copies] of [
     const request = createRequest(head, parseRequestTarget(head), {});
     const row = findOperation(operationTable, method, request, copies);
     const input = { ...request, request, customerKeys: {}, input: await row.decode(request) };
-    const { resolve, run } = toOperationRow(row).bind({ s3: { rows } as unknown as S3 }, {} as never);
-    const call = { caller: {}, record: { resources: [] } } as never;
-    const { resolved } = await resolve(input as never, call);
+    const { resolve, run } = toOperationRow(row).bind({ s3: { ...shared, rows } }, '');
+    const call = newCall();
+    const { resolved } = await resolve(input, call);
     await overwriteRow(rows, 'bucket', bucket.id, { ...bucket.value, key: 'of another tenant' });
-    await assert.rejects(async () => run(input as never, call, resolved as never), { code: 'NoSuchBucket' });
+    await assert.rejects(async () => run(input, call, resolved), { code: 'NoSuchBucket' });
   });
 
 test('a long copy keeps the version id that it has sent, unless that is no longer the newest', async () => {

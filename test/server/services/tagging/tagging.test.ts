@@ -21,12 +21,12 @@ import {
   PutBucketTaggingCommand,
   S3Client,
 } from '@aws-sdk/client-s3';
-import type { Call } from '../../../../src/base/aws/call.ts';
 import { FairQueue } from '../../../../src/base/scheduling/fair-queue.ts';
 import { buildService } from '../../../../src/server/platform/service/build.ts';
 import { distinctTagsCache } from '../../../../src/server/services/tagging/distinct-tags.ts';
 import { taggingService } from '../../../../src/server/services/tagging/index.ts';
 import type { ResourceSource } from '../../../../src/server/services/tagging/tagging.ts';
+import { newCall } from '../../../support/calls.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { kmsClient, readCredentials } from '../../../system/clients/environment.ts';
 import { credentialsIn, query } from '../../../system/clients/query.ts';
@@ -124,7 +124,7 @@ test('paging through a long list does not rescan it for every page', async () =>
   let PaginationToken = '';
   do {
     const input = { Key: 'Name', PaginationToken };
-    const call = { account: '000000000000', region: 'us-east-1', time: 0 } as unknown as Call;
+    const call = newCall<unknown>({ time: 0 });
     const page = (await getTagValues?.run(input, call, () => null)) as GetTagValuesCommandOutput;
     seen.push(...(page.TagValues ?? []));
     PaginationToken = page.PaginationToken ?? '';

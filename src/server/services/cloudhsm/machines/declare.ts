@@ -16,7 +16,7 @@ import type { MachineParts } from './operations.ts';
 const MAX_PROVIDERS = 8;
 /** Earlier addresses of the account's own hardware. One that drops off the record counts as rented. */
 const MAX_OWN_ADDRESSES = 64;
-const operation = operationsOf<typeof model, MachineParts>();
+const operation = operationsOf<typeof model, Pick<MachineParts, 'rows'>>();
 
 /** Declares who rents out a machine at its present address. */
 export const declareHsmMachine = operation('DeclareHsmMachine', {

@@ -7,6 +7,7 @@
  * key.
  */
 
+import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { encryptToRecipient } from '../../../../base/crypto/age.ts';
 import { accessDenied, ServiceError, validationError } from '../../../../base/errors.ts';
@@ -28,10 +29,10 @@ import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { findConfirmedRecipient } from '../../../platform/service/custodians/recipients.ts';
 import { getRules } from '../../../platform/service/custodians/rules.ts';
-import type { ServiceCall } from '../../../platform/service/operation.ts';
+import { operationsOf, type ServiceCall } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { arnOf, keyTable, regionsOf } from '../../kms/index.ts';
-import { operation } from '../operation.ts';
+import type { Parts } from '../operation.ts';
 import {
   accountOfPrincipal,
   digestOfRights,
@@ -40,6 +41,8 @@ import {
   type OutsideRight,
 } from './outside-rights.ts';
 import { canRotateAway } from './stolen-keys.ts';
+
+const operation = operationsOf<typeof model, Pick<Parts, 'rows' | 'engine' | 'clock' | 'guard'>>();
 
 /** Rejects unless the stolen seal is out of use, and a root access key has signed the call. */
 async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {

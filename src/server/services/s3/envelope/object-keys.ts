@@ -48,6 +48,7 @@ export type Wrap =
   | { readonly by: 'customer'; readonly objectKey: string; readonly of?: never };
 type StoredWrap = Exclude<Wrap, { readonly by: 'customer' }>;
 
+type Roots = Pick<S3Roots, 'current' | 'generate' | 'unwrap'>;
 type CallFacts = Pick<Call, 'caller' | 'region'>;
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
@@ -72,7 +73,7 @@ const LATER_KEY_BYTES = 128;
 
 /** Wraps and unwraps object keys, and caches bucket keys. It never returns a plaintext data key. */
 export class ObjectKeys {
-  readonly #roots: S3Roots;
+  readonly #roots: Roots;
   readonly #kms: DataKeys;
   readonly #shared = new SharedDataKeys();
   readonly #unwrapping = new Map<string, PromiseWithResolvers<Uint8Array>[]>();
@@ -82,7 +83,7 @@ export class ObjectKeys {
     sizeOf: ({ newest }) => BUCKET_KEY_BYTES + newest * LATER_KEY_BYTES,
   });
 
-  constructor(roots: S3Roots, kms: DataKeys) {
+  constructor(roots: Roots, kms: DataKeys) {
     this.#roots = roots;
     this.#kms = kms;
   }

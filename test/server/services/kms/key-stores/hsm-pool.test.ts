@@ -4,34 +4,22 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
 import { HsmError } from '../../../../../src/keys/hsm/protocol/errors.ts';
-import { userRoles } from '../../../../../src/keys/hsm/protocol/values.ts';
 import { discardPasswordAtRemaining } from '../../../../../src/server/services/kms/key-stores/cloudhsm/discard-password.ts';
 import { NotConnected } from '../../../../../src/server/services/kms/key-stores/cloudhsm/failures.ts';
 import { findLogin } from '../../../../../src/server/services/kms/key-stores/cloudhsm/find-login.ts';
-import { StorePool } from '../../../../../src/server/services/kms/key-stores/cloudhsm/pool.ts';
+import { answerAsHsms, openPool, parts, store } from './connected-store.ts';
 
-const store = { id: 'cks-1', clusterId: 'cluster-1' } as never;
-const clusters = { find: async () => ({ hsms: ['a', 'b'].map((id) => ({ id, address: id })) }) } as never;
 const busy = new HsmError('busy', 'too many calls');
 
 /** The HSMs answer logins once `accepted` resolves. */
-function openPool(t: TestContext, accepted = Promise.resolve()) {
-  const close = t.mock.fn();
+function setUp(t: TestContext, accepted = Promise.resolve()) {
   const warn = t.mock.fn();
-  const connect = t.mock.method(HsmConnection, 'connect', async ({ address }: { address: unknown }) => ({
-    peer: { hsmId: address },
-    open: true,
-    pending: 0,
-    call: () => accepted.then(() => ({ role: userRoles.indexOf('crypto-user'), session: 1 })),
-    close,
-  }));
-  const pool = new StorePool({ store, clusters, password: 'secret', warn, refused: assert.ifError });
-  t.after(() => pool.close());
-  return { pool, connect, close, warn };
+  const { connect, close } = answerAsHsms(t, () => accepted.then(() => undefined));
+  return { pool: openPool(t, parts.clusters, warn), connect, close, warn };
 }
 
 test('a call alternates between busy HSMs, and gives up after five tries', async (t) => {
-  const { pool } = openPool(t);
+  const { pool } = setUp(t);
   await turn();
   const tried: string[] = [];
   const call = pool.run(async ({ hsmId }) => {
@@ -42,7 +30,7 @@ test('a call alternates between busy HSMs, and gives up after five tries', async
 });
 
 test('if the store is disconnected during the last try, the caller gets that as the reason', async (t) => {
-  const { pool } = openPool(t);
+  const { pool } = setUp(t);
   let tries = 0;
   const call = pool.run(async () => {
     if (++tries === 5) pool.close();
@@ -52,7 +40,7 @@ test('if the store is disconnected during the last try, the caller gets that as 
 });
 
 test('a store that is disconnected while it looks for its HSMs dials none', async (t) => {
-  const { pool, connect } = openPool(t);
+  const { pool, connect } = setUp(t);
   pool.close();
   await turn();
   assert.equal(connect.mock.callCount(), 0);
@@ -60,7 +48,7 @@ test('a store that is disconnected while it looks for its HSMs dials none', asyn
 
 test('logins that succeed after the store was disconnected are closed without a warning', async (t) => {
   const accepted = Promise.withResolvers<void>();
-  const { pool, close, warn } = openPool(t, accepted.promise);
+  const { pool, close, warn } = setUp(t, accepted.promise);
   await turn();
   pool.close();
   accepted.resolve();
@@ -71,7 +59,7 @@ test('logins that succeed after the store was disconnected are closed without a 
 test('a fault of the server during a login is not blamed on the HSM', async (t) => {
   const fault = new RangeError('a fault of the server');
   t.mock.method(HsmConnection, 'connect', () => Promise.reject(fault));
-  const parts = { clusters, credentials: { password: async () => 'secret' } } as never;
+  const unheard = { state: 'unheard', since: 0, receipt: '', time: 0, notReached: ['a'] } as const;
   await assert.rejects(findLogin(store, parts, false), fault);
-  await assert.rejects(discardPasswordAtRemaining({ notReached: ['a'] } as never, store, parts), fault);
+  await assert.rejects(discardPasswordAtRemaining(unheard, store, parts), fault);
 });
