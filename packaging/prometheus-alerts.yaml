@@ -440,9 +440,9 @@ groups:
           severity: warning
         annotations:
           summary: At least 50 requests failed authentication within a minute.
-          description: "`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. Correct
-            the credentials or the clock of your own clients, and block other addresses. The problem ends after 15 quiet
-            minutes at most."
+          description: "`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. Judge by
+            the address, because any client can name your access key. Correct the credentials or the clock of your own
+            clients, and block other addresses. The problem ends after 15 quiet minutes at most."
       - alert: LockholmCallsThrottled
         expr: lockholm_problem{kind="CallsThrottled"} == 1
         for: 5m

@@ -254,13 +254,17 @@ test('a joining HSM is approved only by its identity', async () => {
   const address = `127.0.0.1:${joining.address.port}`;
   const approve = ['member', 'approve', joining.plan.hsmId, '--joining', address];
   const login = ['--user', 'admin', '--password-file', 'admin.txt'];
+  // An identity that the command offered would be copied, and not compared.
+  const withoutIdentity = (text: string) => new RegExp(`^(?!.*${fingerprint}).*${text}`, 's');
+  await commands.fails(2, withoutIdentity('add it after --identity'), ...approve, ...login);
   await commands.fails(
-    2,
-    new RegExp(`${fingerprint}[\\s\\S]*To approve it: --identity`),
+    1,
+    withoutIdentity('another identity'),
     ...approve,
     ...login,
+    '--identity',
+    '0'.repeat(64),
   );
-  await commands.fails(1, /does not match --identity/, ...approve, ...login, '--identity', '0'.repeat(64));
   await commands.fails(1, /not hsm-x: nothing/, 'member', 'approve', 'hsm-x', ...approve.slice(3), ...login);
   await commands.admin(...approve, '--identity', fingerprint);
   await cluster.pair(hsm, joining);

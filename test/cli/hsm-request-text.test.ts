@@ -55,6 +55,6 @@ test('only a wrapping key that was generated inside is called safe', () => {
 
 test('a public wrapping key is shown by its fingerprint, and is never called safe', () => {
   const text = exportOf(key, { ...key, neverExtractable: true, fingerprint: 'c0ffee' });
-  assert.match(text, /Recipient: the public key with the SHA-256 c0ffee\n.*it may be the requester/);
+  assert.match(text, /Recipient: UNKNOWN.*SHA-256 is c0ffee.*may be the requester/s);
   assert.doesNotMatch(text, /never been extractable/);
 });

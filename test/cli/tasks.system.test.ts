@@ -322,7 +322,8 @@ test('the creation of a store continues after interruptions, and trusts no machi
   const { Hsms } = await awaitCluster(api, id, () => true);
   const approve = printedCommand(Hsms?.find(({ State }) => State !== 'ACTIVE')?.StateMessage);
   // On a terminal, the command would ask instead.
-  await run(`${approve} ${/--identity \w+/.exec(await run(approve, 2))}`);
+  const info = await run(`lockholm hsm info --key-store other --hsm ${/--joining (\S+)/.exec(approve)?.[1]}`);
+  await run(`${approve} --identity ${/identity +(\w+)/.exec(info)?.[1]}`);
   await runWith({ lose: 'ConnectCustomKeyStore' }, create);
   assert.match(await runWith({}, create, 0), /"ConnectionState": "CONNECTED"/);
   const { Clusters = [] } = await api.call(cloudhsm, 'DescribeClusters', {});

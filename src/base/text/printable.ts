@@ -23,6 +23,13 @@ const BLANK = /(?<= ) |[^\S ]|[\p{Default_Ignorable_Code_Point}\u2800]/gu;
  */
 export const unpadded = (text: string): string => printable(text).replace(BLANK, escaped);
 
+/**
+ * Returns a name as it is if it is one plain word, and otherwise in quotes. Use it for a name that a client
+ * chooses, in a line whose other parts a reader trusts: the name can then imitate none of them.
+ */
+export const asWord = (name: string): string =>
+  /^[^ ",]+$/.test(name) && unpadded(name) === name ? name : unpadded(JSON.stringify(name));
+
 type Replacer = (key: string, value: unknown) => unknown;
 
 /**

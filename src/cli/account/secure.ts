@@ -9,7 +9,7 @@ import { decryptWithIdentities } from '../../base/crypto/age.ts';
 import { messageOf } from '../../base/errors.ts';
 import { isWithin } from '../../base/files/disks.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { printable } from '../../base/text/printable.ts';
+import { printable, unpadded } from '../../base/text/printable.ts';
 import { MOVE_CREDENTIALS } from '../../server/custody/words/seal-steps.ts';
 import type { ProfileKey } from '../../server/operator/accounts/aws-files.ts';
 import { ApiClient } from '../api-client.ts';
@@ -79,7 +79,7 @@ export function registerSecure(account: Command): void {
 const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, options: Options) => [
   'The account is not secured yet. The thief may have added these. Remove each that is not your doing:',
   ...Rights.flatMap(({ Name, Why, Steps }) => [
-    `  - ${Name}: ${Why}`,
+    `  - ${unpadded(`${Name}: ${Why}`)}`,
     ...Steps.map((step) => `      ${withTarget(step, options)}`),
   ]),
   `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest, ...(options.yes ? ['--yes'] : []))}`,

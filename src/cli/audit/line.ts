@@ -1,7 +1,7 @@
 /** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
 
 import { addressInWords } from '../../base/aws/source-address.ts';
-import { printable } from '../../base/text/printable.ts';
+import { asWord, printable } from '../../base/text/printable.ts';
 import type { EventSummary } from '../../server/platform/audit/event-summary.ts';
 
 export function eventLine(event: EventSummary): string {
@@ -10,10 +10,10 @@ export function eventLine(event: EventSummary): string {
     new Date(event.Time).toISOString(),
     event.Account,
     event.Region,
-    event.Name.padEnd(20),
+    asWord(event.Name).padEnd(20),
     (event.ErrorCode ?? 'ok').padEnd(4),
-    event.Resources.map((arn) => shortArn(arn, event.Region)).join(',') || '-',
-    `${event.Principal} ${addressInWords(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
+    event.Resources.map((arn) => asWord(shortArn(arn, event.Region))).join(',') || '-',
+    `${asWord(event.Principal)} ${addressInWords(event.SourceIPAddress)}${mark === undefined ? '' : ` (${mark})`}`,
     event.EventId,
   ];
   return parts.map(printable).join('  ');

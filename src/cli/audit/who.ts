@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import type { EventCount } from '../../base/aws/shapes/lockholm.ts';
 import { addressInWords } from '../../base/aws/source-address.ts';
+import { asWord, unpadded } from '../../base/text/printable.ts';
 import { PERSON_HELP } from '../../server/custody/subjects/person-name.ts';
 import { SUBJECT_HELP } from '../../server/custody/subjects/subject-name.ts';
 import { isOwnerCopy } from '../../server/platform/audit/contract.ts';
@@ -65,9 +66,9 @@ const HEAD = ['CALLS', 'LAST', 'PRINCIPAL', 'ACCESS KEY', 'NAME', 'FROM', 'OPERA
 const cells = (user: User): readonly string[] => [
   String(user.Calls),
   user.Last,
-  user.Principal,
+  asWord(user.Principal),
   user.AccessKeyId ?? '-',
-  user.AccessKeyName ?? '-',
+  unpadded(user.AccessKeyName ?? '-'),
   addressInWords(user.SourceIPAddress),
   Object.entries(user.Operations)
     .map(([name, count]) => `${name} ${count}`)

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import { printable } from '../../base/text/printable.ts';
+import { printable, unpadded } from '../../base/text/printable.ts';
 import type { TheftReport } from '../../server/custody/model/report.ts';
 import { describeFinishedList } from '../../server/custody/theft/words.ts';
 import { USE_RECOVERY_CREDENTIALS } from '../api-profile.ts';
@@ -61,7 +61,7 @@ const withDataFolder =
 /** Commands are not wrapped, so that they can be copied. Items with the same steps show them once. */
 const itemLines = (items: readonly Item[], width: number, target: Target): readonly string[] =>
   items.flatMap(({ name, why, steps }, index) => [
-    ...wrapText(`- ${name}: ${why}`, width, '  '),
+    ...wrapText(unpadded(`- ${name}: ${why}`), width, '  '),
     ...(String(steps) === String(items[index + 1]?.steps) ? [] : steps).map(
       (step) => `      ${printable(withTarget(step, target))}`,
     ),

@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { messageOf } from '../../base/errors.ts';
 import { unlock } from '../../keys/hsm/client/unlock.ts';
 import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../keys/hsm/protocol/values.ts';
@@ -7,10 +6,10 @@ import { HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { OptionsOf } from '../options.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
+import { askForIdentity } from './ask-identity.ts';
 import { type ConnectedHsm, withEachHsm } from './connect.ts';
 import { fingerprint } from './fingerprint.ts';
 import { lastSeenGeneration } from './generations.ts';
-import { ask } from './prompt.ts';
 import { readSecret } from './secrets.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
@@ -42,20 +41,6 @@ export function registerUnlock(hsm: Command): void {
         : { ...options, identity: identity === true ? await askForIdentity() : identity },
     ),
   );
-}
-
-/** It is entered, not confirmed, because it must come from the HSM's machine and not through the server. */
-async function askForIdentity(): Promise<string> {
-  const question = 'The identity that `lockholm hsm info` shows on the HSM’s machine: ';
-  const answer = await ask(
-    question,
-    'There is no terminal to ask for the identity: add it after --identity.',
-  );
-  try {
-    return fingerprint(answer.trim());
-  } catch (error) {
-    throw new Failure(`That is not an identity. ${messageOf(error)}`, EXIT_USAGE);
-  }
 }
 
 async function unlockAll(options: Options): Promise<Answer> {

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { asWord } from '../../base/text/printable.ts';
 import type { ItemDescription, OrderDescription } from '../../server/orders/operations/describe-orders.ts';
 import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { parseOrderArgument } from '../id-arguments.ts';
@@ -42,7 +43,7 @@ export async function showOrder(id: string, { data, json }: ServerOptions): Prom
   for await (const { Result, Size, Name, Version, Reason } of listItems(data, id)) {
     const version = Version === '' || Version.startsWith('null') ? '' : `  version ${Version}`;
     printLines([
-      `${Result.padEnd(10)}  ${readableSize(Size).padStart(10)}  ${Name}${version}`,
+      `${Result.padEnd(10)}  ${readableSize(Size).padStart(10)}  ${asWord(Name)}${version}`,
       ...(Reason === undefined ? [] : [`    ${Reason}`]),
     ]);
   }

@@ -224,6 +224,7 @@ export const serverProblems = {
       summary: 'At least 50 requests failed authentication within a minute.',
       advice:
         '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +
+        'Judge by the address, because any client can name your access key. ' +
         'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after 15 quiet minutes at most.',
       detect: ({ failures }) => failures.problem,
     },

@@ -3,7 +3,8 @@
  * password of their own. The tests run in their order.
  */
 import assert from 'node:assert/strict';
-import { cp, readdir, readFile, rm } from 'node:fs/promises';
+import { generateKeyPairSync, hash } from 'node:crypto';
+import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
@@ -12,6 +13,7 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { loadProfile } from '../../../src/cli/api-profile.ts';
 import { temporaryFolder } from '../../server/operator/node.ts';
+import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
@@ -106,7 +108,8 @@ after(async () => {
   await folder.remove();
 });
 
-const api = new ApiClient(await loadProfile({ data, profile: 'shop' }, envOf('admin')));
+const profile = await loadProfile({ data, profile: 'shop' }, envOf('admin'));
+const api = new ApiClient(profile);
 const cluster = async () => (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters?.[0] ?? {};
 const encrypt = (KeyId: string) => api.call(kms, 'Encrypt', { KeyId, Plaintext: Buffer.of(1) });
 let clusterId = '';
@@ -146,16 +149,14 @@ test('the engineer is stopped until two administrators approve, and the receipt 
   const listed = await run(list);
   assert.match(listed, /alice asks to export the key "archive".*You give up.*Approvals: 0 of 2/s);
   assert.ok(listed.includes(`SHA-256 ${recipient}`), listed);
-
-  const [lookUp = ''] = /lockholm audit tail .*/.exec(listed) ?? [];
-  assert.ok((await run(`${lookUp} --profile shop`)).includes(`"${recipient}"`));
+  const [, receiver] = /Recipient: the KMS key (\S+) /.exec(listed) ?? [];
 
   assert.match(await run(first, { env: { REQUEST } }), /needs 1 more/);
   assert.ok((await run(exportKey, { exitCode: 1 })).includes(`${REQUEST} needs the approval of 1 more`));
   await assert.rejects(encrypt('alias/archive'), /not found/);
   assert.match(await run(second, { env: { REQUEST } }), /alice can now run the same command again/);
   await run(exportKey);
-  await encrypt('alias/archive');
+  assert.equal((await encrypt('alias/archive')).KeyId, receiver);
 
   assert.match(await run(receipts), / alice .* bob,carol\n/);
   const advice = await run(receipts.replace('alice', 'bob'), { exitCode: 1 });
@@ -164,6 +165,34 @@ test('the engineer is stopped until two administrators approve, and the receipt 
   assert.match(await run(readLog.replace('HOST:PORT', address)), /WRAP_KEY .*bob,carol/);
   assert.doesNotMatch(await run('lockholm hsm key list --user alice'), /export-to-kms/);
   assert.match(await run(first, { env: { REQUEST }, exitCode: 1 }), /No HSM that was asked has the request/);
+});
+
+test('a recipient is unknown, although the requester has put its fingerprint into the log', async () => {
+  const { publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
+  const mine = hash('sha256', publicKey.export({ type: 'spki', format: 'der' }));
+  const Description = JSON.stringify({ wrappingKeySha256: mine });
+  const KeyId = (await api.call(kms, 'CreateKey', { Origin: 'EXTERNAL', Description })).KeyMetadata?.Arn;
+  const wrapping = { WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
+  const forged = { credentials: profile.credentials, headers: { 'User-Agent': Description } };
+  succeeded(await anyCaller(server)('kms:GetParametersForImport', { KeyId, ...wrapping }, forged));
+  await anyCaller(server)('kms:GetParametersForImport', { KeyId: mine, ...wrapping }, forged);
+  await waitFor('the forgery in the log', async () => {
+    const log = await run('lockholm audit tail --event GetParametersForImport --json --profile shop');
+    return log.includes(`"keyId":"${mine}"`) || undefined;
+  });
+
+  await writeFile(path('own.pem'), publicKey.export({ type: 'spki', format: 'pem' }));
+  await run(
+    'lockholm hsm key import pem --path own.pem --label kms --key-type-class rsa-public --user alice',
+  );
+  const wrap = '--payload-filter attr.label=archive --wrapping-filter attr.label=kms --path own.bin';
+  const refusal = await run(`lockholm hsm key wrap rsa-aes ${wrap} --user alice`, { exitCode: 1 });
+  const [command = ''] = approvalsIn(refusal);
+  const approve = command.replace('NAME', 'bob');
+  assert.match(await run(approve, { exitCode: 2 }), new RegExp(`Recipient: UNKNOWN.*${mine}`, 's'));
+  const listed = JSON.parse(await run(`${approve.replace(/approve \w+/, 'approve')} --json 2>/dev/null`));
+  assert.deepEqual(listed.data.requests[0].recipient, { type: 'unknown' });
+  assert.match(await run(`${approve} --profile none`, { exitCode: 2 }), /UNKNOWN.*no profile none/s);
 });
 
 test('one administrator cannot add another, and the repeated command finds the HSM that has the approval', async () => {

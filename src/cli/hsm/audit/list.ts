@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { printable, printableJson } from '../../../base/text/printable.ts';
+import { asWord, printable, printableJson } from '../../../base/text/printable.ts';
 import type { AuditEntry } from '../../../keys/hsm/protocol/audit.ts';
 import { print } from '../../output.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
@@ -26,14 +26,24 @@ export function sequence(given: string): number {
   return Number(given);
 }
 
-function auditLine({ sequence: number, time, opcode, result, user, key, details = {} }: AuditEntry): string {
-  const facts = Object.entries(details).map(([name, value]) => `${name}=${String(value)}`);
+export function auditLine({
+  sequence: number,
+  time,
+  opcode,
+  result,
+  user,
+  key,
+  details = {},
+}: AuditEntry): string {
+  const facts = Object.entries(details).map(
+    ([name, value]) => `${name}=${[value].flat().map(String).map(asWord)}`,
+  );
   return [
     String(number).padStart(6),
     new Date(time).toISOString(),
     opcode.padEnd(19),
     result,
-    user ?? '-',
+    asWord(user ?? '-'),
     ...(key === undefined ? [] : [`0x${key}`]),
     ...facts,
   ]

@@ -5,12 +5,13 @@ import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { type HsmState, hsmStates } from '../../../keys/hsm/protocol/values.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import type { OptionsOf } from '../../options.ts';
+import { printNotice } from '../../output.ts';
 import { adviseOnError } from '../advice.ts';
 import { setAnswerAction } from '../answer.ts';
+import { askForIdentity } from '../ask-identity.ts';
 import { rememberHsm } from '../cluster-profile.ts';
 import { fingerprint } from '../fingerprint.ts';
 import { addLoginOptions, credentials, withSession } from '../login.ts';
-import { ask } from '../prompt.ts';
 import { parseAddress, readAnchor, type Target, targetsOf } from '../selection.ts';
 import { fetchUnverifiedIdentity } from '../unverified-identity.ts';
 
@@ -21,7 +22,11 @@ const defineCommand = (member: Command) =>
       .argument('<hsm-id>', 'the HSM awaiting approval: hsm-...')
       .description('let an HSM into the cluster: from then on it holds the cluster’s keys')
       .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
-      .option('--identity <fingerprint>', 'approve this identity without being asked', fingerprint),
+      .option(
+        '--identity <fingerprint>',
+        'the identity that hsm info shows on its machine (default: prompt)',
+        fingerprint,
+      ),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -92,18 +97,11 @@ async function findMember({ hsm: _, ...options }: Options, hsmId: string): Promi
 }
 
 /**
- * An approved HSM receives all keys of the cluster, so the user must confirm its identity, by option or
- * prompt.
+ * An approved HSM receives all keys of the cluster. The server chooses which HSM answers, so its identity is
+ * compared with one that the user supplies, and is never offered for copying.
  */
 async function confirmIdentity({ identity }: Options, hsmId: string, shown: string): Promise<void> {
-  const told = `${hsmId} shows the identity\n\n  ${shown}\n\n`;
-  if (identity === undefined) {
-    const answer = await ask(
-      `${told}The holder of this identity’s key gets every key of the cluster. Approve it? (yes or no) `,
-      `${told}Compare it with what lockholm hsm info shows on the machine of that HSM. To approve it: --identity ${shown}`,
-    );
-    if (answer.trim() !== 'yes') throw new Failure('Not approved; nothing was done.');
-  } else if (identity !== shown) {
-    throw new Failure(`${told}which does not match --identity: nothing was approved.`);
-  }
+  if (identity === undefined) printNotice(`If you approve ${hsmId}, it gets every key of the cluster.`);
+  if ((identity ?? (await askForIdentity())) !== shown)
+    throw new Failure(`The HSM that answers as ${hsmId} has another identity: nothing was approved.`);
 }

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { pendingRequests } from '../../../keys/hsm/client/quorum.ts';
 import type { PendingRequest } from '../../../keys/hsm/protocol/quorum.ts';
+import { addProfileOptions } from '../../api-profile.ts';
 import { confirm } from '../../confirm.ts';
 import { Failure } from '../../failure.ts';
 import type { OptionsOf } from '../../options.ts';
@@ -9,15 +10,18 @@ import { type Answer, setAnswerAction } from '../answer.ts';
 import { withEachUnlockedHsm, withHsmAt } from '../connect.ts';
 import { addLoginOptions, type Credentials, credentials, login } from '../login.ts';
 import type { Target } from '../selection.ts';
+import { type ShownRequest, withRecipients } from './recipients.ts';
 import { missingApprovals, requestText } from './request-text.ts';
 
 const defineCommand = (hsm: Command) =>
-  addLoginOptions(
-    hsm
-      .command('approve')
-      .argument('[id]', 'the request to approve (default: list them)', parseId)
-      .description('list the requests that wait for the quorum, or approve one: docs/use/hsm-quorum.md')
-      .option('--yes', 'do not ask'),
+  addProfileOptions(
+    addLoginOptions(
+      hsm
+        .command('approve')
+        .argument('[id]', 'the request to approve (default: list them)', parseId)
+        .description('list the requests that wait for the quorum, or approve one: docs/use/hsm-quorum.md')
+        .option('--yes', 'do not ask'),
+    ),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -28,13 +32,15 @@ export function registerApprove(hsm: Command): void {
     const { held, gaps } = await collectRequests(options, who);
     const found = held.find(({ request }) => request.id === id);
     if (found === undefined && gaps.length > 0) printNotice(gaps.join('\n'));
-    if (id === undefined) return listAnswer(held.map(({ request }) => request));
+    const requests = held.map(({ request }) => request);
+    if (id === undefined) return listAnswer(await withRecipients(requests, options));
     if (found === undefined)
       throw new Failure(
         `No HSM that was asked has the request ${id}. A request ends when it is carried out, after a day, and when ` +
           'its HSM restarts. The requester gets a new one by running the command again.',
       );
-    await confirm([requestText(found.request)], 'Approve it?', options.yes);
+    const shown = await withRecipients([found.request], options);
+    await confirm(shown.map(requestText), 'Approve it?', options.yes);
     const { request } = await withHsmAt(found.target, options, async (hsm) =>
       (await login(hsm, who)).connection.call('approveRequest', { id }),
     );
@@ -74,7 +80,7 @@ async function collectRequests(
   return { held: done.flatMap(({ held }) => held), gaps: missed.length > 0 ? [...problems, advice] : [] };
 }
 
-const listAnswer = (requests: readonly PendingRequest[]): Answer => ({
+const listAnswer = (requests: readonly ShownRequest[]): Answer => ({
   data: { requests },
   text:
     requests.length === 0

@@ -1,10 +1,11 @@
 /** Words a request that an HSM holds, for the administrators who decide on it. */
 
-import { unpadded } from '../../../base/text/printable.ts';
+import { asWord, printable, unpadded } from '../../../base/text/printable.ts';
 import type { KeyShown, PendingRequest } from '../../../keys/hsm/protocol/quorum.ts';
 import { keyReference } from '../key/describe.ts';
 import { EXPORT_GIVES_UP } from '../key/export-warning.ts';
 import { modeDescription } from '../mode.ts';
+import type { Recipient, ShownRequest } from './recipients.ts';
 
 interface Wording {
   /** Completes the sentence "USER asks to". */
@@ -26,15 +27,30 @@ function keyText({ handle, label, firstLabel, owner, origin }: KeyShown): string
   return `${quoted(label)} (${keyReference(handle)}, ${origin}, owned by ${owner}${renamed})`;
 }
 
-/** A key protects what is wrapped under it only if no copy of it can exist outside the HSMs. */
-function wrappingKeyLines(key: KeyShown): readonly string[] {
-  if (key.fingerprint !== '')
+function publicKeyLines(fingerprint: string, found: Recipient = { type: 'unknown' }): readonly string[] {
+  if (found.type === 'kms')
     return [
-      `the public key with the SHA-256 ${key.fingerprint}`,
-      'The HSM cannot tell who has the private key: it may be the requester. If it is this server’s KMS, the',
-      'fingerprint is in: lockholm audit tail --event GetParametersForImport --since 1d --json',
-      'Any other recipient can compute it: openssl pkey -pubin -in KEY.pem -outform DER | sha256sum',
+      `the KMS key ${asWord(found.keyArn)} at ${found.server}`,
+      `That server made the public key with the SHA-256 ${fingerprint}.`,
+      'Its operator gets the key, and its key policy decides who can use it.',
     ];
+  const { problem } = found;
+  return [
+    `UNKNOWN, with the public key whose SHA-256 is ${fingerprint}`,
+    ...(problem === undefined
+      ? ['Your account’s KMS has not made this public key.']
+      : [
+          `The audit log, which lists the public keys of KMS, was not read: ${printable(problem)}`,
+          'To read it, add --profile with a profile that has the permission lockholm:ListEvents.',
+        ]),
+    'The holder may be the requester, who then gets the key IN CLEAR. Approve only if the intended recipient',
+    'has told you this fingerprint directly: openssl pkey -pubin -in KEY.pem -outform DER | sha256sum',
+  ];
+}
+
+/** A key protects what is wrapped under it only if no copy of it can exist outside the HSMs. */
+function wrappingKeyLines(key: KeyShown, found: Recipient | undefined): readonly string[] {
+  if (key.fingerprint !== '') return publicKeyLines(key.fingerprint, found);
   const staysInside = key.origin === 'generated' && key.neverExtractable;
   return [
     `the key ${keyText(key)}`,
@@ -46,12 +62,12 @@ function wrappingKeyLines(key: KeyShown): readonly string[] {
 const MAY_BE_ANOTHER_KEY =
   'Its name proves nothing: it may have the value of ANY key that was wrapped or derived before.';
 
-function exportWording({
-  key,
-  mechanism,
-  recipient,
-}: PendingRequest['action'] & { type: 'export' }): Wording {
-  const [who, ...more] = recipient === undefined ? ['the requester, IN CLEAR'] : wrappingKeyLines(recipient);
+function exportWording(
+  { key, mechanism, recipient }: PendingRequest['action'] & { type: 'export' },
+  found: Recipient | undefined,
+): Wording {
+  const [who, ...more] =
+    recipient === undefined ? ['the requester, IN CLEAR'] : wrappingKeyLines(recipient, found);
   return {
     purpose: `export the key ${keyText(key)}`,
     details: [
@@ -68,35 +84,40 @@ const ONE_PERSON_TWICE =
   'The requester knows this password, so could log in first, change it, and approve under two names.\n' +
   'Check afterwards that the intended person has chosen a password, and can log in.';
 
-function wordingOf(action: PendingRequest['action']): Wording {
+function wordingOf({ action, recipient }: ShownRequest): Wording {
   switch (action.type) {
     case 'export':
-      return exportWording(action);
+      return exportWording(action, recipient);
     case 'trustKey':
       return {
         purpose: `${action.trusted ? 'trust' : 'stop trusting'} a wrapping key`,
-        details: wrappingKeyLines(action.key).map((line, i) => (i === 0 ? `Wrapping key: ${line}` : line)),
+        details: wrappingKeyLines(action.key, recipient).map((line, i) =>
+          i === 0 ? `Wrapping key: ${line}` : line,
+        ),
         risk: 'Keys that need a trusted key can be exported only under such a key. Each export needs approval too.',
       };
     case 'createUser':
       return {
-        purpose: `create the ${action.role} ${action.user}`,
+        purpose: `create the ${action.role} ${asWord(action.user)}`,
         risk:
           action.role === 'admin' ? ONE_PERSON_TWICE : 'The new user can create keys, and use shared ones.',
       };
     case 'deleteUser':
-      return { purpose: `delete the ${action.role} ${action.user}`, risk: 'That user can no longer log in.' };
+      return {
+        purpose: `delete the ${action.role} ${asWord(action.user)}`,
+        risk: 'That user can no longer log in.',
+      };
     case 'changePassword':
       return {
-        purpose: `set the password of the ${action.role} ${action.user}`,
+        purpose: `set the password of the ${action.role} ${asWord(action.user)}`,
         risk:
           action.role === 'admin'
             ? ONE_PERSON_TWICE
-            : `The requester can then use and delete the keys of ${action.user}. An export still needs approval.`,
+            : `The requester can then use and delete the keys of ${asWord(action.user)}. An export still needs approval.`,
       };
     case 'approveMember':
       return {
-        purpose: `let ${unpadded(action.hsmId)} into the cluster`,
+        purpose: `let ${asWord(action.hsmId)} into the cluster`,
         details: [`Identity: ${action.identity}`],
         risk: 'The holder of this identity gets EVERY key. Compare it with lockholm hsm info on the machine of that HSM.',
       };
@@ -134,9 +155,9 @@ export const missingApprovals = ({ needed, approvers }: PendingRequest): number 
   Math.max(0, needed - approvers.length);
 
 /** Returns who asks for what, what that gives up, and who has approved. */
-export function requestText(request: PendingRequest): string {
-  const { id, user, action, approvers, needed, expires } = request;
-  const { purpose, details = [], risk } = wordingOf(action);
+export function requestText(request: ShownRequest): string {
+  const { id, user, approvers, needed, expires } = request;
+  const { purpose, details = [], risk } = wordingOf(request);
   const names = approvers.length === 0 ? '' : ` (${approvers.join(', ')})`;
   return [
     `Request ${id}: ${user} asks to ${purpose}.`,

@@ -215,11 +215,10 @@ test('a backup with an expired certificate is restored, and renewed', async () =
   const restored = await user.create({ SourceBackupId: expiredBackup });
   const id = await user.createHsm(restored);
   await user.hsmReaches(restored, id, 'CREATE_IN_PROGRESS', /Locked/);
-  const [, identity = ''] = await waitFor(
-    'its identity',
-    async () => /--identity ([0-9a-f]{64})/.exec(await status()) ?? undefined,
-  );
+  // The server must not supply the identity, which guards against its impostors.
+  await waitFor('the command', async () => /unlock .*--identity$/m.exec(await status()) ?? undefined);
   const named = ['--cluster-id', restored, '--trust-anchor', 'ca.crt'];
+  const [{ identity }] = JSON.parse(await succeeds('info', ...named, '--json')).data.hsms;
   await succeeds('unlock', ...named, '--identity', identity, '--unlock-code-file', 'code.txt');
   await user.hsmReaches(restored, id, 'DEGRADED', /expired/);
   await succeeds('certificate', 'renew', ...named, '--cluster-key', clusterKey, '--signed-cert', 'new.crt');

@@ -1,6 +1,5 @@
 /** Returns the command that `lockholm status` suggests to unlock, approve, renew or delete an HSM, if any. */
 import { addressText, RENEW_COMMAND, unlockCommand } from '../../../../keys/hsm/client/address.ts';
-import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
@@ -11,12 +10,10 @@ export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudH
   const address = addressOf(cluster, hsm, parts);
   const status = parts.host.status(hsm.id);
   switch (parts.host.state(hsm.id)) {
-    case 'locked': {
-      // An HSM that is restored from a backup has no certificate yet, only its identity.
-      const identity =
-        status?.certificate === '' ? ` --identity ${identityFingerprint(status.identity)}` : '';
-      return unlockCommand([address]) + identity;
-    }
+    case 'locked':
+      // An HSM that is restored from a backup has no certificate yet. The command asks for its identity, which
+      // must not come from the server that it guards against.
+      return unlockCommand([address]) + (status?.certificate === '' ? ' --identity' : '');
     case 'joining': {
       const member = cluster.hsms.find((each) => isUsable(each, parts.host));
       if (member === undefined) return undefined;

@@ -1,0 +1,19 @@
+import { messageOf } from '../../base/errors.ts';
+import { EXIT_USAGE, Failure } from '../failure.ts';
+import { fingerprint } from './fingerprint.ts';
+import { ask } from './prompt.ts';
+
+/** It is entered, not confirmed, because it must come from the HSM's machine and not through the server. */
+export async function askForIdentity(): Promise<string> {
+  const question = 'The identity that `lockholm hsm info` shows on the HSM’s machine: ';
+  const answer = await ask(
+    question,
+    'There is no terminal to ask for the identity: add it after --identity. ' +
+      'Take it from lockholm hsm info on the HSM’s machine.',
+  );
+  try {
+    return fingerprint(answer.trim());
+  } catch (error) {
+    throw new Failure(`That is not an identity. ${messageOf(error)}`, EXIT_USAGE);
+  }
+}
