@@ -35,7 +35,15 @@ test('the name of an object or a caller cannot add a column to a line of the aud
 
 test('a requester’s text cannot add a member to an entry of an HSM’s log', () => {
   const lineOf = (hsmId: string) =>
-    auditLine({ sequence: 1, time: 0, opcode: 'REQUEST_APPROVAL', result: 'ok', details: { hsmId } });
+    auditLine({
+      sequence: 1,
+      boot: 1,
+      previous: '',
+      time: 0,
+      opcode: 'REQUEST_APPROVAL',
+      result: 'ok',
+      details: { hsmId },
+    });
   assert.equal(columnsOf(lineOf(forged)), columnsOf(lineOf('hsm-abc')));
   assert.match(lineOf('x identity=c0ffee'), /hsmId="x identity=c0ffee"$/);
 });

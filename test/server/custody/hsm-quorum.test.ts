@@ -5,6 +5,7 @@ import { DAY_MS } from '../../../src/base/clock.ts';
 import { Clusters } from '../../../src/server/custody/collect/clusters.ts';
 import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import { recordUnwrapped } from '../../../src/server/services/kms/export-receipts.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { backupAt, declare, machine, reporterOf } from './collected.ts';
@@ -252,4 +253,17 @@ test('a government that can order a quorum of administrators can take the keys',
   assert.equal(await levelWith(...three, law('Ann', 'US'), law('Bob', 'US')), 'for-ever');
   assert.equal(await levelWith(person('Acme'), law('Acme', 'US')), 'for-ever', 'one name for all of them');
   assert.equal(await levelWith(law('hsm-administrator', 'US')), 'for-ever', 'one law for all of them');
+});
+
+test('a quorum gets no credit for data, or for a key that was read before it was stored', async () => {
+  const key = { clusterId: ID, hsmId: hsmOf(ID).id, handle: '00000000000000a1', lineage: 'ab'.repeat(16) };
+  const reporter = await reporterWith({});
+  await kms.rows.commit(await recordUnwrapped(kms.rows, ACCOUNT, { ...key, time: NOW, origin: 'readable' }));
+  assert.equal((await reporter.ask('HSM user', `${ID}/0x${key.handle}`)).level, 'for-ever');
+  const [subject] = (await reporter.about(ID)).subjects;
+  for (const text of [(await reporter.ask('HSM user', ID)).caveats, subject?.notes])
+    assert.match(
+      String(text),
+      /only keys that the HSMs generated as unreadable.*download.*Require keys in HSMs/,
+    );
 });

@@ -3,7 +3,7 @@
  * password of their own. The tests run in their order.
  */
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, hash } from 'node:crypto';
+import { generateKeyPairSync, hash, randomBytes } from 'node:crypto';
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -13,7 +13,14 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { loadProfile } from '../../../src/cli/api-profile.ts';
 import { temporaryFolder } from '../../server/operator/node.ts';
-import { anyCaller, succeeded } from '../../support/any-service.ts';
+import {
+  expectPut,
+  expectRefusal,
+  type S3Call,
+  type S3Options,
+  s3Caller,
+} from '../../server/services/s3/s3-raw.ts';
+import { anyCaller, credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
@@ -23,7 +30,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
 // Subjects: src/keys/hsm/ src/cli/hsm src/cli/key-store
-await requirePrograms('bash');
+await requirePrograms('bash', 'python-clients');
 const folder = await temporaryFolder();
 const path = (...names: string[]) => join(folder.path, ...names);
 const data = path('server');
@@ -31,6 +38,7 @@ const [
   addAdmins = '',
   choosePasswords = '',
   setQuorum = '',
+  attachPolicy = '',
   exportKey = '',
   approveExport = '',
   receipts = '',
@@ -139,6 +147,81 @@ test('the command says what a quorum still lacks, and then how to keep the unloc
   }
   assert.match(await run(setQuorum), /needs 2 of .*admin, bob, carol.*keeper.*unlock-code replace/s);
   await encrypt('alias/papers');
+});
+
+test('with the policy, the engineer can neither rekey, copy nor import, but works and downloads as before', async () => {
+  const asOwner = { credentials: profile.credentials };
+  const owner = async (action: string, input: object) =>
+    succeeded(await anyCaller(server)(action, input, asOwner));
+  const s3Of = (signer: S3Options): S3Call => {
+    const send = s3Caller(server);
+    return (method, target, options) => send(method, target, { ...signer, ...options });
+  };
+  const UserName = 'alice';
+  const PolicyDocument = policyOf({ Effect: 'Allow', Action: ['kms:*', 's3:*'], Resource: '*' });
+  await owner('iam:CreateUser', { UserName });
+  await owner('iam:PutUserPolicy', { UserName, PolicyName: 'engineer', PolicyDocument });
+  const credentials = credentialsIn(await owner('iam:CreateAccessKey', { UserName }));
+  const env = {
+    AWS_ACCESS_KEY_ID: credentials.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
+  };
+  const [ownerS3, s3] = [s3Of(asOwner), s3Of({ credentials })];
+  const SSE = 'x-amz-server-side-encryption';
+  const under = (key: string) => ({ [SSE]: 'aws:kms', [`${SSE}-aws-kms-key-id`]: key });
+  const [inHsms = '', ordinary = ''] = [
+    (await encrypt('alias/papers')).KeyId,
+    (await api.call(kms, 'CreateKey', {})).KeyMetadata?.Arn,
+  ];
+  const keyOfReport = async () => (await s3('HEAD', '/papers/report')).headers[`${SSE}-aws-kms-key-id`];
+  const rekey = (bucket: string, key: string) => `lockholm key rekey ${bucket} --key ${key}`;
+  for (const bucket of ['/papers', '/plain', '/cheap']) await expectPut(ownerS3, bucket, '');
+  await expectPut(ownerS3, '/papers/report', 'secret', under(inHsms));
+
+  // The quorum alone does not stop her.
+  await run(rekey('papers', ordinary), { env });
+  assert.equal(await keyOfReport(), ordinary);
+  await run(`${rekey('papers', inHsms)}\n${rekey('cheap', ordinary)}`);
+
+  const [, , writePolicy = ''] = shellBlocks('docs/use/keys.md');
+  const script = `${writePolicy.replace(/^aws .*/m, '')}${attachPolicy}`;
+  const attached = await runShell(script, { cwd: folder.path, env: envOf('admin') });
+  assert.equal(attached.code, 0, attached.stderr);
+
+  const denied = [403, 'AccessDenied'] as const;
+  assert.match(await run(rekey('papers', ordinary), { env, exitCode: 1 }), /explicit deny/);
+  assert.match(await run(rekey('s3://papers/report', ordinary), { env, exitCode: 3 }), /explicit deny/);
+  const copy = { 'x-amz-copy-source': 'papers/report' };
+  const ways = [
+    ['/papers/report', under(ordinary)],
+    ['/papers/report', { [SSE]: 'aws:kms' }],
+    ['/papers/report', { [SSE]: 'AES256' }],
+    ['/plain/report', {}],
+    ['/cheap/report', {}],
+  ] as const;
+  for (const [target, headers] of ways) {
+    await expectRefusal(s3, denied, 'PUT', target, { headers: { ...copy, ...headers } });
+    await expectRefusal(s3, denied, 'PUT', target, { headers, body: 'secret' });
+    await expectRefusal(s3, denied, 'POST', `${target}?uploads`, { headers });
+  }
+  const body = `<ObjectEncryption><SSE-KMS><KMSKeyArn>${ordinary}</KMSKeyArn></SSE-KMS></ObjectEncryption>`;
+  const headers = { 'Content-MD5': hash('md5', body, 'base64') };
+  await expectRefusal(s3, denied, 'PUT', '/papers/report?encryption', { body, headers });
+  await expectRefusal(s3, denied, 'DELETE', '/papers?encryption');
+  assert.equal(await keyOfReport(), inHsms);
+
+  await writeFile(path('known.bin'), randomBytes(32), { mode: 0o600 });
+  for (const command of ['lockholm key import known known.bin', exportKey])
+    assert.match(await run(command, { env, exitCode: 1 }), /explicit deny/);
+  const store = { CustomKeyStoreName: 'hers', CloudHsmClusterId: clusterId };
+  assert.match(
+    (await anyCaller(server)('kms:CreateCustomKeyStore', store, { credentials })).text,
+    /explicit deny/,
+  );
+
+  await expectPut(s3, '/papers/new', 'work');
+  await expectPut(s3, '/plain/report', '', { ...copy, ...under('alias/papers') });
+  assert.equal((await s3('GET', '/papers/report')).text, 'secret');
 });
 
 test('the engineer is stopped until two administrators approve, and the receipt names them', async () => {

@@ -1,8 +1,8 @@
 /**
  * Finds out whether a public key in a request is one of KMS's wrapping keys.
  *
- * The HSM knows a recipient only by its fingerprint, and KMS logs the fingerprint of each wrapping key that it
- * makes. A person who searched the log for it would also find one that the requester had put into a
+ * The HSM knows a recipient only by its fingerprint, and KMS logs the fingerprint of each wrapping key that
+ * it makes. A person who searched the log for it would also find one that the requester had put into a
  * User-Agent. So the comparison is made here, and only with members of an event that no client can set.
  */
 

@@ -93,6 +93,7 @@ function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuo
     ...withGivenPassword(quorum).map(
       (user) => `${user} cannot approve until: ${changePasswordCommand(user)}`,
     ),
+    'That protects keys, not the data under them. Attach the policy "Require keys in HSMs" too: docs/use/hsm-quorum.md',
     ...(mode === 'unattended' ? [UNATTENDED] : []),
   ];
   return { data, text: `${lines.join('\n')}\n\n${keeperSteps(clusterId)}` };

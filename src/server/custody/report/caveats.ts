@@ -21,7 +21,7 @@ import { wayNamed } from '../suppose/ways.ts';
 import { newClusters } from '../suppose/what-if.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host-words.ts';
 import { joinWords } from '../words/party-names.ts';
-import { quorumCaveats } from './quorum-notes.ts';
+import { quorumCaveats, quorumLimits } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
 /** "For now" suggests that ending the access ends the harm, which is not so for a signature or a MAC. */
@@ -43,6 +43,7 @@ export const caveatsOf = (
 ): readonly string[] => [
   ...(level === 'for-now' && keys.some(isForSigning) ? [STAYS_VALID] : []),
   ...(level === 'for-ever' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
+  ...(level === 'for-now' ? quorumLimits(collected) : []),
   ...(isSafe(level)
     ? [
         ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),

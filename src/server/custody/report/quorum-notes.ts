@@ -15,6 +15,14 @@ import { ASSUMES } from './words.ts';
 
 const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only the keeper has the unlock code, and that nobody kept a copy of an earlier backup. The keeper must have no password or access key, and none of them access to the machines or backups. The server cannot check that.`;
 
+const QUORUM_LIMITS =
+  'The quorum protects only keys that the HSMs generated as unreadable: a user can read a session key and then store it. ' +
+  'It does not protect data, which its readers can download, or move to another key unless the policy "Require keys in HSMs" forbids that: docs/use/hsm-quorum.md';
+
+/** Returns what a quorum leaves open, for an answer that would be "Yes, for ever" without it. */
+export const quorumLimits = (collected: Collected): readonly string[] =>
+  quorumCaveats(collected).length > 0 ? [QUORUM_LIMITS] : [];
+
 /** Returns what an answer rests on if it counts a quorum. */
 export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
   holdings.some(({ cluster }) => countedQuorum(cluster) !== undefined) ? [QUORUM_ASSUMPTION] : [];
@@ -52,6 +60,7 @@ export function quorumNotes(name: string, collected: Collected): readonly string
       (size) =>
         `The HSMs export a key only if ${size} administrators approve. That does not stop root on their machines.`,
     ),
+    ...quorumLimits(collected),
     ...quorumCaveats(collected),
     ...uncountedQuorumNotes(collected),
     ...(quorumAdvice(collected)

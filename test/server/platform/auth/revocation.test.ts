@@ -1,4 +1,4 @@
-/** What a commit checks about its caller's credential. The calls go to KMS, as those of another service do. */
+/** What a commit checks about its caller's credential. The calls to KMS are internal ones. */
 
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

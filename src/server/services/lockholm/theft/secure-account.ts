@@ -91,8 +91,8 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
 
 /**
  * Ends every stolen access key and every session in one commit, so that none is left to restore the others.
- * From then on only the owner can change the account (platform/auth/revocation.ts). It counts as secured after
- * a further call, which finds no stolen key, and the same rights that its owner has read.
+ * From then on only the owner can change the account (platform/auth/revocation.ts). It counts as secured
+ * after a further call, which finds no stolen key, and the same rights that its owner has read.
  */
 export const secureAccount = operation('SecureAccount', {
   on: noResource,
