@@ -88,8 +88,14 @@ export async function startLockholmStore(kept?: StorePlace): Promise<TestStore> 
   return useStore(server.endpoint, server.credentialsFile, () => server.stop());
 }
 
-/** Starts SeaweedFS. The file needs `await requirePrograms('weed')`. */
-export async function startSeaweedFs(kept?: StorePlace): Promise<TestStore> {
+/**
+ * Starts SeaweedFS. The file needs `await requirePrograms('weed')`. `s3Config` is the content of the file of
+ * `-s3.config`.
+ */
+export async function startSeaweedFs(
+  kept?: StorePlace,
+  { s3Config, env }: { readonly s3Config?: string; readonly env?: NodeJS.ProcessEnv } = {},
+): Promise<TestStore> {
   const folder = kept?.folder ?? mkdtempSync(join(tmpdir(), 'lockholm-seaweedfs-'));
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const id = 'upstream';
@@ -109,11 +115,15 @@ export async function startSeaweedFs(kept?: StorePlace): Promise<TestStore> {
     '-s3.port.iceberg=0',
     '-volume.preStopSeconds=0',
   ];
+  if (s3Config !== undefined) {
+    writeFileSync(join(folder, 's3.json'), s3Config);
+    args.push('-s3.config=s3.json');
+  }
   const sizes = ['-master.volumeSizeLimitMB=1024', '-volume.max=100', '-master.raftHashicorp'];
   const child = spawn('weed', [...args, ...ports, ...sizes], {
     cwd: folder,
     stdio: 'ignore',
-    env: { PATH: process.env.PATH, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret },
+    env: { ...env, PATH: process.env.PATH, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret },
   });
   const exited = once(child, 'exit');
   process.once('exit', () => child.kill('SIGKILL'));

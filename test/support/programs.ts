@@ -151,6 +151,7 @@ const sources = {
   },
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
+  vault: { command: 'install micromamba, then npm run test:platforms', conda: 'vault=2.0.1' },
   weed: { command: 'install micromamba, then npm run test:system', conda: 'seaweedfs=4.18' },
   witnessctl: {
     command: 'install Go, then npm run test:system',

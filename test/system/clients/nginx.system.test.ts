@@ -1,4 +1,4 @@
-/** Through nginx with the shipped file, a client can do what it can do directly. The server is from `init`. */
+/** Through nginx with the shipped file, a client of a server from `init` can do all that it can directly. */
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
 import { Agent } from 'node:https';
@@ -93,6 +93,8 @@ test('unusual keys and metadata arrive unchanged, in both styles', async () => {
       assert.equal((await client.listObjectsV2({ Bucket, Prefix: Key })).Contents?.[0]?.Key, Key);
       await client.deleteObject({ Bucket, Key });
     }
+  // The guide names this exception.
+  assert.equal((await request('GET', presign('GET', '/a')?.replace('/a', '/../a'))).status, 400);
 });
 
 test('presigned URLs work, and a page keeps its bytes and headers', async () => {

@@ -87,6 +87,12 @@ export const testedTools: readonly TestedTool[] = [
     test: 'test/server/services/ec2/connect.system.test.ts',
   },
   {
+    name: 'SeaweedFS',
+    version: '4.18',
+    ran: '[objects under a KMS key](../use/vault-and-seaweedfs.md), also while it is disabled',
+    test: 'test/system/docs/seaweedfs.system.test.ts',
+  },
+  {
     name: 'Terraform',
     version: '1.15.5, AWS provider 6.46.0',
     ran: 'apply, plan, update and destroy of [two examples](../../examples/terraform/README.md); `ACCOUNT.localhost` must resolve',
@@ -101,5 +107,11 @@ export const testedTools: readonly TestedTool[] = [
     name: 'Vault',
     version: '2.0.1',
     ran: '`login -method=aws` as an IAM user, with `sts_endpoint`, `sts_region` and `iam_endpoint`',
+  },
+  {
+    name: 'Vault',
+    version: '2.0.1',
+    ran: '[the seal `awskms`](../use/vault-and-seaweedfs.md): migration, restart, and a disabled key',
+    test: 'test/system/platforms/vault.platform.test.ts',
   },
 ];
