@@ -34,8 +34,8 @@ export function readUnpassed(): readonly Job[] {
 }
 
 /**
- * Returns one of several parts of the jobs, which `shard` names as in `2/4`. Every job is in exactly one part.
- * Beginning with the longest, each job goes to the part that has the least work so far.
+ * Returns one of several parts of the jobs, which `shard` names as in `2/4`. Every job is in exactly one
+ * part. Beginning with the longest, each job goes to the part that has the least work so far.
  */
 export function selectShard(jobs: readonly Job[], shard: string): readonly Job[] {
   const [, index = 0, count = 0] = /^(\d{1,3})\/(\d{1,3})$/.exec(shard)?.map(Number) ?? [];

@@ -21,7 +21,7 @@ export interface Tests {
 }
 
 export type Stage = (Check | Tests) & {
-  /** Whether the gate runs a job of this stage after these changes. A job is a test file, or a whole check. */
+  /** Whether the gate runs a job of this stage after these changes. A job is a test file or a check. */
   readonly selects: (changes: Changes, job: string) => boolean;
 };
 

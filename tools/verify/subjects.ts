@@ -8,7 +8,8 @@
  * - those that it declares in a comment, such as `// Subjects: src/cli/key/ examples/shell/`. The files of
  *   test/system/ mirror nothing, so they must declare theirs;
  * - the file itself, the files that it imports, and all helpers that it loads through those;
- * - the guides, scripts and data that it or a helper names, and the guides that name it in a `tested:` comment;
+ * - the guides, scripts and data that it or a helper names;
+ * - the guides that name it in a `tested:` comment;
  * - the pinned dependencies and the runners of Python, because they can break anything.
  *
  * This is a guess at where a change breaks something first, and not a proof. `--all` leaves nothing out.

@@ -1,4 +1,6 @@
-/** A connected key store on real rows and engines, whose HSMs are stand-ins. Importing this file starts KMS. */
+/**
+ * A connected key store on real rows and engines, whose HSMs are stand-ins. Importing this file starts KMS.
+ */
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
 import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
