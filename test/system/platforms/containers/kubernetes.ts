@@ -16,8 +16,24 @@ const CONTAINERD = '/run/containerd/containerd.sock';
  */
 export async function startKubernetes(archives: readonly string[]): Promise<void> {
   putFirstOnPath('containerd');
+  await Promise.all([startControlPlane(), startContainerd(archives)]);
+  await startKubelet();
+  startNetwork();
+  await eventually(() =>
+    shell('kubectl wait --for condition=Ready node/machine; kubectl get serviceaccount default'),
+  );
+}
+
+function write(name: string, content: string | object): string {
+  mkdirSync(FOLDER, { recursive: true });
+  const path = join(FOLDER, name);
+  writeFileSync(path, typeof content === 'string' ? content : JSON.stringify(content));
+  return path;
+}
+
+/** Starts only the API of a cluster, which runs no pod. Afterwards `kubectl` reaches it. */
+export async function startApiServer(): Promise<void> {
   putFirstOnPath('kube-apiserver');
-  mkdirSync(FOLDER);
   process.env.KUBECONFIG = write('kubeconfig', {
     apiVersion: 'v1',
     kind: 'Config',
@@ -28,21 +44,6 @@ export async function startKubernetes(archives: readonly string[]): Promise<void
     contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
     'current-context': 'test',
   });
-  await Promise.all([startControlPlane(), startContainerd(archives)]);
-  await startKubelet();
-  startNetwork();
-  await eventually(() =>
-    shell('kubectl wait --for condition=Ready node/machine; kubectl get serviceaccount default'),
-  );
-}
-
-function write(name: string, content: string | object): string {
-  const path = join(FOLDER, name);
-  writeFileSync(path, typeof content === 'string' ? content : JSON.stringify(content));
-  return path;
-}
-
-async function startControlPlane(): Promise<void> {
   const key = write('accounts.key', await shell('openssl genrsa 2048'));
   startDaemon('etcd', [`--data-dir=${FOLDER}/etcd`]);
   startDaemon('kube-apiserver', [
@@ -51,12 +52,16 @@ async function startControlPlane(): Promise<void> {
     `--cert-dir=${FOLDER}`,
     `--token-auth-file=${write('tokens', `${TOKEN},administrator,1,system:masters`)}`,
     `--service-cluster-ip-range=${SERVICES}`,
-    '--service-account-issuer=https://kubernetes.default.svc',
+    '--service-account-issuer=https://kubernetes.default.svc.cluster.local',
     `--service-account-key-file=${key}`,
     `--service-account-signing-key-file=${key}`,
     '--kubelet-preferred-address-types=InternalIP',
   ]);
-  await eventually(() => shell('kubectl get --raw /readyz'));
+  await eventually(() => shell('kubectl get --raw /readyz; kubectl get namespace default'));
+}
+
+async function startControlPlane(): Promise<void> {
+  await startApiServer();
   const flags = [`--kubeconfig=${process.env.KUBECONFIG}`, '--leader-elect=false', '--secure-port=0'];
   const controllers = 'statefulset,endpointslice,disruption,serviceaccount,nodelifecycle,garbagecollector';
   startDaemon('kube-controller-manager', [...flags, `--controllers=${controllers}`]);
@@ -126,9 +131,14 @@ function startNetwork(): void {
     '--conntrack-max-per-core=0',
     '--oom-score-adj=0',
   ]);
+  startDns(MACHINE_ADDRESS);
+}
+
+/** Resolves every name under example.com to this address. */
+export function startDns(address: string): void {
   const names = `. {
   template IN A example.com {
-    answer "{{ .Name }} 60 IN A ${MACHINE_ADDRESS}"
+    answer "{{ .Name }} 60 IN A ${address}"
   }
   template ANY ANY {
     rcode NOERROR
