@@ -9,7 +9,15 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +37,18 @@ import { startApiServer, startDns } from './containers/kubernetes.ts';
 import { enterNamespaces } from './containers/namespaces.ts';
 import { shell, startDaemon } from './containers/shell.ts';
 
-await requireNamespaces('etcd', 'kube-apiserver', 'kubectl', 'coredns', 'nginx', 'openssl', 'ssh-keygen', 'curl', 'jq', 'python-clients');
+await requireNamespaces(
+  'etcd',
+  'kube-apiserver',
+  'kubectl',
+  'coredns',
+  'nginx',
+  'openssl',
+  'ssh-keygen',
+  'curl',
+  'jq',
+  'python-clients',
+);
 await enterNamespaces();
 
 const GUIDE = 'docs/use/pods-and-ci.md';
@@ -48,7 +67,9 @@ const folder = mkdtempSync(join(tmpdir(), 'reader-'));
 const at = (name: string): string => join(folder, name);
 const prelude = `${lockholmFunction}\naws() { '${aws}' "$@"; }\n`;
 const asOperator = (script: string) => shell(prelude + script, folder);
-const administrator = `export AWS_SHARED_CREDENTIALS_FILE=/var/media/safe/lockholm/credentials AWS_CA_BUNDLE=ca.pem\n`;
+/** The last two variables stand for the public authorities, which a profile's `ca_bundle` would replace. */
+const administrator = `export AWS_SHARED_CREDENTIALS_FILE=/var/media/safe/lockholm/credentials
+  export REQUESTS_CA_BUNDLE=ca.pem NODE_EXTRA_CA_CERTS=ca.pem\n`;
 const asAdministrator = (script: string) => asOperator(administrator + script);
 
 /** Adds a block of the guide to the settings, and applies it with the custodians' approval. */
@@ -140,7 +161,9 @@ process.env.NODE_EXTRA_CA_CERTS = githubCa;
 /** Runs docs/operate/production.md, with the flags for a proxy. The disks of that page are below /var. */
 async function setUpServer(): Promise<void> {
   const [setUp = '', sign = '', finish = ''] = shellBlocks('docs/operate/production.md');
-  const forProxy = /`(--public-url [^`]+ --trusted-proxies [^`]+)`/.exec(read('docs/operate/operating.md'))?.[1];
+  const forProxy = /`(--public-url [^`]+ --trusted-proxies [^`]+)`/.exec(
+    read('docs/operate/operating.md'),
+  )?.[1];
   const init = setUp
     .replace(/--public-url \S+/, `${forProxy} --folder /etc/lockholm --data /var/lib/lockholm/data`)
     .replace(/\/(?:mnt|media)\//g, '/var$&')
@@ -151,7 +174,11 @@ async function setUpServer(): Promise<void> {
 }
 
 await Promise.all([setUpServer(), startApiServer()]);
-const nginx = await startNginx({ publicUrl: ADDRESS, listen: '127.0.0.1:4566', data: '/var/lib/lockholm/data' });
+const nginx = await startNginx({
+  publicUrl: ADDRESS,
+  listen: '127.0.0.1:4566',
+  data: '/var/lib/lockholm/data',
+});
 after(() => nginx.stop());
 copyFileSync(nginx.caFile, at('ca.pem'));
 

@@ -11,11 +11,14 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
+import { IAM } from '@aws-sdk/client-iam';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import { STS } from '@aws-sdk/client-sts';
 import { parse, stringify } from 'yaml';
 import { lockholmVersion } from '../../../src/base/files/version.ts';
 import { read, root } from '../../house/source.ts';
+import { policyOf } from '../../support/any-service.ts';
 import { lockholmFunction, shellBlocks } from '../../support/documents.ts';
 import { earlierPackage } from '../../support/earlier-release.ts';
 import { lockholmMain } from '../../support/environment.ts';
@@ -47,7 +50,7 @@ const earlier = await earlierImage(images.lockholm);
 await enterNamespaces();
 
 const GUIDE = 'docs/operate/kubernetes.md';
-const [INSTALL = '', UPGRADE = '', RENEW = ''] = shellBlocks(GUIDE);
+const [INSTALL = '', UPGRADE = '', RENEW = '', SIGN_IN = ''] = shellBlocks(GUIDE);
 const HELM_INSTALL = /^helm install .*/m.exec(INSTALL)?.[0] ?? '';
 const PODS = ['lockholm-0', 'lockholm-1'];
 const folder = mkdtempSync(join(tmpdir(), 'reader-'));
@@ -236,6 +239,10 @@ test('`helm install` names a wrong value, or a missing Secret, key or file', asy
     ['settings.objects-endpoint=', /set settings.objects-endpoint/],
     ['settings.init=/etc/lockholm/init.yaml', /settings.init names \S+, but files has no init.yaml/],
     ['database.url=postgres://a@db/c?sslrootcert=/etc/lockholm/db.pem', /sslrootcert .* files has no db.pem/],
+    [
+      'settings.web-identity-keys[0].file=/etc/lockholm/cluster.json',
+      /keys\[0\].file .* files has no cluster.json/,
+    ],
     ['settings.backup-ca=/secrets/extra/backup/ca', /extraSecrets does not list backup/],
     [
       'settings.backup-ca=/secrets/extra/lockholm-objects/ca',
@@ -285,6 +292,29 @@ test('the pods use a renewed certificate without a restart', async () => {
     });
   assert.equal(await podsField('status.containerStatuses[0].restartCount'), '0 0');
   await assertEachPodReadsAll();
+});
+
+test("each pod accepts a service account's token once the cluster's keys are in the values", async () => {
+  const values = parse(inFolder('values.yaml'));
+  const added = parse(/^```yaml\n(settings:\n {2}web-identity-keys:[^`]*)/m.exec(read(GUIDE))?.[1] ?? '');
+  writeValues({ ...values, settings: { ...values.settings, ...added.settings } });
+  await run(SIGN_IN);
+  const [{ issuer }] = added.settings['web-identity-keys'];
+  const settingsFor = async (name: string) => ({
+    ...clientSettings(`https://${await addressOf(name)}:4566`, accessKey),
+    requestHandler: { httpsAgent: tls },
+  });
+  const iam = new IAM(await settingsFor('service'));
+  const provider = await iam.createOpenIDConnectProvider({ Url: issuer, ClientIDList: ['lockholm'] });
+  const AssumeRolePolicyDocument = policyOf({
+    Effect: 'Allow',
+    Action: 'sts:AssumeRoleWithWebIdentity',
+    Principal: { Federated: provider.OpenIDConnectProviderArn },
+  });
+  const { Role } = await iam.createRole({ RoleName: 'pods', AssumeRolePolicyDocument });
+  const WebIdentityToken = await run('kubectl create token default --audience lockholm');
+  const input = { RoleArn: Role?.Arn, RoleSessionName: 'pod', WebIdentityToken };
+  for (const name of PODS) await new STS(await settingsFor(name)).assumeRoleWithWebIdentity(input);
 });
 
 const upgradeBlock = (text: string): string =>
