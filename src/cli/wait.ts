@@ -97,8 +97,16 @@ async function untilReady(options: Options, configured: string, namesServer: boo
     await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
     return endpoint;
   };
+  // The deadline usually cuts the last attempt short, and then the one before it has the reason.
+  let earlier: unknown;
+  const attemptWithReason = () =>
+    attempt().catch((error: unknown) => {
+      const isCutShort = error instanceof Error && error.name === 'AbortError';
+      earlier = isCutShort ? (earlier ?? error) : error;
+      throw earlier;
+    });
   try {
-    return await retry(attempt, {
+    return await retry(attemptWithReason, {
       // Only a person ends the hold of a single server. That of nodes may end when their repository returns.
       isTransient: (error) =>
         !(error instanceof OperatorFailure && error.hold?.isNode === false) &&

@@ -33,7 +33,8 @@ const SHIPPED = join(import.meta.dirname, '../../packaging/nginx.conf');
 
 /** Starts nginx. Only the names, ports and paths of the shipped file are replaced. */
 export async function startNginx({ publicUrl, listen, data, edit = String }: NginxOptions): Promise<Nginx> {
-  const { hostname, port } = new URL(publicUrl);
+  const { hostname, port: given } = new URL(publicUrl);
+  const port = given || '443';
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-nginx-'));
   const { cert, key } = (await openLocalAuthority(folder)).issue([hostname, `*.${hostname}`]);
   let site = edit(readFileSync(SHIPPED, 'utf8'));

@@ -14,7 +14,6 @@ import {
   copyFileSync,
   mkdirSync,
   mkdtempSync,
-  readFileSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -24,7 +23,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { parse, parseAllDocuments } from 'yaml';
+import { parse } from 'yaml';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
 import { read, root } from '../../house/source.ts';
@@ -50,6 +49,8 @@ await requireNamespaces(
   'python-clients',
 );
 await enterNamespaces();
+// These variables would override the profile that `init` writes.
+for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
 
 const GUIDE = 'docs/use/pods-and-ci.md';
 const SETTINGS = '/etc/lockholm/lockholm.yaml';
@@ -170,7 +171,7 @@ async function setUpServer(): Promise<void> {
     .replace(/^systemctl .*/m, '');
   await asOperator(`for name in ana ben cho; do ssh-keygen -q -t ed25519 -N '' -f $name; done\n${init}`);
   startDaemon(process.execPath, [lockholmMain, 'serve', '--config', SETTINGS]);
-  await asOperator(`lockholm admin wait --timeout 240\n${confirmed(sign)}\n${finish.split('\n')[0]}`);
+  await asOperator(`lockholm admin wait --timeout 120\n${confirmed(sign)}\n${finish.split('\n')[0]}`);
 }
 
 await Promise.all([setUpServer(), startApiServer()]);
