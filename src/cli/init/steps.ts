@@ -14,6 +14,7 @@ import { usersNotePath } from '../../keys/seal/owner.ts';
 import { IDENTITY_FILE } from '../../server/backup/repository/repository.ts';
 import { credentialsSection } from '../../server/operator/accounts/aws-files.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
+import { isOfProxy } from '../../server/operator/tls/remote-endpoint.ts';
 import { credentialsIn, parseSection } from '../../server/platform/bucket/aws-files.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { backupBucket } from '../../server/settings/backup.ts';
@@ -235,7 +236,7 @@ const startOnce = (plan: Plan): Promise<void> =>
 
 /** Moves the first account's root access key to the recovery folder, as a complete profile. */
 async function saveCredentials({
-  settings: { data, store, tls, regions },
+  settings: { data, store, tls, regions, listen, trustedProxies },
   recovery,
   url,
 }: Plan): Promise<void> {
@@ -245,7 +246,7 @@ async function saveCredentials({
   if (existsSync(to) && !existsSync(from)) return;
   if (tls === 'auto') await ensureFile(ca, await readServiceFile(authorityPath(data)), PRIVATE);
   const key = store === null ? await readFirstKey(from) : await createNodesKey(data);
-  const trust = tls === 'auto' ? `ca_bundle = ${ca}\n` : '';
+  const trust = tls === 'auto' && !isOfProxy(url, listen.port, trustedProxies) ? `ca_bundle = ${ca}\n` : '';
   await ensureFile(
     to,
     `${key}region = ${regions[0] ?? HOME_REGION}\nendpoint_url = ${url.origin}\n${trust}`,

@@ -30,11 +30,19 @@ export async function remoteEndpoint(
   const endpoint = url.origin;
   // Another name belongs to a proxy, which has a certificate of its own.
   if (leaf === undefined || !isFor(leaf, url)) return { endpoint };
-  // The certificate of `tls: auto` always has the name of `public-url`, so only the port reveals a proxy.
-  if (tlsCert === null && trustedProxies.length > 0 && url.port !== new URL(local).port) return { endpoint };
+  if (tlsCert === null && isOfProxy(url, portOf(new URL(local)), trustedProxies)) return { endpoint };
   if (tlsCert === null) return { endpoint, ca: await readFile(authorityPath(data), 'utf8') };
   return last?.verify(last.publicKey) ? { endpoint, ca: last.toString() } : { endpoint };
 }
+
+const portOf = (url: URL): number => Number(url.port || 443);
+
+/**
+ * Whether clients of `url` see a proxy's certificate, and so must not be given the authority of `tls: auto`.
+ * The server's own certificate always has the name of `public-url`, so only the port reveals a proxy.
+ */
+export const isOfProxy = (url: URL, listenPort: number, trustedProxies: readonly string[]): boolean =>
+  trustedProxies.length > 0 && portOf(url) !== listenPort;
 
 /** Whether the certificate is valid for the host of the URL. */
 export function isFor(certificate: X509Certificate, url: URL): boolean {
