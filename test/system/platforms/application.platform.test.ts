@@ -9,22 +9,31 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, copyFileSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
-import { parse } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
+import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { read, root } from '../../house/source.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startNginx } from '../../support/nginx.ts';
 import { requireNamespaces } from '../../support/programs.ts';
-import { aws } from '../clients/environment.ts';
+import { python } from '../clients/environment.ts';
 import { startApiServer, startDns } from './containers/kubernetes.ts';
 import { enterNamespaces } from './containers/namespaces.ts';
 import { shell, startDaemon } from './containers/shell.ts';
@@ -33,6 +42,7 @@ await requireNamespaces(
   'etcd',
   'kube-apiserver',
   'kubectl',
+  'helm',
   'coredns',
   'nginx',
   'openssl',
@@ -59,7 +69,8 @@ const confirmed = (script: string): string => script.replaceAll(' --key ', ' --y
 
 const folder = mkdtempSync(join(tmpdir(), 'reader-'));
 const at = (name: string): string => join(folder, name);
-const prelude = `${lockholmFunction}\naws() { '${aws}' "$@"; }\n`;
+/** The `aws` of other tests would run outside the namespaces. */
+const prelude = `${lockholmFunction}\naws() { '${python}' -m awscli "$@"; }\n`;
 const asOperator = (script: string) => shell(prelude + script, folder);
 /** The last two variables stand for the public authorities, which a profile's `ca_bundle` would replace. */
 const administrator = `export AWS_SHARED_CREDENTIALS_FILE=/var/media/safe/lockholm/credentials
@@ -73,17 +84,20 @@ async function addSettings(text: string): Promise<string> {
   return asOperator(`rm -f cluster-request.json; exec 2>&1\n${confirmed(block('custodians settings'))}`);
 }
 
+const environmentOf = (container: { env: readonly { name: string; value: string }[] }) =>
+  Object.fromEntries(container.env.map(({ name, value }) => [name, value]));
+
 /** Writes the files of the guide's pod as the kubelet would, and returns the environment of its container. */
 async function preparePod(): Promise<Record<string, string>> {
   const { spec } = JSON.parse(await asOperator('kubectl get pod orders --output json'));
-  const [{ env, volumeMounts }] = spec.containers;
-  const [{ mountPath }] = volumeMounts;
+  const [container] = spec.containers;
+  const [{ mountPath }] = container.volumeMounts;
   const [{ serviceAccountToken: token }, { configMap }] = spec.volumes[0].projected.sources;
   await asOperator(`mkdir -p ${mountPath}
     kubectl create token ${spec.serviceAccountName} --audience ${token.audience} \\
       --bound-object-kind Pod --bound-object-name orders | tr -d '\\n' > ${mountPath}/${token.path}
     kubectl get configmap ${configMap.name} --output 'jsonpath={.data.ca\\.pem}' > ${mountPath}/ca.pem`);
-  return Object.fromEntries(env.map(({ name, value }: Record<string, string>) => [name, value]));
+  return environmentOf(container);
 }
 
 /**
@@ -109,11 +123,11 @@ function startApplication(env: Record<string, string>) {
   writeFileSync(at('application.mjs'), block('@aws-sdk/client-s3'));
   writeFileSync(at('workload.mjs'), WORKLOAD);
   const child = spawn(process.execPath, [at('workload.mjs')], { env, stdio: ['pipe', 'pipe', 'inherit'] });
-  after(() => child.kill());
   const closed = once(child, 'close');
   const rounds = createInterface(child.stdout);
   const failed = closed.then(() => new Error('The application has ended.'));
   return {
+    kill: () => child.kill(),
     /** Resolves when a round has completed that began after this call. */
     async works(): Promise<void> {
       for (const _ of ['the present round', 'the next'])
@@ -186,6 +200,23 @@ test("the custodians approve the fingerprint of the cluster's keys, which the cl
   assert.match(await addSettings('web-identity-keys:'), new RegExp(`"sha256":"${fingerprint}"`));
 });
 
+test('the chart gives its pods the same setting, and the same bytes in the file', async () => {
+  const page = 'docs/operate/kubernetes.md';
+  const values = { ...parse(block('image:', page)), ...parse(block('web-identity-keys:', page)) };
+  writeFileSync(at('values.yaml'), JSON.stringify(values));
+  symlinkSync(join(root, 'packaging'), at('packaging'));
+  const [fetchKeys, upgrade = ''] = block('--set-file', page).split('\n');
+  const rendered = await asOperator(`${fetchKeys}\n${upgrade.replace('upgrade', 'template')}`);
+  const resources = parseAllDocuments(rendered).map((each) => each.toJS());
+  const find = (kind: string) => resources.find((each) => each.kind === kind);
+  assert.equal(find('ConfigMap').data['cluster.json'], readFileSync('/etc/lockholm/cluster.json', 'utf8'));
+  const env = environmentOf(find('StatefulSet').spec.template.spec.containers[0]);
+  assert.deepEqual(
+    loadSettings({ flags: {}, env, cwd: '/' }).webIdentityKeys,
+    loadSettings({ flags: { config: SETTINGS }, env: {}, cwd: '/' }).webIdentityKeys,
+  );
+});
+
 test("doctor's commands put the file into the recovery folder", async () => {
   const copies = async (): Promise<readonly string[]> =>
     (await asOperator('lockholm doctor || true')).match(/install -m 600 .*/g) ?? [];
@@ -195,17 +226,20 @@ test("doctor's commands put the file into the recovery folder", async () => {
   assert.deepEqual(await copies(), []);
 });
 
-await asAdministrator(block('--role-name orders --assume-role') + block('aws s3 mb'));
-writeFileSync(at('orders.yaml'), block('kind: Pod'));
-await asOperator(block('kubectl apply'));
-const pod = await preparePod();
+let pod: Record<string, string>;
+let application: ReturnType<typeof startApplication>;
+after(() => application?.kill());
 const asPod = (script: string, env = {}) =>
   runShell(prelude + script, { cwd: folder, env: { ...programEnvironment, ...pod, ...env } });
-const application = startApplication(pod);
 const keyOf = (name: string) =>
   asAdministrator(`aws s3api head-object --bucket orders --key ${name} --query SSEKMSKeyId --output text`);
 
 test('the application writes and reads under the key of its bucket', async () => {
+  await asAdministrator(block('--role-name orders --assume-role') + block('aws s3 mb'));
+  writeFileSync(at('orders.yaml'), block('kind: Pod'));
+  await asOperator(block('kubectl apply'));
+  pod = await preparePod();
+  application = startApplication(pod);
   await application.works();
   assert.match(await keyOf('2026/0'), /^arn:aws:kms:/);
 });

@@ -314,7 +314,8 @@ test("each pod accepts a service account's token once the cluster's keys are in 
   const { Role } = await iam.createRole({ RoleName: 'pods', AssumeRolePolicyDocument });
   const WebIdentityToken = await run('kubectl create token default --audience lockholm');
   const input = { RoleArn: Role?.Arn, RoleSessionName: 'pod', WebIdentityToken };
-  for (const name of PODS) await new STS(await settingsFor(name)).assumeRoleWithWebIdentity(input);
+  for (const name of PODS)
+    await eventually(async () => new STS(await settingsFor(name)).assumeRoleWithWebIdentity(input));
 });
 
 const upgradeBlock = (text: string): string =>

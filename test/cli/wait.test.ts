@@ -1,0 +1,18 @@
+/** `lockholm admin wait` says why a server is not ready. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { test } from 'node:test';
+import { lockholm } from '../support/command-line.ts';
+
+test('an attempt that the deadline cuts short does not hide the reason of the one before', async () => {
+  await using server = createServer();
+  // Only the first request gets an answer.
+  server.once('request', (_request, response) => response.writeHead(503).end('the disk is full'));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { code, stderr } = await lockholm(['admin', 'wait', '--endpoint-url', url, '--timeout', '4']);
+  assert.equal(code, 1);
+  assert.match(stderr, /the disk is full/);
+});
