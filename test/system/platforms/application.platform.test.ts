@@ -1,10 +1,10 @@
 /**
  * An application gets in by the guides alone. The tests run in order.
  *
- * The server is from `init`, has custodians, and is behind the real nginx. The application is the stock SDK in
- * a process that has only the environment of the guide's pod, and its token is from a real kube-apiserver.
- * Every command, setting, policy and manifest is read from a guide. The test adds what a reader brings: DNS, a
- * certificate, and the custodians' keys. It stands in for systemd, the kubelet and GitHub.
+ * The server is from `init`, has custodians, and is behind the real nginx. The application is the stock SDK
+ * in a process that has only the environment of the guide's pod, and its token is from a real kube-apiserver.
+ * Every command, setting, policy and manifest is read from a guide. The test adds what a reader brings: DNS,
+ * a certificate, and the custodians' keys. It stands in for systemd, the kubelet and GitHub.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -140,7 +140,7 @@ function startApplication(env: Record<string, string>) {
   };
 }
 
-/** Answers as GitHub's issuer does, and gives a job the token of the guide's repository. Returns its authority. */
+/** Stands in for GitHub's issuer, and for the runner's source of tokens. Returns its authority's file. */
 async function startGitHub(): Promise<string> {
   mkdirSync(at('github'));
   const { publicKey, privateKey } = await generateKeyPair('RS256');
