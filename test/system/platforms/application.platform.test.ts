@@ -260,7 +260,7 @@ test('it can do nothing else, and no other pod gets its role', async () => {
 });
 
 test('the bucket is rekeyed by the printed steps, and no call of the application fails', async () => {
-  const printedSteps = (output: string) => output.match(/^ {2}(?:aws|lockholm key) .*/gm) ?? [];
+  const printedSteps = (output: string): string[] => output.match(/^ {2}(?:aws|lockholm key) .*/gm) ?? [];
   const [create, rekey] = block('key rekey').trim().split('\n');
   const oldKey = await keyOf('2026/0');
   const warning = await asAdministrator(`${create}\n! ${rekey} 2>&1`);
