@@ -174,7 +174,7 @@ test('with the policy, the engineer can neither rekey, copy nor import, but work
     (await api.call(kms, 'CreateKey', {})).KeyMetadata?.Arn,
   ];
   const keyOfReport = async () => (await s3('HEAD', '/papers/report')).headers[`${SSE}-aws-kms-key-id`];
-  const rekey = (bucket: string, key: string) => `lockholm key rekey ${bucket} --key ${key}`;
+  const rekey = (bucket: string, key: string) => `lockholm key rekey ${bucket} --key ${key} --yes`;
   for (const bucket of ['/papers', '/plain', '/cheap']) await expectPut(ownerS3, bucket, '');
   await expectPut(ownerS3, '/papers/report', 'secret', under(inHsms));
 
