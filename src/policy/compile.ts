@@ -165,6 +165,9 @@ const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
 type ConditionTest = (evaluation: Evaluation) => boolean;
 type Found = NonNullable<ConditionValues>;
 
+/** Whether a value in a policy is an exact name, or a pattern that is written for aliases. */
+const isForOtherNames = (value: string): boolean => !/[*?]/.test(value) || value.includes('alias/');
+
 export function compileCondition(
   { operator: name, key: keyName, values }: Condition,
   effect: Statement['effect'],
@@ -183,8 +186,13 @@ export function compileCondition(
   }
   const comparisons = values.map((value) => operator.compile(value, variables));
   const { negated, quantifier, ifExists } = operator;
+  // A caller chooses its aliases, so `alias/key/ID` must not be admitted by `*key/ID`, which means a key.
+  const admits = (effect === 'Allow') !== negated;
+  const forOtherNames = admits
+    ? comparisons.filter((_, index) => isForOtherNames(values[index] ?? ''))
+    : comparisons;
   const matchesName = (name: string, evaluation: Evaluation): boolean =>
-    comparisons.some((compare) => {
+    forOtherNames.some((compare) => {
       evaluation.budget.spend(VALUE_STEPS + name.length);
       return compare(name, evaluation);
     });

@@ -80,6 +80,18 @@ test('a bucket that is pinned to a key accepts it under every name, and as the d
   }
 });
 
+test('an alias that imitates the pinned key does not pass for it', async () => {
+  const imitation = await createKey(`key/${good.id}`);
+  await createBucket('by-pattern', 'StringNotLike', `*key/${good.id}`);
+  await expectWrites(403, 'by-pattern', imitation.alias);
+  await expectWrites(200, 'by-pattern', good.alias);
+  await createBucket('by-alias-pattern', 'StringNotLike', 'alias/go*');
+  const upload = { ...app, headers: under(good.alias), body: 'x' };
+  succeeded(await s3('PUT', '/by-alias-pattern/a', upload));
+  await createBucket('banned-by-pattern', 'StringLike', '*old');
+  await expectWrites(403, 'banned-by-pattern', old.alias);
+});
+
 test('the key that aws:kms means without a key id can be banned', async () => {
   const found = succeeded(await call('kms:DescribeKey', { KeyId: 'alias/aws/s3' }));
   await createBucket('managed', 'StringEquals', JSON.parse(found).KeyMetadata.Arn);
