@@ -1,6 +1,7 @@
 /** An upload that begins before a rekey and ends after it must not be stored under the old key. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { MAX_MOVES } from '../../../../src/server/services/s3/model/rekey/overtaken-write.ts';
 import { anyCaller, element, succeeded } from '../../../support/any-service.ts';
 import { startServer } from '../../../support/server.ts';
 import { s3Caller } from './s3-raw.ts';
@@ -39,6 +40,21 @@ test('an upload that names the old key is refused if its folder has moved, but n
   const move = (bucket: string, prefix: string) => () => rekey(bucket, `&key-id=${next}&prefix=${prefix}`);
   assert.equal(await uploadAround('inside', move('inside', 'folder'), under(old)), 'SlowDown');
   assert.equal(await uploadAround('outside', move('outside', 'other'), under(old)), undefined);
+});
+
+test('a later rekey does not hide that the folder of an upload has moved', async () => {
+  const moves =
+    (bucket: string, ...prefixes: string[]) =>
+    async () => {
+      for (const prefix of prefixes) await rekey(bucket, `&key-id=${next}&prefix=${prefix}`);
+      await rekey(bucket);
+    };
+  assert.equal(await uploadAround('first', moves('first', 'folder', 'other'), under(old)), 'SlowDown');
+  assert.equal(await uploadAround('neither', moves('neither', 'one', 'two'), under(old)), undefined);
+  const many = Array.from({ length: MAX_MOVES }, (_, index) => `other-${index}`);
+  assert.equal(await uploadAround('many', moves('many', 'folder', ...many), under(old)), 'SlowDown');
+  const beforeBody = () => rekey('many');
+  succeeded(await s3('PUT', '/many/folder/b', { body, headers: under(old), beforeBody }));
 });
 
 test('an upload under material that was rotated away is refused after a rekey, but not without one', async () => {

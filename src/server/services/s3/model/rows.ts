@@ -87,8 +87,17 @@ export interface BucketRow extends WrappedBucketKeys {
   readonly ownership?: Ownership | null;
   /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
   readonly lock?: BucketLock;
-  /** The last pass of a rekey that began (rekey/overtaken-write.ts). `keyArn` is its new key. */
-  readonly lastRekey?: { readonly id: string; readonly prefix: string; readonly keyArn?: string };
+  /** Absent until a rekey begins. */
+  readonly rekeys?: Rekeys;
+}
+
+/** The passes of rekeys that have begun in a bucket, numbered from 1 (rekey/overtaken-write.ts). */
+export interface Rekeys {
+  readonly passes: number;
+  /** The latest passes that moved a prefix to another key, newest first. */
+  readonly moves: readonly { readonly pass: number; readonly prefix: string; readonly keyArn: string }[];
+  /** The number of the newest pass for which `moves` no longer has room, or 0. */
+  readonly forgotten: number;
 }
 
 /** Buckets, by their name. */

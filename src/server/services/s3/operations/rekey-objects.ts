@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import { accessDenied, invalidArgument } from '../errors.ts';
@@ -6,15 +5,13 @@ import { overtaken } from '../model/early-reply.ts';
 import { checkKmsSignature, contextOf, encryptionConditions } from '../model/encryption.ts';
 import { bucketArn, objectArn } from '../model/names.ts';
 import { Obstacle, type Outcome, type Result } from '../model/rekey/obstacle.ts';
+import { withPass } from '../model/rekey/overtaken-write.ts';
 import type { Rekey } from '../model/rekey/planner.ts';
 import { rekeyUploads } from '../model/rekey/uploads.ts';
 import { rekeyVersions } from '../model/rekey/versions.ts';
 import { type BucketEncryption, bucketTable } from '../model/rows.ts';
 import { operation, type S3Answer } from '../operation.ts';
 import { textParameter } from './shared/list-reply.ts';
-
-/** No name of an object is longer. */
-const MAX_PREFIX = 1024;
 
 /** Where a page starts. Uploads come first, so that one that is completed meanwhile is found as a version. */
 type Position =
@@ -99,10 +96,10 @@ async function beginPass(rekey: Rekey): Promise<string | undefined> {
   const { bucket, prefix, call } = rekey;
   const keyArn = await findDestination(rekey);
   const encryption = keyArn !== undefined && prefix === '' ? await newDefault(keyArn, rekey) : undefined;
-  const lastRekey = { id: randomUUID(), prefix: prefix.slice(0, MAX_PREFIX), ...(keyArn && { keyArn }) };
+  const rekeys = withPass(bucket.value.rekeys, prefix, keyArn);
   if (encryption) call.record.additionalEventData = { materials: [], encryption: { ...encryption } };
   const changed = encryption && { encryption, hasDefaultEncryption: false };
-  await call.commit(bucketTable.update(bucket, { ...bucket.value, ...changed, lastRekey }));
+  await call.commit(bucketTable.update(bucket, { ...bucket.value, ...changed, rekeys }));
   return encryption && keyArn;
 }
 

@@ -7,14 +7,29 @@
  * commits before that, and the pass finds it, or sees the record and checks its key again.
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { contextOf } from '../encryption.ts';
 import type { EncryptionChoice } from '../encryption-choice.ts';
 import { bucketArn, objectArn } from '../names.ts';
-import type { StoredBucket } from '../rows.ts';
+import type { Rekeys, StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
+
+/** Every write reads the bucket's row, so that keeps only this many moves to another key. */
+export const MAX_MOVES = 16;
+/** No name of an object is longer. */
+const MAX_PREFIX = 1024;
+const NO_REKEYS: Rekeys = { passes: 0, moves: [], forgotten: 0 };
+
+/** Returns the record with one more pass. `keyArn` is the key that the pass moves `prefix` to, if any. */
+export function withPass(rekeys: Rekeys | undefined, prefix: string, keyArn: string | undefined): Rekeys {
+  const { passes, moves, forgotten } = rekeys ?? NO_REKEYS;
+  const pass = passes + 1;
+  if (keyArn === undefined) return { passes: pass, moves, forgotten };
+  const move = { pass, prefix: prefix.slice(0, MAX_PREFIX), keyArn };
+  const all = [move, ...moves.filter((earlier) => !earlier.prefix.startsWith(move.prefix))];
+  return { passes: pass, moves: all.slice(0, MAX_MOVES), forgotten: all[MAX_MOVES]?.pass ?? forgotten };
+}
 
 export interface Write {
   readonly key: string;
@@ -26,19 +41,18 @@ export interface Write {
 
 /** Rejects with SlowDown, which clients retry, if a rekey has begun meanwhile that would move this object. */
 export async function checkNotOvertaken(write: Write, bucket: StoredBucket, call: S3Call, s3: S3) {
-  if (bucket.value.lastRekey?.id === write.before.value.lastRekey?.id) return;
+  if (bucket.value.rekeys?.passes === write.before.value.rekeys?.passes) return;
   if (isUnderWantedKey(write, bucket) && (await hasNewestMaterial(write, bucket, call, s3))) return;
   throw new RestXmlError(503, 'SlowDown', 'The bucket got a new key during the upload. Please try again.');
 }
 
 function isUnderWantedKey({ key, wrap, before }: Write, { value }: StoredBucket): boolean {
   if (wrap.by === 'customer') return true;
-  const { lastRekey, encryption } = value;
-  const used = wrap.by === 'kms' ? wrap.keyArn : undefined;
-  if (lastRekey?.keyArn !== undefined && key.startsWith(lastRekey.prefix)) return used === lastRekey.keyArn;
-  // An earlier rekey, whose record the last one has replaced, may have changed the default.
-  const byDefault = encryption.algorithm === 'AES256' ? undefined : encryption.key;
-  return isDeepStrictEqual(encryption, before.value.encryption) || used === byDefault;
+  const began = before.value.rekeys?.passes ?? 0;
+  const { moves, forgotten } = value.rekeys ?? NO_REKEYS;
+  const move = moves.find(({ pass, prefix }) => pass > began && key.startsWith(prefix));
+  // A move that is no longer recorded may have covered this object.
+  return move === undefined ? forgotten <= began : wrap.by === 'kms' && wrap.keyArn === move.keyArn;
 }
 
 async function hasNewestMaterial(
