@@ -163,7 +163,7 @@ export interface Sources {
   readonly sessionKeysSince: () => number;
   /** Whether the data folder was created with `--dev`. */
   readonly isDevFolder: () => boolean;
-  /** Returns the issuers whose keys come from files. A tenant sees those of its own account. */
+  /** Returns the issuers whose keys come from files. Of other accounts' files, a tenant has only the name. */
   readonly suppliedIssuers: () => MaybePromise<readonly SuppliedIssuer[]>;
   /** Returns warnings about the server, which every viewer may read. */
   readonly warnings: () => Promise<readonly string[]>;

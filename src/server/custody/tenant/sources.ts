@@ -20,6 +20,7 @@ import { type ClusterParts, Clusters } from '../collect/clusters.ts';
 import type { Collected } from '../collect/collector.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { originOf } from '../collect/issued.ts';
+import type { SuppliedIssuer } from '../collect/sources.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import { type Declared, missingDeclarations } from '../records/declarations.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
@@ -60,10 +61,7 @@ export async function tenantSources(
     domainKeys: all.domainKeys,
     sessionKeysSince: all.sessionKeysSince,
     isDevFolder: all.isDevFolder,
-    suppliedIssuers: async () =>
-      (await all.suppliedIssuers())
-        .filter(({ accounts }) => accounts.includes(account))
-        .map((each) => ({ ...each, accounts: [account] })),
+    suppliedIssuers: async () => issuersFor(account, await all.suppliedIssuers()),
     warnings: all.warnings,
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
@@ -115,6 +113,17 @@ function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Col
       `${name} involves too many keys or people: ask about single objects, or ask the operator`,
     );
 }
+
+/**
+ * Hides whose the other files are, but not that they exist. A shared name must stay shared, or the law that
+ * is declared for another account's cluster would count for this one's.
+ */
+const issuersFor = (account: AccountId, all: readonly SuppliedIssuer[]): readonly SuppliedIssuer[] =>
+  all.map((each) =>
+    each.accounts.includes(account)
+      ? { ...each, accounts: [account] }
+      : { name: each.name, accounts: [], suppliedBy: undefined },
+  );
 
 /** Names another account's caller by its account only, as the owner's log does. */
 function callerFor(account: AccountId, arn: string): string {

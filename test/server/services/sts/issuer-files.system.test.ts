@@ -131,8 +131,8 @@ test('the report counts each cluster, and the supplier of its file, for its own 
 
 test("a tenant's report has nothing of another account's file", async () => {
   const report = succeeded(await call('lockholm:ReportCustody', { Subject: bankArn }, asBank));
-  assert.ok(report.includes(`issuer ${NAME}`));
-  assert.doesNotMatch(report, /shop team| for [0-9]{12}/);
+  assert.ok(report.includes(`issuer ${NAME} for ${BANK}`), 'a law declared for the bare name must not apply');
+  assert.doesNotMatch(report, new RegExp(`shop team| for ${SHOP}`));
 });
 
 test('what a pod has read counts for the supplier, also when the role has lost its rights', async () => {
