@@ -2,7 +2,7 @@
  * Locks a data folder for one server. The lock is released when its process ends, after `kill -9` too. The
  * supervisor and the front have one each, because a front can outlive its supervisor for a moment.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DataFolderError } from './data-folder.ts';
@@ -15,14 +15,21 @@ const RETRY_MS = 20;
 
 /**
  * Acquires the lock, and resolves with a function that releases it. If the lock is still held after `waitMs`,
- * rejects with DataFolderError `locked`, which names the folder and the holder's process id.
+ * rejects with DataFolderError `locked`, which names the folder and the holder's process id. Calls
+ * `onAbandoned` if the last holder has ended without releasing the lock.
  */
-export async function lockDataFolder(folder: string, name: LockName, waitMs = 0): Promise<() => void> {
+export async function lockDataFolder(
+  folder: string,
+  name: LockName,
+  waitMs = 0,
+  onAbandoned?: () => void,
+): Promise<() => void> {
   const path = join(folder, `${name}.db`);
   const holder = join(folder, `${name}.pid`);
   for (const deadline = performance.now() + waitMs; ; await sleep(RETRY_MS)) {
     const release = hold(path);
     if (release) {
+      if (existsSync(holder)) onAbandoned?.();
       writeFileSync(holder, `${process.pid}\n`, { mode: 0o600 });
       let held = true;
       return () => {

@@ -35,7 +35,7 @@ export const HSM_HOST: HostKind = {
   earlierVersions: [5, 4, 3],
 };
 
-export const KEY_HOST: HostKind = { command: 'key-host', noun: 'key', version: 2, earlierVersions: [] };
+export const KEY_HOST: HostKind = { command: 'key-host', noun: 'key', version: 1, earlierVersions: [] };
 
 /** Returns the ALPN name of a version of the messages. */
 const protocolName = ({ command, version }: HostKind): string => `lockholm-${command}/${version}`;

@@ -184,19 +184,22 @@ describe('the lock of a data folder', () => {
     other();
   });
 
-  it('names the process that holds it, and is free when that is killed', async () => {
+  it('names the process that holds it, and is free when that is killed', async (t) => {
     const child = spawn(process.execPath, [join(import.meta.dirname, 'hold-lock.ts'), path], {
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     try {
       await once(child.stdout, 'data');
       await assert.rejects(lockDataFolder(path, 'lock'), { code: 'locked', holder: child.pid });
-      const waiting = lockDataFolder(path, 'lock', 30_000);
+      const onAbandoned = t.mock.fn<() => void>();
+      const waiting = lockDataFolder(path, 'lock', 30_000, onAbandoned);
       await sleep(50);
       child.kill('SIGKILL');
       const release = await waiting;
       assert.equal(readFileSync(join(path, 'lock.pid'), 'utf8'), `${process.pid}\n`);
       release();
+      (await lockDataFolder(path, 'lock', 0, onAbandoned))();
+      assert.equal(onAbandoned.mock.callCount(), 1);
     } finally {
       child.kill('SIGKILL');
     }

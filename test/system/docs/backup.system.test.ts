@@ -33,7 +33,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
   assert.match(stdout, /serve --data \S+new --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
   assert.match(stdout, /lacks nothing.*left nothing behind/s);
   assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);
-  assert.doesNotMatch(stdout + stderr, /BackupStale/);
+  assert.doesNotMatch(stdout + stderr, /BackupStale|did not shut down cleanly/);
   for (const name of ['tls/ca.pem', 'tls/ca.key'])
     assert.deepEqual(await readFile(join(cwd, 'new', name)), await readFile(join(cwd, 'data', name)));
 });

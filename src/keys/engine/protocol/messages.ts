@@ -5,6 +5,9 @@
  *
  * `binding` is what a token is bound to (binding.ts); the engine refuses a token whose binding differs. All
  * messages may be sent again after a lost reply: nothing takes effect until the front stores the result.
+ *
+ * A server and its key host exchange these messages too. So a change of their layout needs a new version of
+ * that protocol (docs/internals/formats/key-host.md).
  */
 
 import { CodedError } from '../../../base/errors.ts';
@@ -21,6 +24,7 @@ import {
   u32,
   u64,
 } from '../../../base/wire/codec.ts';
+import { withCounter, withSession, withUncounted } from './retired-fields.ts';
 
 const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;
@@ -40,21 +44,21 @@ const define = <const Code extends number, Lane extends 'fast' | 'slow' | 'both'
 
 export const messages = {
   /** The first message on each socket pair. `epoch` is that of the domain state, or 0 while sealed. */
-  hello: define(1, 'both', empty, struct({ lane: u8, epoch: u64, sealed: flag })),
+  hello: define(1, 'both', empty, withSession(struct({ lane: u8, epoch: u64, sealed: flag }))),
 
   // Fast lane: use of keys and tokens, row authentication.
   encrypt: define(
     10,
     'fast',
     struct({ ...bound, plaintext: bytes, context: bytes }),
-    struct({ ciphertext: bytes }),
+    withCounter(struct({ ciphertext: bytes })),
   ),
   /** With `check`, decrypts but returns no plaintext (dry run). */
   decrypt: define(
     11,
     'fast',
-    struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag }),
-    struct({ plaintext: secret }),
+    withUncounted(struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag })),
+    withCounter(struct({ plaintext: secret })),
   ),
   /** The plaintext stays in the engine. */
   reEncrypt: define(
@@ -69,14 +73,14 @@ export const messages = {
       destinationToken: bytes,
       destinationContext: bytes,
     }),
-    struct({ ciphertext: bytes }),
+    withCounter(withCounter(struct({ ciphertext: bytes }))),
   ),
   /** `length` is 1 to 1024 bytes; `plaintext` is empty unless asked for. */
   generateDataKey: define(
     13,
     'fast',
     struct({ ...bound, ...forRecipient, length: u32, context: bytes, withPlaintext: flag }),
-    struct({ plaintext: secret, ciphertext: bytes }),
+    withCounter(struct({ plaintext: secret, ciphertext: bytes })),
   ),
   /** `length` is 1 to 1024 bytes. */
   random: define(14, 'fast', struct({ ...forRecipient, length: u32 }), struct({ value: secret })),
@@ -130,8 +134,13 @@ export const messages = {
   /** Drops all opened tokens. The front uses it when another node has deleted a token that it cannot name. */
   forgetAll: define(21, 'both', empty, empty),
   /** `message` has 1 to 4,096 bytes. */
-  generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), struct({ mac: bytes })),
-  verifyMac: define(20, 'fast', struct({ ...bound, message: bytes, mac: bytes }), struct({ valid: flag })),
+  generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), withCounter(struct({ mac: bytes }))),
+  verifyMac: define(
+    20,
+    'fast',
+    struct({ ...bound, message: bytes, mac: bytes }),
+    withCounter(struct({ valid: flag })),
+  ),
 
   // Slow lane: use of key pairs, which can take milliseconds.
   /**
@@ -143,13 +152,13 @@ export const messages = {
     70,
     'slow',
     struct({ ...bound, algorithm: text, type: text, message: bytes }),
-    struct({ signature: bytes }),
+    withCounter(struct({ signature: bytes })),
   ),
   verify: define(
     71,
     'slow',
     struct({ ...bound, algorithm: text, type: text, message: bytes, signature: bytes }),
-    struct({ valid: flag }),
+    withCounter(struct({ valid: flag })),
   ),
   /** SubjectPublicKeyInfo, DER. */
   publicKey: define(72, 'slow', struct(bound), struct({ publicKey: bytes })),
@@ -157,14 +166,14 @@ export const messages = {
     73,
     'slow',
     struct({ ...bound, algorithm: text, plaintext: bytes }),
-    struct({ ciphertext: bytes }),
+    withCounter(struct({ ciphertext: bytes })),
   ),
   /** `check` has the same meaning as in `decrypt`. */
   rsaDecrypt: define(
     74,
     'slow',
-    struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag }),
-    struct({ plaintext: secret }),
+    withUncounted(struct({ ...bound, ...forRecipient, algorithm: text, ciphertext: bytes, check: flag })),
+    withCounter(struct({ plaintext: secret })),
   ),
   /**
    * Like `reEncrypt`, but at least one key is an RSA key. The context of an RSA key is empty. The plaintext
@@ -184,17 +193,27 @@ export const messages = {
       destinationAlgorithm: text,
       destinationContext: bytes,
     }),
-    struct({ ciphertext: bytes }),
+    withCounter(withCounter(struct({ ciphertext: bytes }))),
   ),
   /** Runs ECDH with another party's public key (SubjectPublicKeyInfo, DER), and returns the x coordinate. */
   deriveSharedSecret: define(
     76,
     'slow',
     struct({ ...bound, ...forRecipient, publicKey: bytes }),
-    struct({ sharedSecret: secret }),
+    withCounter(struct({ sharedSecret: secret })),
   ),
-  encapsulate: define(77, 'slow', struct(bound), struct({ sharedSecret: secret, ciphertext: bytes })),
-  decapsulate: define(78, 'slow', struct({ ...bound, ciphertext: bytes }), struct({ sharedSecret: secret })),
+  encapsulate: define(
+    77,
+    'slow',
+    struct(bound),
+    withCounter(struct({ sharedSecret: secret, ciphertext: bytes })),
+  ),
+  decapsulate: define(
+    78,
+    'slow',
+    struct({ ...bound, ciphertext: bytes }),
+    withCounter(struct({ sharedSecret: secret })),
+  ),
   /**
    * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a
    * symmetric key, and returned in clear only if asked for.
@@ -203,7 +222,7 @@ export const messages = {
     79,
     'slow',
     struct({ ...bound, ...forRecipient, keyPairSpec: text, context: bytes, withPlaintext: flag }),
-    struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes }),
+    withCounter(struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes })),
   ),
   /** Signs with the log's key (log-key.ts). The public key has 32 bytes. */
   signCheckpoint: define(
