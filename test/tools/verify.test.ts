@@ -81,6 +81,19 @@ describe('a run', () => {
     assert.deepEqual([third.code, third.ran], [0, ['later']]);
   });
 
+  test('--failed repeats a file whose tests passed and whose cleanup failed', async () => {
+    write('test/cleanup.ts', `${imports} import { after } from 'node:test'; after(${job('cleanup')});`);
+    write('test/later.test.ts', `import './cleanup.ts'; ${readFileSync(inClone('test/later.test.ts'))}`);
+    write('broken/cleanup', '');
+    assert.equal((await verify('--all')).code, 1);
+    const { code, ran } = await verify('--failed');
+    assert.deepEqual([code, ran], [1, ['later', 'cleanup']]);
+  });
+
+  test('--failed cannot be divided, because the other parts would be forgotten', async () => {
+    assert.equal((await verify('--failed', '--shard', '2/2')).code, 1);
+  });
+
   test('a stage that ends before its tests have run has failed', async () => {
     write('tools/test/runner.ts', '');
     const { code, ran } = await verify('--all');

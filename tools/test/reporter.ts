@@ -1,6 +1,6 @@
 /** Node's `spec` reporter, with the slowest files and a note before the summary. It also records results. */
 import { writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { relative, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { spec, type TestEvent } from 'node:test/reporters';
 import { appendResult, type Result, saveCounts } from './results.ts';
@@ -67,6 +67,9 @@ async function* recordFiles(
       appendResult(resultsFile, result);
       if (fileCount !== undefined) yield* showProgress(results, fileCount);
     }
+    // Node calls a file passed even if an `after` hook at its top level fails.
+    if (type === 'test:fail' && !data.todo && data.entryFile !== undefined)
+      appendResult(resultsFile, { name: relative('.', data.entryFile), seconds: 0, hasPassed: false });
     if (type === 'test:summary' && data.file === undefined) saveCounts(resultsFile, data.counts);
     // The plan of the whole run is the last event before the summary.
     if (type === 'test:plan' && data.nesting === 0 && data.file === undefined)

@@ -15,7 +15,9 @@ const options = new Command('npm run verify --')
   )
   .option('--since <commit>', 'where the changes begin (default: where this branch leaves the remote’s)')
   .addOption(new Option('--all', 'leave nothing out, as .ci/run does').conflicts('since'))
-  .addOption(new Option('--failed', 'repeat what the last run did not pass').conflicts(['all', 'since']))
+  .addOption(
+    new Option('--failed', 'repeat what the last run did not pass').conflicts(['all', 'since', 'shard']),
+  )
   .option('--shard <part>', 'run one of several equal parts, such as 2/4')
   .option('--list', 'print what would run, and run nothing')
   .addOption(

@@ -29,7 +29,10 @@ export function readUnpassed(): readonly Job[] {
   const planned: readonly Job[] = JSON.parse(readFileSync(PLAN, 'utf8'));
   return [...Map.groupBy(planned, ({ stage }) => stage)].flatMap(([stage, jobs]) => {
     const results = readResults(resultsFileOf(stage));
-    return jobs.filter((job) => !results.some(({ name, hasPassed }) => name === job.name && hasPassed));
+    return jobs.filter((job) => {
+      const own = results.filter(({ name }) => name === job.name);
+      return own.length === 0 || own.some(({ hasPassed }) => !hasPassed);
+    });
   });
 }
 
