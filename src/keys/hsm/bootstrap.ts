@@ -197,13 +197,15 @@ export async function activate(
 }
 
 /**
- * Creates the store from the objects that a member sent. Throws `refused` unless the cluster approved this
- * HSM. The peer chose the credentials of this store, so `approvedKey` MUST NOT get into it.
+ * Creates the store from the objects that the member with the identity `sponsor` sent. Throws `refused`
+ * unless the cluster approved this HSM. The peer chose the credentials of this store, so `approvedKey` MUST
+ * NOT get into it.
  */
 export function joinCluster(
   vault: Vault,
   ids: HsmIds,
   changes: readonly Change[],
+  sponsor: Uint8Array,
   approvedKey: KeyObject,
   hostSecret: KeyObject,
 ): void {
@@ -220,7 +222,8 @@ export function joinCluster(
   )
     throw new HsmError('refused', 'the cluster that was received has not approved this HSM');
   const key = newKey();
-  draftIdentity(vault, { ...ids, handover: signHandover(approvedKey, cluster.key, key) }, cluster, key);
+  const handover = signHandover(approvedKey, cluster.key, sponsor, key);
+  draftIdentity(vault, { ...ids, handover }, cluster, key);
   vault.rewrite(
     factsFor(ids, cluster, createLockedIdentity(ids, cluster, hostSecret)),
     wrapsFor(cluster, hostSecret),

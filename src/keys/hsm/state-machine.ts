@@ -349,7 +349,7 @@ export class HsmStateMachine {
       isJoining: () => this.state === 'joining',
       identity: () => this.identity,
       hsm: () => this.#lifecycle.open?.hsm,
-      join: (changes) => this.#lifecycle.opening(() => this.#join(changes)),
+      join: (changes, sponsor) => this.#lifecycle.opening(() => this.#join(changes, sponsor)),
       received: () => this.clusterChanged(),
       caughtUp: () => {
         // The disk may have been full when the change came.
@@ -361,11 +361,11 @@ export class HsmStateMachine {
     };
   }
 
-  #join(changes: readonly Change[]): void {
+  #join(changes: readonly Change[], sponsor: Uint8Array): void {
     const { store, audit } = this.#lifecycle.requireParts();
     const vault = new Vault(this.place.hsmId, store);
     const approved = keyFingerprint(this.#temporaryKey);
-    joinCluster(vault, this.place, changes, this.#temporaryKey, this.#options.hostSecret);
+    joinCluster(vault, this.place, changes, sponsor, this.#temporaryKey, this.#options.hostSecret);
     this.#temporaryKey = newKey();
     recordIdentity(this.#lifecycle.load(vault).hsm);
     audit.write('MEMBER_JOINED', { details: { approved } });

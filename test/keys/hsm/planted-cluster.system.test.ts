@@ -22,9 +22,16 @@ import type { HostedHsm } from '../../support/hsm-host.ts';
 import { copyVault } from '../../support/hsm-vault.ts';
 
 /** Connects to an HSM as its peer `hsmId`. Resolves when the HSM has greeted it, or closed the link. */
-async function linkTo(hsm: HostedHsm, hsmId: string, key: KeyObject, certificate?: string) {
+async function linkTo(
+  hsm: HostedHsm,
+  hsmId: string,
+  key: KeyObject,
+  certificate?: string,
+  beforeHandshake?: () => Promise<void>,
+) {
   const [near, far] = await makePair();
   hsm.send({ type: 'peer', hsmId, server: true }, near);
+  await beforeHandshake?.();
   const socket = connect({
     socket: far,
     key: key.export({ type: 'pkcs8', format: 'pem' }),
@@ -148,6 +155,36 @@ test('the files of an HSM that restored a planted backup do not open the cluster
   const { member, hostile, lured } = await approvedTwice(t, 'restore');
   await restoreForged(lured, hostile);
   assert.equal(await admitsStoredIdentity(member, lured), false);
+});
+
+test('an HSM that joined a restored copy is not admitted to the original, which has the same key', async (t) => {
+  const real = new TestCluster();
+  t.after(() => real.remove());
+  const copy = real.hsm('hsm-copy2345678', { bootstrap: 'restore' });
+  const lured = real.hsm(LURED, { bootstrap: 'join' });
+  const [member] = await Promise.all([real.active({ mode: 'unattended' }), copy.start(), lured.start()]);
+  await restoreForged(copy, member);
+  const identity = Buffer.from((await lured.describe()).identity);
+  for (const each of [member, copy]) await each.asked.call('approveMember', { hsmId: LURED, identity });
+  await real.pair(copy, lured);
+  await real.live(copy, LURED);
+  assert.equal(await admitsStoredIdentity(member, lured), false);
+});
+
+test('a handshake that began under the approved identity is dropped once the HSM has joined', async (t) => {
+  const planted = new TestCluster();
+  t.after(() => planted.remove());
+  const hostile = await planted.active({ mode: 'unattended' });
+  const lured = planted.hsm(LURED, { bootstrap: 'join' });
+  await lured.start();
+  const [late, key] = ['hsm-late2345678', newKey()];
+  await hostile.asked.call('approveMember', { hsmId: late, identity: spkiOfKey(key) });
+  await hostile.asked.call('approveMember', { hsmId: LURED, identity: (await lured.describe()).identity });
+  const link = await linkTo(lured, late, key, undefined, async () => {
+    await planted.pair(hostile, lured);
+    await planted.reaches(lured, 'active');
+  });
+  assert.equal(await refusal(link.call('changes', { changes: [] })), 'unavailable');
 });
 
 test('an HSM that is killed before any member knows its new identity is admitted, and spends the approval', async (t) => {

@@ -178,7 +178,7 @@ test('no store is created from an empty backup, or from a cluster that approved 
   );
   for (const changes of [[], hsm.vault.changesMissingFrom(new Map())])
     assert.throws(
-      () => joinCluster(empty(), ids, changes, newKey(), LocalHsm.hostSecret),
+      () => joinCluster(empty(), ids, changes, Buffer.alloc(0), newKey(), LocalHsm.hostSecret),
       /has not approved this HSM/,
     );
 });

@@ -5,7 +5,8 @@
  * the HSM stored the approved key there, that cluster's unlock code would reveal it, and with it the way into
  * the cluster that approved it. So the approved key is never stored. At the join, the HSM creates a new key,
  * signs a *handover* to it with the approved one, and forgets the approved one. The handover names the key of
- * the cluster that was joined, so no other cluster accepts it.
+ * the cluster that was joined, and the *sponsor*: the member that sent the cluster. So no other cluster
+ * accepts it. The key alone would not do, because a copy that is restored from a backup has the same one.
  *
  * The HSM then replaces the identity in its member object, which spends the approval. A crash can come
  * between the two steps, and a member can miss the second. So the handover is stored in the new key's
@@ -19,12 +20,17 @@ import type { UnlockedHsm } from '../unlocked-hsm.ts';
 const PREFIX = Buffer.from('lockholm-hsm-handover-v1\0');
 
 /** A key in DER states its own length, so the concatenation is unambiguous. */
-const statement = (clusterKey: KeyObject, identity: Uint8Array): Buffer =>
-  Buffer.concat([PREFIX, spkiOfKey(clusterKey), identity]);
+const statement = (clusterKey: KeyObject, sponsor: Uint8Array, identity: Uint8Array): Buffer =>
+  Buffer.concat([PREFIX, spkiOfKey(clusterKey), sponsor, identity]);
 
 /** Returns the URI for the certificate of `next`, by which `approved` hands its place in the cluster over. */
-export function signHandover(approved: KeyObject, clusterKey: KeyObject, next: KeyObject): string {
-  const signature = signWith(approved)(statement(clusterKey, spkiOfKey(next)));
+export function signHandover(
+  approved: KeyObject,
+  clusterKey: KeyObject,
+  sponsor: Uint8Array,
+  next: KeyObject,
+): string {
+  const signature = signWith(approved)(statement(clusterKey, sponsor, spkiOfKey(next)));
   return `urn:lockholm:handover:${signature.toString('hex')}`;
 }
 
@@ -32,13 +38,16 @@ export function signHandover(approved: KeyObject, clusterKey: KeyObject, next: K
 export function hasHandover(
   certificate: X509Certificate,
   approved: Uint8Array,
-  clusterKey: KeyObject,
+  { cluster, vault }: UnlockedHsm,
 ): boolean {
   const [, signature] =
     /^URI:urn:lockholm:handover:([0-9a-f]+)$/.exec(certificate.subjectAltName ?? '') ?? [];
   if (signature === undefined) return false;
   const key = createPublicKey({ key: Buffer.from(approved), format: 'der', type: 'spki' });
-  return verify('sha256', statement(clusterKey, spkiOf(certificate)), key, Buffer.from(signature, 'hex'));
+  const [next, signed] = [spkiOf(certificate), Buffer.from(signature, 'hex')];
+  return [...vault.entries('member')].some(([, sponsor]) =>
+    verify('sha256', statement(cluster.key, sponsor.identity, next), key, signed),
+  );
 }
 
 /**

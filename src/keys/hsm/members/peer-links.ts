@@ -186,6 +186,7 @@ export class PeerLinks {
       // `#accept` compares the public keys.
       rejectUnauthorized: false,
     } as const;
+    const wasJoining = this.#handlers.joining();
     const secured = server
       ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true })
       : connect({ ...common, socket });
@@ -197,6 +198,8 @@ export class PeerLinks {
       secured.once('secure', () => clearTimeout(timer));
       secured.once('close', () => clearTimeout(timer));
     });
+    // The server can delay a handshake. The approved identity must not speak for the cluster that was joined.
+    if (wasJoining && !this.#handlers.joining()) throw new Error('this HSM has joined during the handshake');
     return secured;
   }
 

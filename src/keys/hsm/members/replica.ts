@@ -23,8 +23,8 @@ export interface ReplicaHooks {
   readonly isJoining: () => boolean;
   readonly identity: () => KeyObject;
   readonly hsm: () => UnlockedHsm | undefined;
-  /** Adopts a whole cluster. Throws `refused`. */
-  join(changes: readonly Change[]): void;
+  /** Adopts a whole cluster from the member with the identity `sponsor`. Throws `refused`. */
+  join(changes: readonly Change[], sponsor: Uint8Array): void;
   /** Changes were applied. The cluster object may be among them. */
   received(): void;
   /** A member has sent every change that this HSM did not have. */
@@ -51,7 +51,7 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       const hsm = hooks.hsm();
       const approved = hsm?.vault.get('member', hsmId)?.identity;
       if (hsm === undefined || approved === undefined) return false;
-      return identity.equals(approved) || hasHandover(certificate, approved, hsm.cluster.key);
+      return identity.equals(approved) || hasHandover(certificate, approved, hsm);
     },
     identityAfter(changes, from) {
       // Until the join, the sender is not known to be a member, and so may not speak for one.
@@ -96,7 +96,7 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
         const changes = inbox.changesFrom(from);
         inbox.drop(from);
         requireMember(changes, from);
-        hooks.join(changes);
+        hooks.join(changes, from.identity);
       }
       const hsm = unlocked();
       hsm.vault.advanceSequences(held);

@@ -36,8 +36,8 @@ const edits: readonly Edit[] = [
   ],
   [
     'keys/hsm/bootstrap.ts',
-    'const key = newKey();\n  draftIdentity(vault, { ...ids, handover',
-    'const key = approvedKey;\n  draftIdentity(vault, { ...ids, handover',
+    'const key = newKey();\n  const handover',
+    'const key = approvedKey;\n  const handover',
   ],
   ['server/supervisor/hsm-home.ts', '!canMoveBesideData(settings)', 'true'],
   ['base/processes/socket-pair.ts', '  libc ??= loadLibc();', `${PAIR_BY_LISTENER}$&`],
