@@ -22,9 +22,9 @@ export const wantedHsmHome = ({ data, hsmFiles, store }: Places): string =>
 
 /** Returns where the home is now. Nothing that the front can write has a part in that. */
 export function findHsmHome(places: Places): string {
-  const { data, store } = places;
-  if (store !== null) return data;
-  return [wantedHsmHome(places), besideData(data)].find((path) => path !== data && isHome(path)) ?? data;
+  const { data } = places;
+  const wanted = wantedHsmHome(places);
+  return wanted === data ? data : ([wanted, besideData(data)].find(isHome) ?? data);
 }
 
 /** The front can change modes, so a folder that cannot be searched counts as a home. */

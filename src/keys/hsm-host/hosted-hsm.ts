@@ -194,7 +194,8 @@ export class HostedHsm {
 
   /** Retries later. Logs each reason once. */
   startFailed(problem: string): void {
-    if (problem !== this.#problem) this.#parts.log('hsm-not-started', { hsm: this.id, reason: problem });
+    const { log, home } = this.#parts;
+    if (problem !== this.#problem) log('hsm-not-started', { hsm: this.id, folder: home, reason: problem });
     this.#setProblem(problem);
     this.#restartAfter(this.#backoff.next(0));
   }

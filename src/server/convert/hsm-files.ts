@@ -2,9 +2,9 @@
  * Moves the stores and rollback marks of HSMs to a new home. Until 0.4.0 they were in the data folder.
  *
  * They are copied, not renamed, because an earlier front may have made hard links to them. The copy counts
- * once its folder `hsm` has that name, and only then are the originals erased. A note in the new home says
- * that this is still due, so a move that is interrupted is repeated or completed. Without the note, nothing
- * is ever taken from the earlier home again, where the front could plant files.
+ * once its folder `hsm` has that name, and only then are the originals erased. A note in that folder says
+ * that this is still due, so it cannot exist without a whole copy. A move that is interrupted is repeated or
+ * completed. After that, nothing is ever taken from the earlier home, where the front could plant files.
  */
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
@@ -13,18 +13,17 @@ import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/fil
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { eraseHsmFiles, hsmMarksPath, hsmsPath } from '../../keys/hsm-host/files.ts';
 
+const NOTE = 'moved-from';
+
 /** No HSM may run. If `to` is a home already, this only completes an earlier move. */
 export async function moveHsmFiles(from: string, to: string): Promise<void> {
-  const note = join(to, 'moved-from');
-  if (!existsSync(hsmsPath(to))) {
-    await replaceFileDurably(note, from, 0o600);
-    await copyHome(from, to);
-  }
+  if (!existsSync(hsmsPath(to))) await copyHome(from, to);
+  const note = join(hsmsPath(to), NOTE);
   const earlier = await readFileIfExists(note);
   if (earlier === undefined) return;
   await eraseHome(earlier);
   await rm(note);
-  await syncFolder(to);
+  await syncFolder(hsmsPath(to));
 }
 
 async function copyHome(from: string, to: string): Promise<void> {
@@ -34,6 +33,7 @@ async function copyHome(from: string, to: string): Promise<void> {
   try {
     await copyFolder(hsmMarksPath(from), hsmMarksPath(to));
     await copyFolder(hsmsPath(from), partial);
+    await replaceFileDurably(join(partial, NOTE), from, 0o600);
     await syncFolder(to);
   } catch (error) {
     await discard();

@@ -4,6 +4,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { findHsmHome } from '../../../src/keys/hsm-host/home.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { claimHsmHome } from '../../../src/server/supervisor/hsm-home.ts';
 
@@ -55,21 +56,38 @@ test('files that appear in the data folder later are neither taken nor erased', 
   assert.deepEqual([filesIn(HOME), filesIn('data')], [['keys', 'mark'], ['planted']]);
 });
 
-for (const [when, left] of [
-  ['during the copy', { [`${HOME}/hsm.new/hsm-aaaaaaaaaaa/log`]: 'ke' }],
+for (const [when, note, left] of [
+  ['during the copy', 'hsm.new/moved-from', { [`${HOME}/hsm.new/hsm-aaaaaaaaaaa/log`]: 'ke' }],
   [
     'during the erasure',
+    'hsm/moved-from',
     { [`${HOME}/${LOG}`]: 'keys', [`${HOME}/${MARK}`]: 'mark', [`data/${LOG}`]: '\0\0ys' },
   ],
 ] as const)
   test(`a move that was interrupted ${when} is completed`, async (t) => {
     const { path, write, start, filesIn } = earlierServer(t);
     write(`${HOME}/VERSION`, 'lockholm data format 1\n');
-    write(`${HOME}/moved-from`, path('data'));
+    write(`${HOME}/${note}`, path('data'));
     for (const [name, text] of Object.entries(left)) write(name, text);
     await start();
     assert.deepEqual([filesIn(HOME), filesIn('data')], [['keys', 'mark'], []]);
   });
+
+test('a move that failed erases nothing, even if a disk is then mounted in its place', async (t) => {
+  const { path, start, filesIn } = earlierServer(t);
+  fs.symlinkSync('log', path('data', `${LOG}-link`));
+  await assert.rejects(start({ hsmFiles: 'other' }), /is a link/);
+  fs.mkdirSync(path('other/hsm'), 0o700);
+  await start({ hsmFiles: 'other' });
+  assert.deepEqual(filesIn('data'), ['keys', 'mark']);
+});
+
+test('if the setting names the data folder, reports do not take an earlier home for the one in use', async (t) => {
+  const { path, start } = earlierServer(t);
+  await start();
+  const data = path('data');
+  assert.equal(findHsmHome({ data, hsmFiles: data, store: null }), await start({ hsmFiles: data }));
+});
 
 test('the files stay if the seal is beside them, or the default folder cannot be used', async (t) => {
   const { path, write, start, filesIn } = earlierServer(t);
