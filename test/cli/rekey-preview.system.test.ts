@@ -208,5 +208,10 @@ test('a caller who may not see the preview is asked, and can continue', async ()
 test('key delete names the data under the key before it asks', async () => {
   const key = await createKey();
   await createBucket('needed', key);
-  assert.match(await run(`lockholm key delete ${key}`, 2), /bucket needed: 1 object, default encryption/);
+  const asked = await run(`lockholm key delete ${key}`, 2);
+  assert.match(asked, /bucket needed: 1 object, default encryption/);
+
+  const [move = ''] = /lockholm key rekey .*/.exec(asked) ?? [];
+  await run(move.replace('BUCKET', 'needed').replace('OTHER_KEY', await createKey()));
+  assert.doesNotMatch(await run(`lockholm key delete ${key}`, 2), /bucket needed/);
 });

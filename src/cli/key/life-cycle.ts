@@ -80,11 +80,22 @@ const enable: Change = async (api, { KeyId, KeyState }, name) => {
 };
 
 /** Names the data under a key. A caller who may delete the key need not be allowed to list that data. */
-async function dependentLines(api: ApiClient, KeyArn: string, name: string): Promise<readonly string[]> {
+async function dependentLines(
+  api: ApiClient,
+  KeyArn: string,
+  name: string,
+  options: TaskOptions,
+): Promise<readonly string[]> {
   try {
     const found = await api.call(lockholm, 'ListKeyDependents', { KeyArn });
     const lines = found.Dependents.map((each) => `  ${each.Kind} ${each.Name}: ${dependencyOf(each)}`);
-    return [...(lines.length === 0 ? [] : [`This data needs ${name}:`]), ...lines, ...notesOf(found)];
+    const rekey = commandLine(options, 'key', 'rekey', 'BUCKET', '--key', 'OTHER_KEY');
+    const hasBuckets = found.Dependents.some(({ Kind }) => Kind === 'bucket');
+    return [
+      ...(lines.length === 0 ? [] : [`This data needs ${name}:`, ...lines]),
+      ...(hasBuckets ? [`To keep a bucket’s data, move it first: ${rekey}`] : []),
+      ...notesOf(found),
+    ];
   } catch (error) {
     if (!(error instanceof ApiFailure)) throw error;
     return [`The data under ${name} could not be listed, so assume that there is some. ${error.message}`];
@@ -92,7 +103,7 @@ async function dependentLines(api: ApiClient, KeyArn: string, name: string): Pro
 }
 
 const scheduleDeletion: Change = async (api, { KeyId }, name, options) => {
-  printNotice((await dependentLines(api, KeyId, name)).join('\n'));
+  printNotice((await dependentLines(api, KeyId, name, options)).join('\n'));
   const warning = `${name} stops working now. After ${options.days} days, all data under it is lost.`;
   if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
     throw new Failure('The key was not changed.');

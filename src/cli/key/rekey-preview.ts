@@ -63,4 +63,5 @@ export const laterLines = ({ LaterSteps }: Preview, options: Options): readonly 
     : [
         'The bucket policy still admits the old key. Once no application names that key in its uploads, remove it:',
         ...LaterSteps.map((step) => `  ${withTarget(step, options)}`),
+        'Then repeat this rekey, for the objects that were uploaded under the old key meanwhile.',
       ];

@@ -50,10 +50,15 @@ export function reportUses(record: UseRecord, { Since, Key }: UseQuestion): UseR
           .keys()
           .filter(({ name }) => isNamedBy(name, Key))
           .map(withLines);
-  if (Key !== undefined && Keys.length === 0)
-    Keys.push({ Key, Answer: 'unknown', Note: 'this key host has no record of it' });
+  if (Key !== undefined && Keys.length === 0) Keys.push({ Key, Answer: 'unknown', Note: whyNotFound(Key) });
   return { Keys, ...(problem !== undefined && { RecordProblem: problem }) };
 }
+
+/** Aliases are rows of the server, which an intruder can change. */
+const whyNotFound = (given: string): string =>
+  given.includes('alias/')
+    ? 'a key host knows no aliases: give the key’s id or ARN'
+    : 'this key host has no record of it';
 
 /** The name of a multi-Region key has `*` for the Region, because all its replicas have the same material. */
 const isNamedBy = (name: string, given: string): boolean =>

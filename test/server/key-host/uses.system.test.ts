@@ -66,6 +66,7 @@ test('the key host knows what an intruder has signed', async (t) => {
 
   await t.test('a dry run cuts nothing off, and the cut-off has the exact total of other uses', async () => {
     assert.equal((await report('--dry-run', '--key', mac)).Keys[0]?.Answer, 'unused');
+    assert.match((await report('--dry-run', '--key', 'alias/mac')).Keys[0]?.Note ?? '', /no aliases/);
     for (let count = 0; count < 25; count += 1)
       await engine.call('generateMac', { ...tokenOf('HMAC_256'), message });
     const [{ Answer, Lines = [] } = assert.fail()] = (await report('--key', mac)).Keys;

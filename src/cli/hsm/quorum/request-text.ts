@@ -32,7 +32,7 @@ function publicKeyLines(fingerprint: string, found: Recipient = { type: 'unknown
     return [
       `the KMS key ${asWord(found.keyArn)} at ${found.server}`,
       `That server made the public key with the SHA-256 ${fingerprint}.`,
-      'Its operator gets the key, and its key policy decides who can use it.',
+      'Its operator gets the key. Its key policy decides who can use it, and can be changed without approval.',
     ];
   const { problem } = found;
   return [

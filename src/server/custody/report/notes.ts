@@ -193,7 +193,7 @@ function sharedNote(key: KeyRecord, { facts: { facts } }: Collected): readonly s
     credential.startsWith(credentialName('')) && !noOthers.includes(credential);
   if (!factsOfKind(facts, 'accepts').some((accepts) => accepts.key === arn && isOthers(accepts))) return [];
   return [
-    `Other accounts can use it too, by its key policy or a grant. To list them: lockholm policy who-can ${readingActions[key.usage]} ${arn}`,
+    `Other accounts, or issuers of tokens, can use it too: by its key policy, a grant or a role. To see through whom: lockholm policy who-can ${readingActions[key.usage]} ${arn}`,
   ];
 }
 
