@@ -161,6 +161,25 @@ test('with --yes, a thief is named and shut out', async () => {
   assert.equal((await s3('GET', '/robbed/a', thief)).status, 403);
 });
 
+test('a thief who shares a policy with an application is shut out by the printed advice', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('common', old);
+  const limit = { PolicyName: 'common', PolicyDocument: policyOf(onBucket('common'), allow(USE, old)) };
+  const PermissionsBoundary = element(succeeded(await call('iam:CreatePolicy', limit)), 'Arn');
+  const app = await createUser('app', allow([...OBJECTS, ...USE]));
+  const intruder = await createUser('intruder', allow([...OBJECTS, ...USE]));
+  for (const UserName of ['app', 'intruder'])
+    succeeded(await call('iam:PutUserPermissionsBoundary', { UserName, PermissionsBoundary }));
+  const PolicyDocument = policyOf({ Effect: 'Deny', Action: '*', Resource: '*' });
+  succeeded(await call('iam:PutUserPolicy', { UserName: 'intruder', PolicyName: 'stop', PolicyDocument }));
+
+  const shown = await run(`lockholm key rekey common --key ${next}`, 2);
+  assert.doesNotMatch(shown, /intruder/);
+  await run(commandsIn(shown));
+  await expectWorking('common', [app]);
+  assert.equal((await s3('GET', '/common/a', intruder)).status, 403);
+});
+
 test('another account that uses the bucket is named, since its own policies cannot be seen', async () => {
   const partner = { Principal: { AWS: 'arn:aws:iam::111122223333:root' } };
   const shared = [toAccount, allow(USE, '*', partner)];

@@ -51,7 +51,9 @@ function stepLines(preview: Preview, name: string, key: string, options: Options
     ...(needsConsent(rest) ? ['--yes'] : []),
   );
   return [
-    'To keep their access, run these in order. Leave out the principals that you want to shut out.',
+    'One step can give the new key to several of them. To shut one out, first attach a policy that denies it',
+    'everything, or remove its account from your policies. Then run this command again, for new steps.',
+    'To keep the access of all, run these in order:',
     ...[...preview.Steps.map((step) => withTarget(step, options)), again].map((step) => `  ${step}`),
   ];
 }
