@@ -131,6 +131,7 @@ export async function startListening(front: ServingFront): Promise<Listening> {
     await front.sharedSettings.publish();
     await recordSettings(front, region);
   };
+  front.custodians.onAdopted(() => recordInForce(front, region));
   if (!isHeld) await recordSettings(front, region);
   closing.defer(await placeOperatorSocket(data, (path) => local.listen({ path })));
   await initialise();
@@ -205,13 +206,18 @@ function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
     : new SigV4Verifier(parts, policies);
 }
 
-/** Records where the seal is. Journals the declared facts, and the settings that wait for the custodians. */
+/** Records the settings in force, and journals those that wait for the custodians. */
 async function recordSettings(front: ServingFront, region: Region): Promise<void> {
+  await recordInForce(front, region);
+  await front.custodians.recordHeldBack();
+}
+
+/** Records what the custody report needs to know later: where the seal is, and the declarations. */
+async function recordInForce(front: ServingFront, region: Region): Promise<void> {
   const { live, rows, events, sharedSettings } = front;
   await retryConflicts(async () => {
     await sharedSettings.load();
     await recordKeyHosts(rows, await observeSeal(front));
-    await recordDeclarations({ ...events, rows, region }, live.current.facts, sharedSettings.unchanged);
+    await recordDeclarations({ ...events, rows, region }, live.current, sharedSettings.unchanged);
   });
-  await front.custodians.recordHeldBack();
 }

@@ -39,6 +39,8 @@ test('if an account’s search budget is spent, access counts as possible, but o
     sessionKeysSince: () => 0,
     deliveries: async () => [],
     suppliedIssuers: () => [],
+    declared: [],
+    declarations: async () => [],
   };
   for (const maxSteps of [1000, 5]) {
     const reach = await Reach.open(sources, maxSteps);

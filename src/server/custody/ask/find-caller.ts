@@ -36,8 +36,9 @@ export async function findCaller(sources: Sources, who: string): Promise<NamedCa
   return onlyOne(who, found);
 }
 
-async function findByName({ rows, suppliedIssuers }: Sources, who: string): Promise<NamedCaller | undefined> {
-  const issuers = new Issuers(await suppliedIssuers());
+async function findByName(sources: Sources, who: string): Promise<NamedCaller | undefined> {
+  const { rows } = sources;
+  const issuers = await Issuers.open(sources);
   const origins = new Set<string>();
   for await (const { value } of scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider'])) {
     const origin = issuers.originIn(value.name, value.account);

@@ -77,14 +77,18 @@ export class Callers {
    */
   partyOf(origin: string): string {
     const placeholder =
-      origin === ANY_ACCOUNT ? 'any account' : isAccount(origin) ? `account ${origin}` : origin;
+      origin === ANY_ACCOUNT
+        ? 'any account'
+        : isAccount(origin)
+          ? `account ${origin}`
+          : this.reach.issuers.issuerOf(origin);
     return this.#declaredAs(origin)[0] ?? placeholder;
   }
 
   #declaredAs(origin: string): readonly string[] {
     const { people, accountNames } = this.#parts;
     if (origin === XKS_PROVIDER) return people.isDeclared(origin) ? people.of(origin) : [];
-    const host = origin.replace(/^issuer /, '');
+    const host = this.reach.issuers.issuerOf(origin).replace(/^issuer /, '');
     const names = [...accountAliases(origin, accountNames.get(origin)), host, `https://${host}`];
     return people.named.filter((party) => names.includes(party));
   }
@@ -177,6 +181,13 @@ export class Callers {
 
   #suppliersOf(origin: string): readonly string[] {
     return this.reach.issuers.suppliersOf(origin, this.#parts.people);
+  }
+
+  /** The parties that once supplied an issuer's keys, and are no longer declared. */
+  get undeclaredSuppliers(): readonly string[] {
+    const { people } = this.#parts;
+    const present = [...people.named, ...people.of('staff')];
+    return this.reach.issuers.formerSuppliers.filter((party) => !present.includes(party));
   }
 
   /** Returns who besides the owner may have received plaintext or data keys. `others` have access now. */

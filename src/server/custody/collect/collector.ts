@@ -256,7 +256,7 @@ export class Collector {
       ...thiefFacts,
       ...sessionKeyFacts(machine, facts),
       ...objectKeyFacts(question, this.#common, [...facts, ...thiefFacts]),
-      ...formerFacts(accessPeriods, facts),
+      ...formerFacts(accessPeriods, facts, callers.undeclaredSuppliers),
       ...(this.theft
         ? await theftFacts(this.theft.stolen, { ...this.theft, related, secrets, accounts: allAccounts })
         : []),

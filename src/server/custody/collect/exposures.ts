@@ -169,8 +169,13 @@ const NEVER = Number.POSITIVE_INFINITY;
  * Returns facts about parties that once had access but have been removed or replaced. A former keeper still
  * counts as having its secret, such as the seal, because nobody can prove that no copy is left. The same goes
  * for shares, and for earlier quorums: splitting a secret again does not invalidate its old shares.
+ * `suppliers` are no longer declared either, although `facts` may name them as holders of sessions.
  */
-export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: readonly Fact[]): readonly Fact[] {
+export function formerFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+  suppliers: readonly string[],
+): readonly Fact[] {
   const before = accessPeriods.slice(0, -1);
   const formerHolders = before.flatMap(({ people, keepersAtWorst }) => [
     ...secretHolders(people),
@@ -182,7 +187,10 @@ export function formerFacts(accessPeriods: readonly AccessPeriod[], facts: reado
     ...before.flatMap(({ partiesWithAccess }) => partiesWithAccess),
     ...formerHolders.map(({ party }) => party),
   ];
-  const formerParties = new Set(known.filter((party) => !present.has(party)));
+  const formerParties = new Set([
+    ...known.filter((party) => !present.has(party)),
+    ...suppliers.filter((party) => present.has(party)),
+  ]);
   const laws = before
     .flatMap(({ people }) => people.each('law'))
     .filter(({ party }) => formerParties.has(party));

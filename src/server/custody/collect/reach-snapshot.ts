@@ -16,13 +16,11 @@ import { CallerPermissions } from '../../platform/auth/permissions.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import type { Permit } from './access-path.ts';
 import { Issued, originOf } from './issued.ts';
-import { Issuers } from './issuers.ts';
+import { type IssuerSources, Issuers } from './issuers.ts';
 import type { Sources } from './sources.ts';
 
-export type GraphSources = Pick<
-  Sources,
-  'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince' | 'suppliedIssuers'
->;
+export type GraphSources = IssuerSources &
+  Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
 
 /** The rows and journal entries from which the graph is built. */
 export interface Snapshot {
@@ -41,14 +39,8 @@ export interface Snapshot {
   readonly permissions: CallerPermissions;
 }
 
-export async function readSnapshot({
-  rows,
-  now,
-  deliveries,
-  viewer,
-  sessionKeysSince,
-  suppliedIssuers,
-}: GraphSources): Promise<Snapshot> {
+export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
+  const { rows, now, deliveries, viewer, sessionKeysSince } = sources;
   const openedAt = now();
   const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
     Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
@@ -58,10 +50,10 @@ export async function readSnapshot({
     all('role'),
     all('oidc-provider'),
   ]);
-  const issuers = new Issuers(await suppliedIssuers());
+  const issuers = await Issuers.open(sources);
   // Read the journal after the roles. If a trust is removed in between, the sessions that it allowed are then
   // still found.
-  const issued = new Issued((await deliveries(ISSUED)).map((each) => issuers.withOrigin(each)));
+  const issued = new Issued((await deliveries(ISSUED)).flatMap((each) => issuers.withOrigins(each)));
   const oldestSessionKey = sessionKeysSince();
   const held = new Map<string, Map<string, Permit[]>>();
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');

@@ -149,13 +149,14 @@ export class Reach {
     return this.#snapshot.issuers;
   }
 
-  /** The ids of the existing accounts and issuers. */
+  /** The ids of the existing accounts and issuers, and of the former suppliers of issuers' keys. */
   get registered(): readonly string[] {
     const { accounts, providers, issuers, viewer } = this.#snapshot;
     return [
       ...accounts,
       ...(viewer ? [HIDDEN_ACCOUNT] : []),
       ...providers.map(({ name, account }) => issuers.originIn(name, account)),
+      ...issuers.formerOrigins,
     ];
   }
 

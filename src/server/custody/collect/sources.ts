@@ -11,7 +11,7 @@ import type { DeclarationsEntry } from '../../platform/audit/views/declarations.
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
-import type { Declared, DeclaredSince } from '../records/declarations.ts';
+import type { Declared, DeclaredSince, SuppliedIssuer } from '../records/declarations.ts';
 import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsm-facts.ts';
 
@@ -130,14 +130,6 @@ export interface Credentials {
   readonly account: AccountId;
   readonly accessKeyId: string;
   readonly created: number;
-}
-
-/** What the report needs of an item of `web-identity-keys`. */
-export interface SuppliedIssuer {
-  /** The issuer's URL without its scheme. */
-  readonly name: string;
-  readonly accounts: readonly string[];
-  readonly suppliedBy: string | undefined;
 }
 
 export interface Sources {

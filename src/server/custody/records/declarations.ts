@@ -1,10 +1,11 @@
 /**
  * The history of declarations: rows of table `declaration`, keyed by time. A row is added whenever the
- * declarations, the server's user or its host have changed. Rows are never deleted, because past exposure
- * depends on who had access at the time.
+ * declarations, the suppliers of issuers' keys, the server's user or its host have changed. Rows are never
+ * deleted, because past exposure depends on who had access at the time.
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { type IssuerFile, providerName } from '../../../base/aws/issuers.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -18,9 +19,26 @@ export interface Declared {
   readonly declaredAt: string;
 }
 
+/** What the report needs of an item of `web-identity-keys`. */
+export interface SuppliedIssuer {
+  /** The issuer's URL without its scheme. */
+  readonly name: string;
+  readonly accounts: readonly string[];
+  readonly suppliedBy?: string;
+}
+
+export const suppliedIssuersOf = (files: readonly IssuerFile[]): readonly SuppliedIssuer[] =>
+  files.map(({ issuer, accounts, suppliedBy }) => ({
+    name: providerName(issuer),
+    accounts,
+    ...(suppliedBy !== undefined && { suppliedBy }),
+  }));
+
 /** The parties that were declared at a given time. */
 export interface Declaration {
   readonly facts: readonly Declared[];
+  /** The items of `web-identity-keys` that were in force. A row lacks it if there were none. */
+  readonly issuers?: readonly SuppliedIssuer[];
   /** Where the server ran, and as which user of the operating system. */
   readonly host: string;
   readonly user: string;
@@ -68,11 +86,11 @@ export const declarationsIn = (rows: Rows): Promise<readonly DeclaredSince[]> =>
 export async function changedDeclaration(
   rows: Rows,
   now: number,
-  { facts, host, user }: Declaration,
+  { facts, host, user, issuers = [] }: Declaration,
   event: string,
 ): Promise<RowsChange | undefined> {
   const last = (await declarationsIn(rows)).at(-1);
-  const value = { facts, host, user };
+  const value = { facts, host, user, ...(issuers.length > 0 && { issuers }) };
   if (last !== undefined) {
     const { from: _from, event: _event, ...before } = last;
     if (isDeepStrictEqual(before, value)) return undefined;

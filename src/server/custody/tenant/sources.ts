@@ -20,9 +20,8 @@ import { type ClusterParts, Clusters } from '../collect/clusters.ts';
 import type { Collected } from '../collect/collector.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { originOf } from '../collect/issued.ts';
-import type { SuppliedIssuer } from '../collect/sources.ts';
 import type { ReporterParts } from '../model/parts.ts';
-import { type Declared, missingDeclarations } from '../records/declarations.ts';
+import { type Declared, missingDeclarations, type SuppliedIssuer } from '../records/declarations.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
 import { rowsOfAccount } from './rows.ts';
 
@@ -49,6 +48,7 @@ export async function tenantSources(
     ...entry,
     event: '',
     facts: declarationsFor(viewer, entry.facts),
+    issuers: issuersFor(account, entry.issuers ?? []),
   }));
   return {
     rows,
@@ -120,9 +120,7 @@ function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Col
  */
 const issuersFor = (account: AccountId, all: readonly SuppliedIssuer[]): readonly SuppliedIssuer[] =>
   all.map((each) =>
-    each.accounts.includes(account)
-      ? { ...each, accounts: [account] }
-      : { name: each.name, accounts: [], suppliedBy: undefined },
+    each.accounts.includes(account) ? { ...each, accounts: [account] } : { name: each.name, accounts: [] },
   );
 
 /** Names another account's caller by its account only, as the owner's log does. */

@@ -25,6 +25,8 @@ export interface OpenCustodians extends CustodianParts {
   heldBack(): readonly string[];
   /** Journals those settings. */
   recordHeldBack(): Promise<void>;
+  /** Sets what runs when an approval on this node has put settings in force. The approval waits for it. */
+  onAdopted(listener: () => Promise<void>): void;
   /** The roots in force, in PEM. Undefined stands for the default ones, and null for none. */
   readonly attestationRoots: string | null | undefined;
 }
@@ -44,6 +46,7 @@ export async function openCustodians(
   const rootsHash = roots === undefined ? null : `sha256:${hash('sha256', roots, 'hex')}`;
   const adoptions = new TaskQueue();
   let approved: JsonObject | undefined;
+  let afterAdoption = () => Promise.resolve();
 
   const parts: CustodianParts = {
     rows,
@@ -56,6 +59,7 @@ export async function openCustodians(
     async adoptRules() {
       const serial = await applyApproved();
       if (serial !== undefined) await retryConflicts(() => domain.sealRules(serial));
+      await afterAdoption();
     },
   };
 
@@ -112,6 +116,9 @@ export async function openCustodians(
     ...parts,
     heldBack,
     recordHeldBack,
+    onAdopted(listener) {
+      afterAdoption = listener;
+    },
     attestationRoots: heldBack().includes(ROOTS) ? fallback : roots,
   };
 }

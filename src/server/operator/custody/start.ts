@@ -1,11 +1,10 @@
 /** Connects the custody report with the services of this front. */
 
-import { providerName } from '../../../base/aws/issuers.ts';
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { replacedWarnings } from '../../backup/recover/replace-data.ts';
 import type { SharedApi } from '../../custody/api.ts';
 import { withNodes } from '../../custody/collect/node-hosts.ts';
-import { declarationsIn } from '../../custody/records/declarations.ts';
+import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declarations.ts';
 import { readKeyHosts } from '../../custody/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { FrontSources } from '../../custody/thread/messages.ts';
@@ -111,10 +110,7 @@ async function sourcesOf(front: CustodyStart, server: ServerFacts): Promise<Fron
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
-    suppliedIssuers: () =>
-      server
-        .issuerFiles()
-        .map(({ issuer, accounts, suppliedBy }) => ({ name: providerName(issuer), accounts, suppliedBy })),
+    suppliedIssuers: () => suppliedIssuersOf(server.issuerFiles()),
     warnings: async () => [
       ...(await rowWarnings(front.freshRows, rows)),
       ...(await newLogWarnings(rows)),

@@ -29,7 +29,7 @@ const [shopKey, bankKey, nextKey] = await Promise.all([newClusterKey(), newClust
 
 const facts = [
   { fact: 'confined', party: 'staff' },
-  ...['shop team', 'bank team'].map((party) => ({
+  ...['shop team', 'bank team', 'new team'].map((party) => ({
     fact: 'party',
     party,
     kind: 'other-account',
@@ -42,8 +42,9 @@ const item = (file: string, account: string, supplier?: string) => ({
   accounts: [account],
   'supplied-by': supplier,
 });
+let declared = facts;
 const configure = (...items: readonly object[]) =>
-  writeFileSync(at('settings.yaml'), JSON.stringify({ facts, 'web-identity-keys': items }));
+  writeFileSync(at('settings.yaml'), JSON.stringify({ facts: declared, 'web-identity-keys': items }));
 const writeKeys = (file: string, ...keys: readonly ClusterKey[]) =>
   writeFileSync(at(file), JSON.stringify({ keys: keys.map(({ jwk }) => jwk) }));
 const reload = () => callOperator(data, 'ReloadSettings', {});
@@ -57,7 +58,7 @@ after(async () => {
   await server.stop();
   await folder.remove();
 });
-const call = anyCaller(server);
+const call: ReturnType<typeof anyCaller> = (...given) => anyCaller(server)(...given);
 
 /** Creates a key, and a role with which the pods of the issuer may use it. Returns the key's ARN. */
 async function trustPods(account: string, as: S3Options = {}): Promise<string> {
@@ -144,6 +145,32 @@ test('what a pod has read counts for the supplier, also when the role has lost i
   assert.equal(await verdict('shop team', bankArn), 'No');
 });
 
+test('a former supplier still counts for past reads, and for sessions until they end', async () => {
+  const shop = item('shop.json', SHOP, 'shop team');
+  const must = async (action: string, input: object) => succeeded(await call(action, input, asBank));
+  const unread = JSON.parse(await must('kms:CreateKey', {})).KeyMetadata.Arn;
+  const PolicyDocument = policyOf(allow(['kms:Decrypt'], unread));
+  await must('iam:PutRolePolicy', { RoleName: 'app', PolicyName: 'own', PolicyDocument });
+  for (const items of [[shop], [shop, item('bank.json', BANK, 'new team')]]) {
+    configure(...items);
+    await reload();
+    assert.equal(await verdict('bank team', bankArn), 'Not known');
+    assert.match(await verdict('bank team', unread), /Yes|Possibly/);
+    assert.equal(await verdict('bank team', shopArn), 'No');
+  }
+  assert.doesNotMatch(succeeded(await call('lockholm:ReportCustody', {})), /bank team/);
+
+  await callOperator(data, 'RevokeSessions', {});
+  await assertAccepted(bankKey, BANK);
+  assert.equal(await verdict('bank team', unread), 'No');
+  assert.match(await verdict('new team', unread), /Yes|Possibly/);
+
+  declared = facts.filter(({ party }) => party !== 'bank team');
+  configure(shop);
+  await reload();
+  assert.notEqual(await verdict('bank team', bankArn), 'No', 'its declaration is gone too');
+});
+
 test('a reload reads the file again, and keeps the old keys if the file is damaged', async () => {
   writeKeys('shop.json', nextKey);
   await assertRefused(nextKey, SHOP);
@@ -189,4 +216,19 @@ test('under custodians, a changed file is used only when its fingerprint is appr
   await runApproved(data, 'ApproveSettings', {});
   await assertAccepted(bankKey, SHOP);
   await assertRefused(nextKey, SHOP);
+});
+
+test('under custodians, a supplier counts from its approval, and after its file is removed', async () => {
+  configure(item('shop.json', SHOP, 'new team'));
+  await assert.rejects(reload(), /approval: web-identity-keys/);
+  await runApproved(data, 'ApproveSettings', {});
+  const asPod = { credentials: credentialsIn(await signIn(bankKey, SHOP)) };
+  const encrypted = succeeded(await call('kms:Encrypt', { KeyId: shopArn, Plaintext: 'eA==' }, asPod));
+  succeeded(await call('kms:Decrypt', { CiphertextBlob: JSON.parse(encrypted).CiphertextBlob }, asPod));
+  configure();
+  await assert.rejects(reload(), /approval: web-identity-keys/);
+  await runApproved(data, 'ApproveSettings', {});
+  assert.match(await verdict('new team', shopArn), /Yes|Possibly/);
+  await callOperator(data, 'RevokeSessions', {});
+  assert.equal(await verdict('new team', shopArn), 'Not known');
 });
