@@ -125,6 +125,7 @@ test('each decision has the headings Context, Decision and Rejected', () => {
 
 /** A long file is generated, or is on this list with its reason. */
 const longFiles: Readonly<Record<string, string>> = {
+  'src/keys/engine/protocol/messages.ts': 'One table has all that an engine can be asked.',
   'src/keys/hsm/protocol/messages.ts': 'One table has all that an HSM can be asked.',
 };
 const LINES = 400;
