@@ -83,6 +83,7 @@ settings:
   - objects-ca
   - objects-credentials
   - objects-grace-days
+  - objects-upload-memory
   - abandoned-upload-days
   - backup
   - backup-endpoint

@@ -1,7 +1,7 @@
 /** The settings that put the content of objects in the bucket of another S3 store. */
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
-import { integer, optionalPath } from './parsers.ts';
+import { integer, optionalPath, size } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
@@ -63,6 +63,14 @@ export const objectRows: readonly SettingRow[] = [
     default: String(DEFAULT_GRACE_DAYS),
     parse: integer(1, 3_650),
     needsApproval: true,
+    isShared: false,
+  }),
+  row('objectsUploadMemory', {
+    takes: '<size>',
+    description: 'memory for uploads on their way to the bucket of --objects',
+    default: '128MiB',
+    parse: size('64MiB', '64GiB'),
+    needsApproval: false,
     isShared: false,
   }),
 ];

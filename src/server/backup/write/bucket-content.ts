@@ -31,14 +31,18 @@ export class BucketContent {
     if (await this.#repository.copy(name, null)) return true;
     return this.#patiently(async () => {
       const source = await this.#bucket.locate(generation).open();
-      source.willReadTo?.(max + COPY_CHUNK);
       const read = async (at: number) => {
         const chunk = await source.fill(Buffer.allocUnsafe(COPY_CHUNK), at).catch(ignoreLost);
         if (chunk === undefined) return undefined;
         const end = at + chunk.length;
         return end > max || (chunk.length < COPY_CHUNK && end < min) ? undefined : chunk;
       };
-      return this.#repository.copy(name, checked(read, ref)).finally(() => source.close());
+      try {
+        source.prefetch?.({ start: 0, end: max + COPY_CHUNK });
+        return await this.#repository.copy(name, checked(read, ref));
+      } finally {
+        await source.close();
+      }
     });
   }
 

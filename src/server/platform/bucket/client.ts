@@ -16,7 +16,7 @@ const MAX_EMPTY_PAGES = 1000;
 
 export interface BucketOptions extends Partial<RetryLimits> {
   /** The bytes that all uploads together keep in memory, beyond 256 KiB each. The default is 128 MiB. */
-  readonly uploadMemory?: number;
+  readonly uploadMemory?: number | undefined;
   /** Called repeatedly while a large body is sent or received. */
   readonly progress?: () => void;
 }

@@ -229,6 +229,7 @@ export class Transport {
   #exchange(request: BucketRequest, { credentials, ca }: BucketAccess): Promise<IncomingMessage> {
     this.#closed.signal.throwIfAborted();
     const { method, key, query, body = new Payload(), signal } = request;
+    signal?.throwIfAborted();
     const { path, headers } = aws4.sign(
       {
         service: 's3',

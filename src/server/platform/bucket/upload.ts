@@ -1,8 +1,8 @@
 /** Writes of objects: one request up to a part's size, and S3's multipart upload above it. */
 
 import { randomUUID } from 'node:crypto';
-import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
-import { currentParty } from '../../../base/scheduling/party.ts';
+import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
+import { accountOfParty, currentParty } from '../../../base/scheduling/party.ts';
 import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import { type BucketRequest, Payload, type Transport } from './transport.ts';
@@ -14,7 +14,7 @@ const PARTS_IN_FLIGHT = 3;
 /** An upload buffers this much outside the budget, so that small objects never wait for large ones. */
 const UNBUDGETED_BYTES = 256 * 1024;
 const BUDGET_WAIT_MS = 60_000;
-const PARTY_SHARE = 3 / 4;
+const ACCOUNT_SHARE = 3 / 4;
 const MAX_REPLY_BYTES = 64 * 1024;
 /**
  * A random value for each write. If an answer is lost, it shows whether the stored object is this write's.
@@ -34,29 +34,76 @@ export interface WriteOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Limits the parts that all uploads of a client keep in memory. */
+/** The memory that one part holds in the budget. */
+export interface PartMemory {
+  /** Returns everything beyond `bytes` to the budget. The caller MUST finally pass 0, and may repeat that. */
+  shrinkTo(bytes: number): void;
+}
+
+/**
+ * Limits the bytes that all uploads of a client keep in memory. Parties take turns, and those of one account
+ * get at most three quarters.
+ *
+ * The size of a part is not known until it is complete. If parts took their memory piece by piece, they could
+ * all be half full and wait for each other. So a part takes PART_BYTES at once, and returns what it does not
+ * need before it is sent. All requests are then equal, so small uploads cannot keep a large one waiting.
+ */
 export class PartBudget {
-  readonly #parts: FairQueue;
+  readonly #accountBytes: number;
+  readonly #waiting = new RoundRobin<() => void>();
+  /** The bytes that each account holds. */
+  readonly #held = new Map<string, number>();
+  #free: number;
 
   constructor(bytes: number) {
-    const parts = Math.max(1, Math.floor(bytes / PART_BYTES));
-    // A client that sends slowly holds its parts for as long as it likes.
-    this.#parts = new FairQueue(parts, { slots: Math.ceil(parts * PARTY_SHARE) });
+    this.#free = Math.max(PART_BYTES, bytes);
+    this.#accountBytes = Math.max(PART_BYTES, bytes * ACCOUNT_SHARE);
   }
 
-  /**
-   * Resolves with the function that returns the part to the budget. Rejects with `unavailable` after a
-   * minute.
-   */
-  acquire(): Promise<() => void> {
-    const entering = Promise.resolve(this.#parts.enter(currentParty()));
+  /** Resolves with the memory for a whole part. Rejects with `unavailable` after a minute. */
+  acquire(): Promise<PartMemory> {
+    const party = currentParty();
+    const granted = new Promise<PartMemory>((resolve) =>
+      this.#waiting.add(party, () => resolve(this.#grant(accountOfParty(party)))),
+    );
+    this.#serveWaiting();
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        void entering.then((release) => release());
+        void granted.then((memory) => memory.shrinkTo(0));
         reject(new BucketError('unavailable', 'Too many uploads to the bucket are in progress.'));
       }, BUDGET_WAIT_MS);
-      void entering.then(resolve).finally(() => clearTimeout(timer));
+      void granted.then(resolve).finally(() => clearTimeout(timer));
     });
+  }
+
+  #serveWaiting(): void {
+    const isWithinShare = (party: string): boolean =>
+      (this.#held.get(accountOfParty(party)) ?? 0) + PART_BYTES <= this.#accountBytes;
+    while (this.#free >= PART_BYTES) {
+      const serve = this.#waiting.take(isWithinShare);
+      if (serve === undefined) return;
+      serve();
+    }
+  }
+
+  #grant(account: string): PartMemory {
+    let held = PART_BYTES;
+    this.#charge(account, held);
+    return {
+      shrinkTo: (bytes) => {
+        if (bytes >= held) return;
+        this.#charge(account, bytes - held);
+        held = bytes;
+        this.#serveWaiting();
+      },
+    };
+  }
+
+  #charge(account: string, bytes: number): void {
+    const held = (this.#held.get(account) ?? 0) + bytes;
+    if (held === 0) this.#held.delete(account);
+    else this.#held.set(account, held);
+    this.#free -= bytes;
   }
 }
 
@@ -80,28 +127,29 @@ export class Upload {
   /** Resolves with false if the condition failed. */
   async run(chunks: Chunks, budget: PartBudget): Promise<boolean> {
     let part = new Payload();
-    let release: (() => void) | undefined;
+    let memory: PartMemory | undefined;
     let isStored = false;
     try {
       for await (const chunk of chunks) {
         for (let at = 0; at < chunk.length; ) {
           if (part.size === PART_BYTES) {
-            await this.#beginPart(part, release);
-            [part, release] = [new Payload(), undefined];
+            await this.#beginPart(part, memory);
+            [part, memory] = [new Payload(), undefined];
           }
           const piece = chunk.subarray(at, at + PART_BYTES - part.size);
-          if (part.size + piece.length > UNBUDGETED_BYTES) release ??= await budget.acquire();
+          if (part.size + piece.length > UNBUDGETED_BYTES) memory ??= await budget.acquire();
           part.add(piece);
           at += piece.length;
         }
       }
+      memory?.shrinkTo(part.size);
       if (this.#uploadId === undefined) return await this.#put(part);
-      await this.#beginPart(part, undefined);
+      await this.#beginPart(part, memory);
       isStored = await this.#complete();
       return isStored;
     } finally {
       await Promise.allSettled(this.#etags);
-      release?.();
+      memory?.shrinkTo(0);
       if (!isStored) await this.#abort();
     }
   }
@@ -114,8 +162,8 @@ export class Upload {
     return isStored || this.#isOwn();
   }
 
-  /** Resolves once the part is on its way. `release` is called when it has arrived, unless this rejects. */
-  async #beginPart(body: Payload, release: (() => void) | undefined): Promise<void> {
+  /** Resolves once the part is on its way. `memory` is returned when it has arrived, unless this rejects. */
+  async #beginPart(body: Payload, memory: PartMemory | undefined): Promise<void> {
     if (this.#etags.length === MAX_PARTS)
       throw new BucketError('refused', `${this.#transport.nameOf(this.#target.key)} is too large.`);
     this.#uploadId ??= await this.#create();
@@ -131,7 +179,7 @@ export class Upload {
         () => this.#onSent?.(body.chunks),
         () => {},
       )
-      .then(release);
+      .then(() => memory?.shrinkTo(0));
     this.#etags.push(etag);
   }
 

@@ -178,6 +178,8 @@ export interface ServiceSettings extends NameSettings {
   readonly objectsCredentials: string | null;
   /** For how many days unused content stays in that bucket if a copy of the server may need it. */
   readonly objectsGraceDays: number;
+  /** The bytes that uploads to that bucket keep in memory while they are sent. */
+  readonly objectsUploadMemory: number;
   /** 0: unfinished multipart uploads are kept. */
   readonly abandonedUploadDays: number;
   /** The limit on unsigned requests per second to each account's public buckets. 0 refuses them all. */

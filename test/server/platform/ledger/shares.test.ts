@@ -12,7 +12,7 @@ import type { CloudHsm } from '../../../../src/server/services/cloudhsm/cloudhsm
 import { AuditHeads } from '../../../../src/server/services/cloudhsm/cluster/audit-heads.ts';
 import type { StoredCluster } from '../../../../src/server/services/cloudhsm/cluster.ts';
 
-test("one account's uploads to a bucket leave a quarter of the parts to others", async () => {
+test("one account's uploads to a bucket leave a quarter of the budget to others", async () => {
   const budget = new PartBudget(4 * PART_BYTES);
   const served: string[] = [];
   const parts = ['a', 'a', 'a', 'a (anonymous)', 'b'].map((party) =>
@@ -20,7 +20,24 @@ test("one account's uploads to a bucket leave a quarter of the parts to others",
   );
   await setImmediate();
   assert.deepEqual(served, ['a', 'a', 'a', 'b']);
-  for (const part of parts) (await part)();
+  for (const part of parts) (await part).shrinkTo(0);
+});
+
+test('accounts take turns at a spent budget for uploads, and memory is returned only once', async () => {
+  const budget = new PartBudget(2 * PART_BYTES);
+  const served: string[] = [];
+  const acquire = (party: string) => asParty(party, () => budget.acquire()).finally(() => served.push(party));
+  const [first, second] = [await acquire('x'), await acquire('y')];
+  const waiting = ['a', 'a', 'a', 'b'].map(acquire);
+  first.shrinkTo(1);
+  await setImmediate();
+  assert.deepEqual(served, ['x', 'y']);
+  for (const bytes of [0, 0, PART_BYTES, 0]) first.shrinkTo(bytes);
+  await setImmediate();
+  assert.deepEqual(served, ['x', 'y', 'a']);
+  await Promise.all(waiting.map(async (part) => (await part).shrinkTo(0)));
+  assert.deepEqual(served, ['x', 'y', 'a', 'b', 'a', 'a']);
+  second.shrinkTo(0);
 });
 
 const account = '111122223333';

@@ -1,10 +1,13 @@
 import type { Checksum, Manifest } from './manifest.ts';
 
-/** A byte range of the plaintext. `end` is exclusive. */
+/** A range of bytes. `end` is exclusive. */
 export interface Range {
   readonly start: number;
   readonly end: number;
 }
+
+/** The range of a caller that opens an object only for its manifest. */
+export const NO_DATA: Range = { start: 0, end: 0 };
 
 /** An opened object, whether it is stored in one file or in several. */
 export interface Content {

@@ -7,7 +7,7 @@ import { ObjectReader, type ObjectToRead } from './reader.ts';
 
 /**
  * Presents the parts as one stream. Each part is opened, and its manifest verified, while the previous one is
- * read.
+ * opened and read, so that a range across two parts takes a bucket one round trip.
  */
 export class PartsReader implements Content {
   readonly manifest: Manifest;
@@ -65,8 +65,9 @@ export class PartsReader implements Content {
       };
       next = open(0);
       for (const [index, { own }] of wanted.entries()) {
-        const reader = await next;
+        const current = next;
         next = open(index + 1);
+        const reader = await current;
         if (reader === undefined) return;
         const whole = reader.bytes(own);
         if (whole !== undefined) yield whole;

@@ -1,6 +1,10 @@
 /**
  * Reads an object file. The manifest is verified first, which binds the file to the name and generation in
  * the index.
+ *
+ * The size in the index gives the offsets of the header, the manifest and every chunk. So all that a read
+ * needs is prefetched when the file is opened, and a bucket answers in one round trip. Those bytes are not
+ * looked at until the manifest is verified: there is no reader before that.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { ObjectBinding } from './binding.ts';
@@ -33,7 +37,10 @@ export interface ObjectToRead {
   readonly binding: ObjectBinding;
   /** The plaintext size in bytes, according to the index. */
   readonly size: number;
-  /** The range that the caller is going to read, if known. It only saves a request to a bucket. */
+  /**
+   * The range that the caller is going to read: by default everything, and NO_DATA for the manifest alone.
+   * Reading another range works too, but takes a bucket one request for each batch.
+   */
   readonly willRead?: Range | undefined;
 }
 
@@ -47,6 +54,8 @@ export class ObjectReader implements Content {
   #whole: Buffer | undefined;
   /** The pooled buffer that backs `#whole`, if any. */
   #borrowed: Buffer | undefined;
+  /** The chunk in which the last `fill` ended. The next one usually begins in it. */
+  #lastChunk: { readonly index: number; readonly plain: Buffer } | undefined;
 
   private constructor(
     object: ObjectToRead,
@@ -70,22 +79,21 @@ export class ObjectReader implements Content {
    */
   static open(object: ObjectToRead, key: ObjectKey): Promise<ObjectReader> {
     return key.outer === undefined
-      ? ObjectReader.#openFile(object, key)
+      ? ObjectReader.#openFile(object, key, dataRanges(object))
       : ObjectReader.#openInner(object, key, key.outer);
   }
 
   /** Opens the inner layer of an object with two layers. */
   static async #openInner(object: ObjectToRead, key: ObjectKey, outerKey: ObjectKey): Promise<ObjectReader> {
     const { size, binding } = object;
-    const outer = await ObjectReader.#openFile(
-      { ...object, size: innerSize(size), willRead: undefined },
-      outerKey,
-    );
+    const end = { start: manifestOffset(size), end: innerSize(size) };
+    const ranges = [...withHeader(dataRanges(object), size), end];
+    const outer = await ObjectReader.#openFile({ ...object, size: end.end }, outerKey, ranges);
     let kept = false;
     try {
+      // The header is read last, so that the outer layer still has its chunk when the data begins in it.
+      const sealed = parseEnd(await readAt(outer, end.start, end.end - end.start));
       const start = await readAt(outer, 0, HEADER_SIZE);
-      const contents = manifestOffset(size);
-      const sealed = parseEnd(await readAt(outer, contents, innerSize(size) - contents));
       if (sealed === undefined) throw altered(binding.generation, 'its inner object has no valid manifest');
       const { manifest, streamKey } = verify(object, key, start, sealed);
       kept = true;
@@ -95,14 +103,19 @@ export class ObjectReader implements Content {
     }
   }
 
-  static async #openFile(object: ObjectToRead, key: ObjectKey): Promise<ObjectReader> {
+  /** `ranges` are those of the plaintext that will be read, in ascending order of their starts. */
+  static async #openFile(
+    object: ObjectToRead,
+    key: ObjectKey,
+    ranges: readonly Range[],
+  ): Promise<ObjectReader> {
     const { stored } = object;
     const contents = manifestOffset(object.size);
     if (contents + MANIFEST_MAX < SMALL_FILE)
       return ObjectReader.#fromBuffer(object, key, await stored.readSmall(contents + MANIFEST_MAX + 1));
     const batch = batchSize();
     // A file of one batch is read at once, so that a whole range is verified before any of it is returned.
-    if (contents <= chunkOffset(batch)) {
+    if (contents <= chunkOffset(batch) && !isManifestOnly(object)) {
       const buffer = takeBuffer(batch);
       const whole = await stored.readInto(buffer.subarray(0, contents + MANIFEST_MAX + 1));
       return ObjectReader.#fromBuffer(object, key, whole, buffer);
@@ -110,11 +123,9 @@ export class ObjectReader implements Content {
     const file = await stored.open();
     let kept = false;
     try {
+      file.prefetch?.({ start: contents, end: contents + MANIFEST_MAX + 1 });
+      for (const range of withHeader(ranges, object.size)) file.prefetch?.(range);
       const sealed = await readAt(file, contents, MANIFEST_MAX + 1);
-      // The header is read last, so that one request can serve it and the chunks that follow it.
-      const { willRead } = object;
-      if (willRead !== undefined && willRead.start < CHUNK_SIZE)
-        file.willReadTo?.(sealedEndOf(willRead, object.size));
       const { manifest, streamKey } = verify(object, key, await readAt(file, 0, HEADER_SIZE), sealed);
       kept = true;
       return new ObjectReader(object, manifest, streamKey, file, undefined);
@@ -166,7 +177,6 @@ export class ObjectReader implements Content {
         if (sealed.length < length) throw altered(this.#object.binding.generation, 'it ends too early');
         return sealed;
       };
-      file.willReadTo?.(sealedEndOf({ start, end }, this.#object.size));
       next = readBatch(first);
       for (let from = first; from <= last; from += batch) {
         const sealed = await next;
@@ -177,11 +187,11 @@ export class ObjectReader implements Content {
         yield this.#openBatch(sealed, from, { start, end });
       }
     } finally {
-      // A pending read still writes to its buffer, so wait for it before the buffer is reused.
+      // Closing cancels a pending read. It may still write to its buffer, so wait before that is reused.
+      await this.close();
       await next?.catch(() => undefined);
       returnBuffer(buffer);
       returnBuffer(other);
-      await this.close();
     }
   }
 
@@ -189,19 +199,28 @@ export class ObjectReader implements Content {
   async fill(buffer: Buffer, position: number): Promise<Buffer> {
     const end = Math.min(position + buffer.length, this.#object.size);
     const [first, last] = chunksOf(position, end);
+    // Reading a chunk twice would interrupt the sequence of a prefetched range.
+    const chunks = this.#lastChunk?.index === first ? [this.#lastChunk.plain] : [];
+    if (first + chunks.length <= last) chunks.push(...(await this.#readChunks(first + chunks.length, last)));
+    let size = 0;
+    for (const [i, plain] of chunks.entries()) {
+      size += plain.copy(buffer, size, i === 0 ? position - first * CHUNK_SIZE : 0);
+      this.#lastChunk = { index: first + i, plain };
+    }
+    return buffer.subarray(0, size);
+  }
+
+  /** Returns the plaintext of each chunk from `first` to `last`. */
+  async #readChunks(first: number, last: number): Promise<Buffer[]> {
+    const { size, binding } = this.#object;
     const from = chunkOffset(first);
-    const sealedEnd = Math.min(chunkOffset(last + 1), manifestOffset(this.#object.size));
+    const sealedEnd = Math.min(chunkOffset(last + 1), manifestOffset(size));
     const sealed =
       this.#whole?.subarray(from, sealedEnd) ??
       (await this.#file?.fill(Buffer.allocUnsafe(sealedEnd - from), from)) ??
       Buffer.alloc(0);
-    if (sealed.length < sealedEnd - from) throw altered(this.#object.binding.generation, 'it ends too early');
-    let size = 0;
-    for (const plain of this.#openBatch(sealed, first, { start: position, end })) {
-      buffer.set(plain, size);
-      size += plain.length;
-    }
-    return buffer.subarray(0, size);
+    if (sealed.length < sealedEnd - from) throw altered(binding.generation, 'it ends too early');
+    return this.#openBatch(sealed, first, { start: 0, end: size });
   }
 
   async close(): Promise<void> {
@@ -212,6 +231,7 @@ export class ObjectReader implements Content {
   #releaseMemory(): void {
     this.#streamKey.fill(0);
     this.#whole = undefined;
+    this.#lastChunk = undefined;
     if (this.#borrowed !== undefined) returnBuffer(this.#borrowed);
     this.#borrowed = undefined;
   }
@@ -251,9 +271,27 @@ const chunksOf = (start: number, end: number): [number, number] => [
   Math.floor(Math.max(start, end - 1) / CHUNK_SIZE),
 ];
 
-/** Returns the offset in the file at which the last chunk of a range ends. */
-const sealedEndOf = ({ start, end }: Range, size: number): number =>
-  Math.min(chunkOffset(chunksOf(start, end)[1] + 1), manifestOffset(size));
+const isManifestOnly = ({ willRead }: ObjectToRead): boolean =>
+  willRead !== undefined && willRead.start >= willRead.end;
+
+/** Returns the range of the plaintext that will be read, if there is one. */
+const dataRanges = (object: ObjectToRead): Range[] =>
+  isManifestOnly(object) ? [] : [object.willRead ?? { start: 0, end: object.size }];
+
+/**
+ * Returns the ranges of the file that have its header and the chunks of these ranges of plaintext. If the
+ * first chunk is among them, it shares its range with the header.
+ */
+function withHeader(ranges: readonly Range[], size: number): Range[] {
+  const sealed = ranges.map(({ start, end }) => {
+    const [first, last] = chunksOf(start, end);
+    return { start: chunkOffset(first), end: Math.min(chunkOffset(last + 1), manifestOffset(size)) };
+  });
+  const [first, ...others] = sealed;
+  return first?.start === HEADER_SIZE
+    ? [{ start: 0, end: first.end }, ...others]
+    : [{ start: 0, end: HEADER_SIZE }, ...sealed];
+}
 
 const readAt = (source: Source, position: number, length: number): Promise<Buffer> =>
   source.fill(Buffer.allocUnsafe(length), position);

@@ -1,4 +1,5 @@
 /** How the envelope reads and writes sealed bytes, wherever they are stored. */
+import type { Range } from './content.ts';
 
 /** A stored sealed object. All methods fail with ENOENT or MissingObject if it does not exist. */
 export interface SealedBytes {
@@ -14,8 +15,11 @@ export interface SealedBytes {
 export interface Source {
   /** Fills the buffer and returns the filled part, which is shorter if the source ends first. */
   fill(buffer: Buffer, position: number): Promise<Buffer>;
-  /** Announces that the next calls of `fill` read in sequence up to the offset `end`. */
-  willReadTo?(end: number): void;
+  /**
+   * Starts to fetch a range that calls of `fill` are going to read in sequence. Several ranges may be on
+   * their way at once. If one fails, only its `fill` rejects. `close` cancels those that were not read.
+   */
+  prefetch?(range: Range): void;
   close(): Promise<void>;
 }
 

@@ -1,4 +1,5 @@
 /** The checksums of a stored object and of its parts. */
+import { NO_DATA } from '../envelope/content.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { openPartSums, type PartList } from '../envelope/part-list.ts';
 import { bindingOf, type StoredBucket } from './rows.ts';
@@ -21,7 +22,7 @@ export async function readStoredChecksums(
 ): Promise<StoredChecksums> {
   const { row } = described;
   if (row.value.parts === undefined) {
-    const content = await openObject(bucket, key, described, call, s3);
+    const content = await openObject(bucket, key, described, call, s3, NO_DATA);
     await content.close();
     return { checksum: content.manifest.checksum };
   }

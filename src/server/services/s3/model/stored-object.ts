@@ -172,7 +172,8 @@ export async function checkCustomerKey(
 
 /**
  * Opens the content, which the caller MUST read or close. `range` is the range that will be read, by default
- * everything. Rejects with ENOENT if the file was removed in the meantime.
+ * everything: a bucket is asked for it at once, so pass NO_DATA if only the manifest is needed. Rejects with
+ * ENOENT if the file was removed in the meantime.
  */
 export async function openObject(
   bucket: StoredBucket,
@@ -189,7 +190,7 @@ export async function openObject(
   try {
     const stored = s3.content.locate(row.value);
     const binding = bindingOf(bucket.id, key, generation);
-    return await ObjectReader.open({ stored, binding, size }, objectKey);
+    return await ObjectReader.open({ stored, binding, size, willRead: range }, objectKey);
   } finally {
     objectKey.erase();
   }

@@ -22,7 +22,7 @@ export const getObject = operation<ObjectReadRequest>('GetObject', {
   run: (question, target, call, s3) =>
     answerObjectRead(question, target, call, s3, async (reply, open) => {
       using counted = countDownload(reply.range.end - reply.range.start);
-      const reader = await open();
+      const reader = await open(reply.range);
       const headers = [...reply.headers, ...question.checksumReply(reader, reply.range)];
       return { ...reply, headers, stream: streamOf(reader, reply.range, counted) };
     }),

@@ -1,3 +1,4 @@
+import { NO_DATA } from '../envelope/content.ts';
 import { operation } from '../operation.ts';
 import { answerObjectRead } from './shared/answer-object-read.ts';
 import {
@@ -24,7 +25,7 @@ export const headObject = operation<ObjectReadRequest>('HeadObject', {
       const { start, end } = reply.range;
       const stream = { length: end - start, chunks: [], close: async () => undefined };
       if (!question.wantsChecksum) return { ...reply, stream };
-      const reader = await open();
+      const reader = await open(NO_DATA);
       await reader.close();
       const headers = [...reply.headers, ...question.checksumReply(reader, reply.range)];
       return { ...reply, headers, stream };

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../../base/ids.ts';
-import type { Range } from '../envelope/content.ts';
+import { NO_DATA, type Range } from '../envelope/content.ts';
 import { invalidArgument, invalidRequest } from '../errors.ts';
 import { checksumXml } from '../model/checks.ts';
 import { customerKeyHeaders, customerKeyReply } from '../model/customer-key.ts';
@@ -54,7 +54,9 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
   }),
   async run({ upload: id, number, range, source: from }, target, call, s3) {
     const upload = await requireUpload(target, id, s3.rows);
-    const { source, content } = await openSource(from, target.from, call, s3);
+    const { source, content } = await openSource(from, target.from, call, s3, (size) =>
+      rangeToRead(range, size),
+    );
     try {
       const payload = bodyOf(content, parseSourceRange(range, source.row.value.size));
       if (payload.length > PART_MAX)
@@ -87,6 +89,15 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
     }
   },
 });
+
+/** An invalid range is reported only once the source is open, because the error can reveal its size. */
+function rangeToRead(text: string | undefined, size: number): Range {
+  try {
+    return parseSourceRange(text, size);
+  } catch {
+    return NO_DATA;
+  }
+}
 
 /** Unlike a GetObject range, this one must have both ends and lie entirely within the source. */
 function parseSourceRange(text: string | undefined, size: number): Range {

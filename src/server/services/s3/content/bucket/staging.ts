@@ -1,5 +1,5 @@
 /**
- * Collects each part of an upload before the bucket's client sees it. The client has memory for only a few
+ * Collects each part of an upload before the bucket's client sees it. The client has a budget of memory for
  * parts, and slow senders would otherwise hold all of it.
  */
 import { randomUUID } from 'node:crypto';

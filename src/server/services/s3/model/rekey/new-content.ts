@@ -93,7 +93,7 @@ export class NewContent implements Disposable {
     this.#reservations.push(reservation);
     const all = { start: 0, end: size };
     const stored = s3.content.locate(source);
-    const old = { stored, binding: bindingOf(bucket.id, this.#key, source.generation), size, willRead: all };
+    const old = { stored, binding: bindingOf(bucket.id, this.#key, source.generation), size };
     const reader = await ObjectReader.open(old, from);
     try {
       const { algorithm, value = '' } = reader.manifest.checksum ?? {};

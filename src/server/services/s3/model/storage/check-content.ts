@@ -98,7 +98,7 @@ async function compareChecksum(
   const buffer = Buffer.allocUnsafe(Math.min(READ_BYTES, end));
   const source = await stored.open();
   try {
-    source.willReadTo?.(end);
+    source.prefetch?.({ start: 0, end });
     for (let at = 0; at < end; at += buffer.length) {
       const bytes = await source.fill(buffer.subarray(0, end - at), at);
       digest.update(bytes);

@@ -1,5 +1,5 @@
 import { assertDefined } from '../../../../../base/ids.ts';
-import type { Content } from '../../envelope/content.ts';
+import type { Content, Range } from '../../envelope/content.ts';
 import { checkKmsSignature } from '../../model/encryption.ts';
 import { expirationReply } from '../../model/lifecycle/expiry.ts';
 import { lockReply } from '../../model/lock.ts';
@@ -18,14 +18,15 @@ async function tagReply(tags: Tags = {}, { may }: S3Target): Promise<readonly st
 
 /**
  * Builds the response to GetObject or HeadObject, and retries if the object is overwritten in the meantime.
- * `complete` adds anything that is not in the index, and may open the object to do so.
+ * `complete` adds anything that is not in the index, and may open the object to do so, with the range
+ * that it will read.
  */
 export function answerObjectRead(
   question: ObjectReadRequest,
   target: S3Target,
   call: S3Call,
   s3: S3,
-  complete: (reply: ObjectReply, open: () => Promise<Content>) => Promise<S3Answer>,
+  complete: (reply: ObjectReply, open: (range: Range) => Promise<Content>) => Promise<S3Answer>,
 ): Promise<S3Answer> {
   const { key } = target;
   const bucket = assertDefined(target.bucket, 'bucket');
@@ -43,6 +44,6 @@ export function answerObjectRead(
       ...(await tagReply(head.tags, target)),
       ...(isCurrent ? await expirationReply(bucket, key, row.value, head.tags) : []),
     ];
-    return complete({ ...reply, headers }, () => openObject(bucket, key, described, call, s3, reply.range));
+    return complete({ ...reply, headers }, (range) => openObject(bucket, key, described, call, s3, range));
   });
 }

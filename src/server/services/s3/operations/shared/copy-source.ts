@@ -3,7 +3,7 @@
 import type { Call } from '../../../../../base/aws/call.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
-import type { Content } from '../../envelope/content.ts';
+import type { Content, Range } from '../../envelope/content.ts';
 import { accessDenied, invalidArgument, notImplemented, preconditionFailed } from '../../errors.ts';
 import { notModified } from '../../model/conditions.ts';
 import { sourceCustomerKeyHeaders } from '../../model/customer-key.ts';
@@ -73,12 +73,16 @@ export interface OpenSource {
   readonly content: Content;
 }
 
-/** Opens the source object. Rejects with PreconditionFailed if a condition does not hold. */
+/**
+ * Opens the source object. `rangeOf` returns the range that will be read from an object of that size, by
+ * default everything. Rejects with PreconditionFailed if a condition does not hold.
+ */
 export function openSource(
   { key, version, head }: CopySource,
   bucket: StoredBucket | undefined,
   call: S3Call,
   s3: S3,
+  rangeOf?: (size: number) => Range,
 ): Promise<OpenSource> {
   if (bucket === undefined) throw accessDenied('Access Denied');
   const { caller, signature, sourceCustomerKey } = call;
@@ -90,7 +94,8 @@ export function openSource(
       const failed = conditions.get('if-none-match') === undefined ? 'If-Modified-Since' : 'If-None-Match';
       throw preconditionFailed(`${COPY_SOURCE}-${failed}`);
     }
-    return { source, content: await openObject(bucket, key, source, opener, s3) };
+    const range = rangeOf?.(source.row.value.size);
+    return { source, content: await openObject(bucket, key, source, opener, s3, range) };
   });
 }
 
