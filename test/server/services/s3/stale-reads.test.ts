@@ -27,7 +27,7 @@ import {
   parseRequestTarget,
 } from '../../../../src/server/services/s3/operations/shared/request.ts';
 import { findOperation } from '../../../../src/server/services/s3/requests/find-operation.ts';
-import { newCall } from '../../../support/calls.ts';
+import { newCall, US_EAST } from '../../../support/calls.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 import { HmacAuthenticator } from '../../platform/database/hmac-authenticator.ts';
 import { temporaryStore } from '../../platform/database/temporary.ts';
@@ -42,7 +42,7 @@ const key = 'key';
 let bucket: StoredBucket;
 beforeEach(async () => {
   const name = crypto.randomUUID();
-  await overwriteRow(rows, 'bucket', name, { versioning: 'Enabled' });
+  await overwriteRow(rows, 'bucket', name, { region: US_EAST, versioning: 'Enabled' });
   bucket = (await rows.get(bucketTable, name)) ?? assert.fail();
 });
 
@@ -136,7 +136,7 @@ for (const [method, target, copies] of [
 ] as const)
   test(`${copies ? 'a copy' : `${method} ${target}`} does not read a new bucket of the same name`, async () => {
     await add('object');
-    await overwriteRow(rows, 'bucket', 'copies', { encryption: { algorithm: 'AES256' } });
+    await overwriteRow(rows, 'bucket', 'copies', { region: US_EAST, encryption: { algorithm: 'AES256' } });
     const path = `/${copies ? 'copies' : bucket.id}${target}`;
     const head = new HttpHead(method, path, copies ? ['x-amz-copy-source', `${bucket.id}/key`] : [], '');
     const request = createRequest(head, parseRequestTarget(head), {});
