@@ -111,7 +111,13 @@ async function unlock(): Promise<void> {
   });
   const env = { LOCKHOLM_HSM_TRUST_ANCHOR: path('ca.pem'), LOCKHOLM_HSM_UNLOCK_CODE: user.unlockCode };
   for (const command of commands) {
-    const { code, stderr } = await lockholm(command.split(' ').slice(1), { env });
+    const args = command.split(' ').slice(1);
+    // A restored HSM has no certificate yet. The tenant takes its identity from the HSM, not from the status.
+    if (args.at(-1) === '--identity') {
+      const info = await lockholm(['hsm', 'info', ...args.slice(2, -1), '--json'], { env });
+      args.push(JSON.parse(info.stdout).data.hsms[0].identity);
+    }
+    const { code, stderr } = await lockholm(args, { env });
     assert.equal(code, 0, `${command}: ${stderr}`);
   }
 }
