@@ -18,6 +18,7 @@ import type { BlockJournal } from './journal/journal.ts';
 import { retryWhileFull } from './journal/retry-full-journal.ts';
 import { journalWork } from './leader-work.ts';
 import { type EventAccount, JOURNAL_CUT_SHORT, lockholmEvent } from './lockholm-event.ts';
+import { trackingStart } from './views/last-usage.ts';
 import { searchRefusals } from './views/refusals.ts';
 import { createViews, type Views } from './views/views.ts';
 
@@ -130,6 +131,8 @@ export function openAudit(options: AuditOptions): Audit {
       if (options.leader.isLeading) {
         if (follower.missingEntries > 0) await save();
         stopping.defer(save);
+        // If the views' pages are gone, they are rebuilt now, and no call has to fail first.
+        await follower.readOrRepair(trackingStart, '').catch(report);
       }
       stopping.defer(retryWhileFull(options));
       const checks = stopping.adopt(new AbortController(), (running) => running.abort());
