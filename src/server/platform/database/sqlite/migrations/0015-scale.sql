@@ -1,0 +1,2 @@
+-- docs/internals/formats/store.md describes each column.
+SELECT 1;
