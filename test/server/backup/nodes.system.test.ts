@@ -325,11 +325,12 @@ test('retention of the journal and deletion of content wait for the backup', asy
   await new S3(settings).createBucket({ Bucket });
   await new S3(settings).putObject({ Bucket, Key: 'deleted', Body: 'deleted' });
   await new KMS(settings).createKey({});
+  // The repository lacks the entries of the journal from here on.
+  renameSync(repository, path('away'));
   await new S3(settings).deleteObject({ Bucket, Key: 'deleted' });
-  assert.equal(await past.stop(), 1, 'the stop could not copy that content in time');
+  assert.equal(await past.stop(), 1, 'the stop could not complete the backup');
   await sql(database, 'DROP SCHEMA past CASCADE');
 
-  renameSync(repository, path('away'));
   // The content is due, but the repository has not answered.
   const waiting = await startWith('./fast-retention.ts');
   await callOperator(waiting.data, 'AcknowledgeClock', {});
