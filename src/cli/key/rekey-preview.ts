@@ -39,7 +39,7 @@ function unchecked(KeyArn: string, error: unknown): Preview {
 
 function stepLines(preview: Preview, name: string, key: string, options: Options): readonly string[] {
   if (preview.Steps.length === 0) return [];
-  // What the steps cannot prevent has been shown, and would only be asked about again.
+  // The losses that the steps cannot prevent have been shown, and would only be asked about again.
   const rest = { ...preview, Losses: preview.Losses.filter(({ Note }) => Note !== undefined) };
   const again = commandLine(
     options,

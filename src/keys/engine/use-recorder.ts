@@ -23,7 +23,7 @@ export const SIGNATURE_LINES = 600;
 /** Resolves when an entry is on disk. Undefined if it is there already, which spares the call a promise. */
 type Stored = Promise<unknown> | undefined;
 
-/** What has been reported about one key in the current minute. */
+/** The uses of one key that have been reported in the current minute. */
 interface KeyMinute {
   readonly key: RecordedKey;
   signatures: number;

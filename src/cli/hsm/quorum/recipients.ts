@@ -13,7 +13,7 @@ import type { Action, PendingRequest } from '../../../keys/hsm/protocol/quorum.t
 import { loadProfile, type ProfileOptions } from '../../api-profile.ts';
 import { Failure } from '../../failure.ts';
 
-/** Who has the private key of a request's public key. */
+/** The holder of the private key that belongs to a request's public key. */
 export type Recipient =
   | { readonly type: 'kms'; readonly keyArn: string; readonly server: string }
   /** `problem` says why the log could not be read. Without it, the log has no such key. */

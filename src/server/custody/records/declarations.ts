@@ -19,7 +19,7 @@ export interface Declared {
   readonly declaredAt: string;
 }
 
-/** What the report needs of an item of `web-identity-keys`. */
+/** The members of an item of `web-identity-keys` that the report needs. */
 export interface SuppliedIssuer {
   /** The issuer's URL without its scheme. */
   readonly name: string;

@@ -27,7 +27,7 @@ export interface Scope {
   readonly affectsWriters: boolean;
 }
 
-/** What protects objects: a KMS key, or the S3 root. */
+/** The key that protects objects: a KMS key, or the S3 root. */
 export interface Protection {
   /** Absent for the S3 root. */
   readonly arn?: string;

@@ -20,7 +20,7 @@ export class RequestedKey {
   readonly #name: string;
   readonly #isOmitted: boolean;
   readonly #resolve: () => Promise<string | undefined>;
-  /** What policies see. It stays undefined unless one of them tests the key, or the key has been used. */
+  /** The key as policies see it. It is undefined until one of them tests the key, or the key is used. */
   #seen: Promise<string> | undefined;
 
   /** `isOmitted` means that the name is a default. `resolve` finds its ARN, if the caller may use it. */
