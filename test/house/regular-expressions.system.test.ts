@@ -3,13 +3,13 @@
  */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { check } from 'recheck';
 import { parseSync, Visitor } from 'rolldown/utils';
 import { modelPattern } from '../../src/server/platform/api/json/constraints.ts';
-import { read, root, sourceFiles } from './source.ts';
+import { read, sourceFiles } from './source.ts';
 
 /** Each distinct expression, by its text, with a file that has it. */
 const expressions = new Map<string, { readonly path: string; readonly expression: RegExp }>();
@@ -74,22 +74,27 @@ test('the checker finds quadratic and exponential expressions', async () => {
     assert.equal(await isLinear(slow), false, String(slow));
 });
 
+/**
+ * Checking all expressions takes minutes, so this file has a hash of each that was found linear. The test
+ * rewrites it; commit it with the expression. A new checker, or a change of this test, voids every line.
+ */
+const VERDICTS = join(import.meta.dirname, 'linear-expressions.txt');
+
 test('every regular expression in the source and the service models is linear', async () => {
   assert.ok(expressions.size > 300);
-  // A verdict is cached until the checker or this file changes.
-  const checker = hash(
-    'sha256',
-    read('node_modules/recheck/package.json') + readFileSync(import.meta.filename),
-  );
-  const cache = join(root, 'test', '.cache', 'linear-expressions', checker);
-  mkdirSync(cache, { recursive: true });
+  const checker =
+    JSON.parse(read('node_modules/recheck/package.json')).version + readFileSync(import.meta.filename);
+  const before = readFileSync(VERDICTS, 'utf8');
+  const known = new Set(before.split('\n'));
+  const linear: string[] = [];
   const slow: string[] = [];
   for (const [text, { path, expression }] of expressions) {
-    const verdict = join(cache, hash('sha256', text));
-    if (existsSync(verdict)) continue;
-    if (await isLinear(expression)) writeFileSync(verdict, '');
+    const verdict = hash('sha256', checker + text).slice(0, 16);
+    if (known.has(verdict) || (await isLinear(expression))) linear.push(verdict);
     else slow.push(`${path}: ${text}`);
   }
+  const after = `${linear.sort().join('\n')}\n`;
+  if (after !== before) writeFileSync(VERDICTS, after);
   assert.deepEqual(slow, []);
 });
 

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { spec, type TestEvent } from 'node:test/reporters';
+import { inspect } from 'node:util';
 import { appendResult, type Result, saveCounts } from './results.ts';
 
 export interface ReportOptions {
@@ -11,12 +12,14 @@ export interface ReportOptions {
   readonly note: string;
   /** If it is set, lines of progress towards this number of files replace the tests that pass. */
   readonly fileCount: number | undefined;
+  /** It is not called if the run is interrupted. */
+  readonly onEnd: (hasPassed: boolean) => void;
 }
 
 const SLOWEST = 10;
 const FILES_PER_PROGRESS_LINE = 10;
 
-const text = (message: string) => ({ type: 'test:stdout', data: { message } });
+const text = (message: string): TestEvent => ({ type: 'test:stdout', data: { file: '', message } });
 
 function listSlowest(results: readonly Result[]) {
   if (results.length < 2) return '';
@@ -34,16 +37,16 @@ function* showProgress(results: readonly Result[], fileCount: number) {
   yield text(`${length} of ${fileCount} files in ${process.uptime().toFixed(0)} s, ${failed} failed\n`);
 }
 
-/**
- * Leaves out the tests that passed, and what a file printed unless it failed. Node reports one file after the
- * other, but announces at once that a file is complete.
- */
+/** Node prints errors only at the end, which a long run may not reach. */
+const errorOf = ({ cause }: Error) => text(`${inspect(cause).replace(/^/gm, '    ')}\n`);
+
+/** Leaves out the tests that passed, and what a file printed unless it failed. */
 async function* withoutSuccesses(events: AsyncIterable<TestEvent>): AsyncIterable<TestEvent> {
   let printed: TestEvent[] = [];
   for await (const event of events) {
     const { type, data } = event;
     if (type === 'test:stdout' || type === 'test:stderr') printed.push(event);
-    else if (type === 'test:fail') yield* [...printed.splice(0), event];
+    else if (type === 'test:fail') yield* [...printed.splice(0), event, errorOf(data.details.error)];
     else if (type === 'test:pass') {
       if (data.skip) yield event;
     } else if (type === 'test:diagnostic' && data.file !== undefined) printed.push(event);
@@ -54,7 +57,7 @@ async function* withoutSuccesses(events: AsyncIterable<TestEvent>): AsyncIterabl
 
 async function* recordFiles(
   events: AsyncIterable<TestEvent>,
-  { resultsFile, note, fileCount }: ReportOptions,
+  { resultsFile, note, fileCount, onEnd }: ReportOptions,
 ) {
   const results: Result[] = [];
   writeFileSync(resultsFile, '');
@@ -70,7 +73,10 @@ async function* recordFiles(
     // Node calls a file passed even if an `after` hook at its top level fails.
     if (type === 'test:fail' && !data.todo && data.entryFile !== undefined)
       appendResult(resultsFile, { name: relative('.', data.entryFile), seconds: 0, hasPassed: false });
-    if (type === 'test:summary' && data.file === undefined) saveCounts(resultsFile, data.counts);
+    if (type === 'test:summary' && data.file === undefined) {
+      saveCounts(resultsFile, data.counts);
+      onEnd(data.success);
+    }
     // The plan of the whole run is the last event before the summary.
     if (type === 'test:plan' && data.nesting === 0 && data.file === undefined)
       yield text(listSlowest(results) + note);

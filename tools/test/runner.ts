@@ -6,12 +6,12 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync }
 import { availableParallelism, tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { run } from 'node:test';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { ensureBuilt } from '../bootstrap/program.mjs';
 import { Failure, inRoot, main, pinnedNode } from '../bootstrap/project.mjs';
 import { withTestClients } from './clients.ts';
 import { longestFirst } from './durations.ts';
+import { type Concurrency, runFiles } from './pool.ts';
 import { report } from './reporter.ts';
 import { filesOfTier, findFiles, tierOf } from './tiers.ts';
 
@@ -49,8 +49,11 @@ function select(args: readonly string[]) {
  * Tests that start servers wait for disks and processes half of their time. Each test of a platform runs
  * whole machines or a cluster, and they share one build of the package.
  */
-const usualConcurrency = (files: readonly string[]) =>
-  files.some(isPlatformTest) ? 1 : 2 * availableParallelism();
+function concurrencyOf(files: readonly string[], option: string | undefined): Concurrency {
+  if (option !== undefined) return { min: Number(option), max: Number(option) };
+  if (files.every(isPlatformTest)) return { min: 1, max: 1 };
+  return { min: 2 * availableParallelism(), max: 4 * availableParallelism() };
+}
 
 /** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */
 async function withOnlyNode<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>) {
@@ -90,17 +93,14 @@ await main(async () => {
 
   process.exitCode = 1;
   await withProgramsOf(files, (env) => {
-    // `node --test` would sort the files by name.
-    const events = run({
-      files: longestFirst(files),
-      concurrency: Number(option('--test-concurrency') ?? usualConcurrency(files)),
+    const events = runFiles(longestFirst(files), concurrencyOf(files, option('--test-concurrency')), {
       execArgv: [`--test-timeout=${TIMEOUT_MS}`, ...passedOn],
       env: { ...process.env, TESTED_PROGRAM, ...env },
     });
-    events.on('test:summary', ({ file, success }) => {
-      if (file === undefined && success) process.exitCode = 0;
-    });
     const fileCount = isWholeTier ? files.length : undefined;
-    return pipeline(report(events, { resultsFile, note, fileCount }), process.stdout, { end: false });
+    const onEnd = (hasPassed: boolean) => {
+      if (hasPassed) process.exitCode = 0;
+    };
+    return pipeline(report(events, { resultsFile, note, fileCount, onEnd }), process.stdout, { end: false });
   });
 });

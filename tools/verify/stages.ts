@@ -34,7 +34,6 @@ async function runTool(program: string, ...args: readonly string[]) {
 
 const bin = (name: string) => inRoot('node_modules', '.bin', name);
 const always = () => true;
-const onlyWithAll = () => false;
 const after =
   (...subjects: readonly string[]) =>
   (changes: Changes) =>
@@ -42,6 +41,14 @@ const after =
 
 const RUNNER = 'tools/bootstrap/test.mjs';
 const S3 = 'test/server/services/s3';
+
+/**
+ * These run only with `--all`, and the rest of `npm run test:platforms` is a step of each release. Without
+ * root or namespaces, they are skipped. Only one of them builds the package, so they can overlap.
+ */
+const IMAGE_AND_UNIT = ['image', 'production'].map(
+  (name) => `test/system/platforms/${name}.platform.test.ts`,
+);
 
 export const stages: readonly Stage[] = [
   { name: 'lint', selects: always, run: () => runTool(bin('biome'), 'check', '--error-on-warnings', '.') },
@@ -63,14 +70,11 @@ export const stages: readonly Stage[] = [
     run: () => runTool(pinnedNode, inRoot('tools/docs/main.ts')),
   },
   { name: 'quick tests', selects: always, command: [RUNNER], files: () => filesOfTier('quick') },
-  { name: 'system tests', selects: isSelectedBy, command: [RUNNER], files: () => filesOfTier('system') },
   {
-    // The rest of `npm run test:platforms` is a step of each release. Without root or namespaces, these two
-    // are skipped. Only one of them builds the package, so they can overlap.
-    name: 'image and unit',
-    selects: onlyWithAll,
-    command: [RUNNER, '--test-concurrency=2'],
-    files: () => ['image', 'production'].map((name) => `test/system/platforms/${name}.platform.test.ts`),
+    name: 'system tests',
+    selects: (changes, file) => !IMAGE_AND_UNIT.includes(file) && isSelectedBy(changes, file),
+    command: [RUNNER],
+    files: () => [...filesOfTier('system'), ...IMAGE_AND_UNIT],
   },
   {
     // Some tests of S3 run a second time, with the objects in a bucket.

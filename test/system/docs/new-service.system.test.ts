@@ -43,7 +43,10 @@ test('the example service compiles, and passes the acceptance suite', () => {
     return stdout;
   };
   run('tools/generate/main.ts');
-  run('node_modules/.bin/tsc', '--noEmit');
+  // The example changes only the server, and the types of the tests take much longer to check.
+  const project = { extends: './tsconfig.json', include: ['src/server'] };
+  writeFileSync(inCopy('tsconfig.server.json'), JSON.stringify(project));
+  run('node_modules/.bin/tsc', '--project', 'tsconfig.server.json');
   assert.match(
     run('tools/bootstrap/test.mjs', 'test/server/services/*.test.ts'),
     /notes:note: the tagging API/,

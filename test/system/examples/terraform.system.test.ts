@@ -4,11 +4,11 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { after, suite, test } from 'node:test';
 import { promisify } from 'node:util';
 import { findOnPath, requirePrograms } from '../../support/programs.ts';
@@ -43,38 +43,37 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
+/**
+ * Terraform takes the provider from its folder, and needs no `init`. An installed provider would be hashed by
+ * every command, which takes longer than the command.
+ */
+const settings = join(folder, 'terraformrc');
+const providerFolder = dirname(realpathSync(findOnPath('terraform-provider-aws') ?? ''));
+writeFileSync(
+  settings,
+  `provider_installation {\n dev_overrides { "hashicorp/aws" = "${providerFolder}" }\n}`,
+);
+
 /** Prepares a copy of an example, and returns the function that runs `terraform` on it. */
-async function initialize(example: string) {
+function prepare(example: string) {
   const cwd = mkdtempSync(join(folder, 'example-'));
   copyFileSync(join(root, example, 'main.tf'), join(cwd, 'main.tf'));
-  linkProvider(cwd);
   const env = {
     ...clientEnvironment(server),
     HOME: folder,
     HTTP_PROXY: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
     CHECKPOINT_DISABLE: '1',
     TF_CLI_ARGS: '-no-color -input=false',
+    TF_CLI_CONFIG_FILE: settings,
   };
-  const terraform = async (...args: readonly string[]) =>
+  return async (...args: readonly string[]) =>
     (await promisify(execFile)(findOnPath('terraform') ?? '', args, { cwd, env })).stdout;
-  await terraform('init');
-  return terraform;
-}
-
-/** Links the provider into the folder that `terraform init` searches instead of the registry. */
-function linkProvider(cwd: string): void {
-  const provider = realpathSync(findOnPath('terraform-provider-aws') ?? '');
-  const [, version = ''] = /_v([0-9.]+)/.exec(basename(provider)) ?? [];
-  const platform = `${process.platform}_${process.arch.replace('x64', 'amd64')}`;
-  const place = join(cwd, 'terraform.d/plugins/registry.terraform.io/hashicorp/aws', version, platform);
-  mkdirSync(place, { recursive: true });
-  symlinkSync(provider, join(place, basename(provider)));
 }
 
 // The provider spends most of its time in fixed pauses.
 suite('Terraform', { concurrency: true }, () => {
   test('the example applies, plans no changes, updates its tags, and is destroyed', async () => {
-    const terraform = await initialize('examples/terraform');
+    const terraform = prepare('examples/terraform');
     assert.match(await terraform('apply', '-auto-approve'), /8 added, 0 changed, 0 destroyed/);
     assert.match(await terraform('plan'), /No changes/);
     assert.match(await terraform('apply', '-auto-approve', '-var=tags={team="audit"}'), /0 added, 2 changed/);
@@ -84,7 +83,7 @@ suite('Terraform', { concurrency: true }, () => {
   });
 
   test('a volume is created, attached, grown and destroyed', async () => {
-    const terraform = await initialize('examples/terraform/volume');
+    const terraform = prepare('examples/terraform/volume');
     assert.match(await terraform('apply', '-auto-approve'), /5 added, 0 changed, 0 destroyed/);
     assert.match(
       await terraform('apply', '-auto-approve', '-var=size=20'),
