@@ -2,7 +2,7 @@
 import type { NoticedBy } from './answers.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
 import { TENANT } from './facts.ts';
-import { goal, type Judged, type Question } from './judge.ts';
+import { goal, type Judged, type Question, type Solution } from './judge.ts';
 import { KEY_HOST_KEY } from './names.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 
@@ -29,14 +29,15 @@ export type DetectionOf = (coalition: Coalition, question: Question) => NoticedB
  * actions in logs that the operator cannot alter: a coalition that succeeds then appears only in the
  * operator's log.
  */
-export function createDetection(judged: Judged, clauses: readonly Clause[]): DetectionOf {
+export function createDetection(judged: Judged, { clauses, ways: all }: Solution): DetectionOf {
   const unlogged = clauses.filter((clause) => !isLogged(clause));
   const independent = independentProcesses(judged);
   const inOperatorsLog = clauses.filter(
     (clause) => !isLogged(clause) || !isLoggedIndependently(clause, independent),
   );
-  const byNobody = judged.solve(unlogged);
-  const byOperator = judged.solve(inOperatorsLog);
+  const solve = (part: readonly Clause[]) => (part.length === clauses.length ? all : judged.solve(part));
+  const byNobody = solve(unlogged);
+  const byOperator = solve(inOperatorsLog);
   return (coalition, question) => {
     const can = (ways: typeof byNobody) => coversAny(coalition, ways.get(goal(question)) ?? []);
     if (can(byNobody)) return 'nobody';

@@ -38,6 +38,12 @@ export type Question = (typeof questions)[number];
 
 export type Subject = { readonly key: string } | { readonly object: string };
 
+/** Clauses, and the coalitions that they yield. */
+export interface Solution {
+  readonly clauses: readonly Clause[];
+  readonly ways: Ways;
+}
+
 export interface Judged {
   readonly subject: Subject;
   readonly world: World;
@@ -47,9 +53,9 @@ export interface Judged {
   readonly materials: readonly string[];
   /** The places with an encrypted secret. Of those that differ only in name, it has the first. */
   readonly lockedPlaces: readonly string[];
-  readonly now: { readonly clauses: readonly Clause[]; readonly ways: Ways };
+  readonly now: Solution;
   /** The same object as `now` if there are no `chooses` or `unlocks` facts. */
-  readonly nextStart: { readonly clauses: readonly Clause[]; readonly ways: Ways };
+  readonly nextStart: Solution;
   /** Computes the minimal coalitions from only the given clauses. */
   readonly solve: (clauses: readonly Clause[]) => Ways;
 }

@@ -10,9 +10,9 @@ import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { keptSecrets } from './former-parties.ts';
-import { goal, type Judged, materialsOf, type Question, type Subject } from './judge.ts';
+import { goal, type Judged, materialsOf, type Question, type Solution, type Subject } from './judge.ts';
 import { OBJECT_KEY } from './names.ts';
-import { type Clause, has, World } from './rules/clause.ts';
+import { has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
 import { findNeededParties, type NeededParties } from './rules/verdict.ts';
@@ -42,16 +42,9 @@ export function verdictsOf(judged: Judged): (actor: Actor, question: Question) =
   };
 }
 
-interface Solution {
-  readonly clauses: readonly Clause[];
-  readonly ways: Ways;
-}
-
-function verdictsFrom(
-  judged: Judged,
-  { clauses, ways: all }: Solution,
-): (actor: Actor, question: Question) => Verdict {
-  const detect = createDetection(judged, clauses);
+function verdictsFrom(judged: Judged, solution: Solution): (actor: Actor, question: Question) => Verdict {
+  const all = solution.ways;
+  const detect = createDetection(judged, solution);
   const isDestroyed = judged.materials.every((material) =>
     isDestroyedEverywhere(judged.world, material, all.has(has(material))),
   );

@@ -59,11 +59,20 @@ export class Classes {
   }
 }
 
-const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
+// The next two functions are the inner loops of every custody answer, so they use no callbacks.
+
+function sum(counts: readonly number[]): number {
+  let total = 0;
+  for (let index = 0; index < counts.length; index++) total += counts[index] ?? 0;
+  return total;
+}
 
 /** Whether `larger` has at least as many members of every class as `smaller`. */
-const covers = (larger: Coalition, smaller: Coalition): boolean =>
-  smaller.every((count, index) => count <= (larger[index] ?? 0));
+function covers(larger: Coalition, smaller: Coalition): boolean {
+  for (let index = 0; index < smaller.length; index++)
+    if ((smaller[index] ?? 0) > (larger[index] ?? 0)) return false;
+  return true;
+}
 
 /** The smallest coalition that covers both. */
 export const union = (a: Coalition, b: Coalition): Coalition =>
@@ -73,20 +82,22 @@ export const union = (a: Coalition, b: Coalition): Coalition =>
 export const difference = (needed: Coalition, present: Coalition): Coalition =>
   needed.map((count, index) => Math.max(count - (present[index] ?? 0), 0));
 
-const compare = (a: Coalition, b: Coalition): number => {
-  const difference = sum(a) - sum(b);
-  if (difference !== 0) return difference;
+/** Orders coalitions of the same size: more members of an earlier class come first. */
+function compareMembers(a: Coalition, b: Coalition): number {
   const index = a.findIndex((count, at) => count !== b[at]);
   return index === -1 ? 0 : (b[index] ?? 0) - (a[index] ?? 0);
-};
+}
 
 /** Returns the coalitions that cover no other one, smallest first, in a deterministic order. */
-export function minimalCoalitions(coalitions: Iterable<Coalition>): readonly Coalition[] {
-  const kept: Coalition[] = [];
-  for (const coalition of [...coalitions].sort(compare)) {
-    if (!kept.some((smaller) => covers(coalition, smaller))) kept.push(coalition);
-  }
-  return kept;
+export function minimalCoalitions(coalitions: readonly Coalition[]): readonly Coalition[] {
+  if (coalitions.length < 2) return coalitions;
+  const kept: { readonly coalition: Coalition; readonly size: number }[] = [];
+  const sized = coalitions.map((coalition) => ({ coalition, size: sum(coalition) }));
+  for (const each of sized.sort((a, b) => a.size - b.size))
+    if (!kept.some((smaller) => covers(each.coalition, smaller.coalition))) kept.push(each);
+  return kept
+    .sort((a, b) => a.size - b.size || compareMembers(a.coalition, b.coalition))
+    .map(({ coalition }) => coalition);
 }
 
 /** Whether the coalition covers at least one of `among`. */

@@ -12,7 +12,7 @@
  * {Ann, Bob} and to {Ann, Cem}.
  */
 import { type Atom, type Clause, member } from '../rules/clause.ts';
-import { type Classes, type Coalition, minimalCoalitions, union } from './coalition.ts';
+import { type Classes, type Coalition, coversAny, minimalCoalitions, union } from './coalition.ts';
 
 /** The evaluation exceeded its limit of coalitions, because the facts have too many distinct parties. */
 export class TooManyWays extends Error {
@@ -50,9 +50,10 @@ export function leastFixpoint(
   for (const clause of queue) {
     queue.delete(clause);
     const before = ways.get(clause.head) ?? [];
-    const after = minimalCoalitions([...before, ...conclude(clause, ways, classes)]);
+    const added = conclude(clause, ways, classes).filter((coalition) => !coversAny(coalition, before));
+    if (added.length === 0) continue;
+    const after = minimalCoalitions([...before, ...added]);
     if (after.length > MAX_WAYS) throw new TooManyWays(clause.head);
-    if (areEqual(before, after)) continue;
     ways.set(clause.head, after);
     for (const dependent of dependents.get(clause.head) ?? []) queue.add(dependent);
   }
@@ -71,19 +72,17 @@ export function dependentsOf(clauses: readonly Clause[]): ReadonlyMap<Atom, read
 function conclude(clause: Clause, ways: Ways, classes: Classes): readonly Coalition[] {
   const { atLeast, body } = clause;
   const parts = body.map((atom) => ways.get(atom) ?? []);
+  if (parts.some(({ length }) => length === 0)) return [];
   if (atLeast !== undefined) {
     const quorums = classes.atLeast(atLeast.k, atLeast.of, MAX_PAIRS);
     if (quorums === undefined) throw new TooManyWays(clause.head);
     parts.push(quorums);
   }
-  let unions: readonly Coalition[] = [classes.of([])];
-  for (const part of parts) {
+  // Each part is minimal already, so the first needs no work.
+  let unions = parts[0] ?? [classes.of([])];
+  for (const part of parts.slice(1)) {
     if (unions.length * part.length > MAX_PAIRS) throw new TooManyWays(clause.head);
     unions = minimalCoalitions(unions.flatMap((a) => part.map((b) => union(a, b))));
   }
   return unions;
 }
-
-const areEqual = (a: readonly Coalition[], b: readonly Coalition[]): boolean =>
-  a.length === b.length &&
-  a.every((coalition, index) => coalition.every((count, at) => count === b[index]?.[at]));

@@ -14,10 +14,10 @@ const STOCK: ReadonlyMap<number, number> = new Map([
   [4096, 2],
 ]);
 /**
- * Milliseconds until the stock is first filled. Generation must not slow down the start of the server, and
- * short-lived test servers need no stock.
+ * Milliseconds until the stock is first filled, which takes several seconds of a processor. That must not
+ * slow down the start of the server, and a server that lives for one run of tests needs no stock.
  */
-const FIRST_AFTER = 60_000;
+const FIRST_AFTER = 600_000;
 const NEXT_AFTER = 1000;
 
 const generate = promisify(generateKeyPair);
