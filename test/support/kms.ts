@@ -25,7 +25,8 @@ import { openRows } from '../../src/server/platform/database/rows.ts';
 import type { Rows } from '../../src/server/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
-import { JobRunner } from '../../src/server/platform/jobs/job-runner.ts';
+import { jobsDueAt } from '../../src/server/platform/jobs/due-jobs.ts';
+import { JobRunner, type JobRunnerOptions } from '../../src/server/platform/jobs/job-runner.ts';
 import { buildService } from '../../src/server/platform/service/build.ts';
 import { serviceEvents } from '../../src/server/platform/service/events.ts';
 import { kmsService } from '../../src/server/services/kms/index.ts';
@@ -37,6 +38,7 @@ import {
 } from '../../src/server/services/kms/key-stores/start.ts';
 import type { Kms } from '../../src/server/services/kms/kms.ts';
 import { bindKms, kmsJobs } from '../../src/server/services/kms/start.ts';
+import { ERASE } from '../../src/server/services/kms/timers.ts';
 import { openJournal } from './journal.ts';
 import './check-bounds.ts';
 import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
@@ -189,6 +191,20 @@ export async function startKms({
   };
 
   const guard = () => new ClockGuard({ rows, lastTime: () => journal.lastTime });
+  const runOnce = async (handlers: JobRunnerOptions['handlers']) => {
+    const runner = new JobRunner({
+      rows,
+      clock,
+      handlers,
+      guard: guard(),
+      log: (event, facts) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`),
+      owner: 'test',
+    });
+    await runner.poll();
+    await runner.idle();
+    await runner.stop();
+    return runner;
+  };
   return {
     kms,
     stores: keyStores.stores,
@@ -215,17 +231,11 @@ export async function startKms({
       }
     },
     async runJobs() {
-      const runner = new JobRunner({
-        rows,
-        clock,
-        handlers: { ...kmsJobs(kms), ...keyStoreJobs(keyStores.stores, kms) },
-        guard: guard(),
-        log: (event, facts) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`),
-        owner: 'test',
-      });
-      await runner.poll();
-      await runner.idle();
-      await runner.stop();
+      const handlers = { ...kmsJobs(kms), ...keyStoreJobs(keyStores.stores, kms) };
+      const runner = await runOnce(handlers);
+      // Those jobs leave their erasures to further ones.
+      const erasures = { [ERASE]: assertDefined(handlers[ERASE], 'handler') };
+      while (!(await jobsDueAt(rows, ERASE, clock.time).next()).done) await runOnce(erasures);
       return runner;
     },
     async events() {

@@ -21,6 +21,7 @@ import { Leadership } from '../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
+import { answerProbes } from '../startup/probes.ts';
 import { importRestoredLog } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { holdSingleServer } from './held.ts';
@@ -28,6 +29,8 @@ import type { DatabaseWatch, Membership } from './membership.ts';
 import { nodeName } from './node-name.ts';
 import { waitForRestore } from './postgres.ts';
 import type { OpenFront } from './stages.ts';
+
+const REBUILDING = 'the database is being upgraded';
 
 const nothing = (): undefined => undefined;
 const done = async (): Promise<undefined> => undefined;
@@ -47,10 +50,31 @@ export function singleServer(settings: Settings, log: Log): Deployment {
   };
 }
 
-async function openFolder({ settings, log, closing }: StartContext): Promise<OpenDatabase> {
+/**
+ * Opens the store. While an upgrade copies it, the server logs the progress, and is alive but not ready, so
+ * that a failing probe does not restart it.
+ */
+async function openStore({ settings: { data, adminListen }, log }: StartContext): Promise<SqliteStore> {
+  let reason = REBUILDING;
+  let probes: Promise<(() => void) | undefined> | undefined;
+  const onRebuild = (percent: number): void => {
+    log.info(REBUILDING, { percent });
+    reason = `${REBUILDING}: ${percent} %`;
+    // If the address is taken, the start reports that when it listens there itself.
+    if (adminListen !== null) probes ??= answerProbes(adminListen, 'Starting', () => reason).catch(nothing);
+  };
+  try {
+    return await openSqliteStore(storePath(data), { onRebuild });
+  } finally {
+    (await probes)?.();
+  }
+}
+
+async function openFolder(context: StartContext): Promise<OpenDatabase> {
+  const { settings, log, closing } = context;
   const { data } = settings;
   await replaceData(data);
-  const sqlite = closing.adopt(await openSqliteStore(storePath(data)), (open) => open.close());
+  const sqlite = closing.adopt(await openStore(context), (open) => open.close());
   await refuseEarlierRows(sqlite, 'the database');
   await waitForRestore(undefined, settings, log);
   return {

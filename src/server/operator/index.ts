@@ -41,8 +41,7 @@ export interface StartedOperator extends WatchedServer {
   readonly parts: OperatorParts;
   readonly custodians: CustodianParts & WatchedServer['custodians'];
   readonly custody: ServerCustody;
-  readonly erase: () => Promise<void>;
-  /** Whether the database keeps deleted rows in places that `erase` cannot reach. */
+  /** Whether the database keeps deleted rows in places that an erasure cannot reach. */
   readonly hasHistory: boolean;
 }
 
@@ -53,13 +52,17 @@ const operatorOperations = ({
   live,
   hasHistory,
   rows,
-  erase,
   clock,
 }: StartedOperator) => [
   getStatus(parts),
   acknowledgeClock(parts),
   reloadSettings(() => live.reload(), custodians.heldBack),
-  eraseStorage(hasHistory, rows, erase, () => clock.now()),
+  eraseStorage(
+    hasHistory,
+    rows,
+    () => parts.store.eraseAll(),
+    () => clock.now(),
+  ),
   ...accountOperations(parts),
   describeCustodians(parts),
   reviewAction(parts),

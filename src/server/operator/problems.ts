@@ -242,7 +242,7 @@ export const serverProblems = {
       minutes: 15,
       summary: 'Deleted secrets may still be in the files of the database.',
       advice:
-        'Stop other programs that read the database, and check that the disk has space for two copies of it. The server retries automatically.',
+        'Stop other programs that read the database, and check that its disk has free space. The server retries automatically.',
       detect: ({ erasureProblem }) => erasureProblem(),
     },
     JobFailing: {

@@ -103,7 +103,11 @@ test('an old copy opens nothing that is created after a rotation, and forges no 
   const oldSeal = readFileSync(path('seal'));
   const credentials = credentialsIn(succeeded(await site.call('sts:GetSessionToken', {})));
   assert.ok(rowsUnder(old).some(({ table }) => table === 'derived'));
-  withDatabase((db) => db.exec(`INSERT INTO row VALUES ('setting', 'forged', 1, x'7b7d', zeroblob(33))`));
+  withDatabase((db) =>
+    db.exec(
+      `INSERT INTO row (tbl, id, version, content, mac) VALUES ('setting', 'forged', 1, x'7b7d', zeroblob(33))`,
+    ),
+  );
 
   assert.equal((await lockholm(['seal', 'rotate', '--data', data])).code, 2);
   assert.match(

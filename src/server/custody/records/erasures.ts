@@ -40,7 +40,7 @@ export const listErasures = async (rows: Rows): Promise<readonly Erasure[]> =>
 /** Finds the materials that are in use, erases all deleted rows, and records both. */
 export async function eraseAndRecord(
   rows: Rows,
-  erase: () => Promise<void>,
+  erase: () => Promise<unknown>,
   now: () => number,
 ): Promise<void> {
   const began = now();

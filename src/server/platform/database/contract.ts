@@ -202,10 +202,13 @@ export interface Store {
   /** Returns the position of the last commit. */
   position(): Promise<string>;
   /**
-   * Makes deleted rows unrecoverable from the store's files. Returns `pending` if that needs a rotation of
-   * the domain key as well.
+   * Makes deleted secrets unrecoverable from the store's files, except those of objects (`isErasedRoutinely`
+   * in table.ts). Tenants can cause this, so its cost MUST NOT grow with the store. Returns `pending` if it
+   * needs a rotation of the domain key as well.
    */
   erase(): Promise<'erased' | 'pending'>;
+  /** Like `erase`, for the deleted rows of all tables. It may rewrite the store, while commits wait. */
+  eraseAll(): Promise<'erased' | 'pending'>;
   /**
    * Returns a view of this instant while the store stays in use. It MUST see the writes that were called
    * before it, and none that are called after it.

@@ -1,4 +1,4 @@
-/** Erases deleted rows from the store's files, and reports failures to the operator. */
+/** Erases deleted secrets from the store's files, and reports failures to the operator. */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';

@@ -11,6 +11,7 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   changes: (position, limit) => store.changes(position, limit),
   position: () => store.position(),
   erase: () => store.erase(),
+  eraseAll: () => store.eraseAll(),
   cut: () => store.cut(),
   close: () => store.close(),
 });

@@ -24,7 +24,7 @@ export interface RotationParts {
   readonly rows: Rows;
   readonly tables: Tables;
   readonly engine: Engine;
-  /** Makes deleted rows unrecoverable from the store. */
+  /** Makes deleted secrets unrecoverable from the store. */
   readonly erase: () => Promise<void>;
   /**
    * How long a call may keep using a token after reading it, in milliseconds. It must not be shorter than the

@@ -74,7 +74,7 @@ export interface Kms {
   random(length: number, recipient?: Uint8Array): Promise<Uint8Array>;
   /** Returns CMS EnvelopedData that only the recipient can open, and erases the plaintext. */
   envelope(plaintext: Uint8Array, recipient: Uint8Array): Promise<Uint8Array>;
-  /** Makes deleted rows unrecoverable from the store. */
+  /** Makes deleted secrets unrecoverable from the store. */
   erase(): Promise<void>;
   /** Logs a failure that does not fail the call. */
   readonly warn: Log;

@@ -42,14 +42,20 @@ export async function rotateWhenDue(timer: KeyTimer, kms: Kms): Promise<void> {
 }
 
 /**
+ * Leaves the erasure to a job of its own. An erasure waits for a running snapshot, and a few timers that
+ * waited with it would take all slots of the job runner.
+ */
+const eraseSoon = (now: number, { rows, timers }: Kms): Promise<void> => rows.commit(timers.eraseAt(now));
+
+/**
  * Destroys a key if its deletion date has passed by `now`, a trusted clock reading. Deletes its tokens,
  * import keys, aliases, grants and its own row, but keeps its lineage.
  */
 export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Promise<void> {
   const stored = await find(timer, kms);
   const event = kms.events.begin();
-  // An earlier run may have been interrupted between deleting the key and erasing it.
-  if (stored === undefined) return kms.erase();
+  // An earlier run may have been interrupted before it had scheduled the erasure.
+  if (stored === undefined) return eraseSoon(now, kms);
   const key = stored.value;
   if (key.state !== 'PendingDeletion') return;
   if ((key.deletionDate ?? Number.POSITIVE_INFINITY) > now) return;
@@ -76,7 +82,7 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
     resources: [arnOf(key)],
     additionalEventData: { keyMaterialIds: key.materials.map(({ id }) => id) },
   });
-  await kms.erase();
+  await eraseSoon(now, kms);
 }
 
 /**
@@ -122,7 +128,7 @@ export async function expireWhenDue(timer: MaterialTimer, now: number, kms: Kms)
   const material = stored?.value.materials.find(({ id }) => id === timer.materialId);
   const isDue = material?.imported?.present === true && !isUsableMaterial(material, now);
   // The material was already removed, with its key or by an earlier run, or reimported with another expiry.
-  if (stored === undefined || material === undefined || !isDue) return kms.erase();
+  if (stored === undefined || material === undefined || !isDue) return eraseSoon(now, kms);
   const event = kms.events.begin();
   const { key, change } = await removeMaterial(kms, stored, material.id, 'expired', event);
   await kms.events.commit(change, {
@@ -133,13 +139,13 @@ export async function expireWhenDue(timer: MaterialTimer, now: number, kms: Kms)
     resources: [arnOf(key)],
     additionalEventData: { keyMaterialId: material.id },
   });
-  await kms.erase();
+  await eraseSoon(now, kms);
 }
 
 /** Erases an import key that expired unused. */
-export async function dropImportKeyWhenDue(timer: ImportKeyTimer, kms: Kms): Promise<void> {
+export async function dropImportKeyWhenDue(timer: ImportKeyTimer, now: number, kms: Kms): Promise<void> {
   const key = { ...timer, id: assertDefined(parseKeyId(timer.keyId), 'key id') };
   const change = await kms.importKeys.drop(key, timer.publicKeyHash);
   if (change !== undefined) await kms.rows.commit(change);
-  await kms.erase();
+  await eraseSoon(now, kms);
 }

@@ -99,8 +99,8 @@ export const kmsJobs = (kms: Kms) =>
     [DESTROY]: { destructive: true, run: (job, { now }) => destroyWhenDue(job, now, kms) },
     [EXPIRE]: { destructive: true, run: (job, { now }) => expireWhenDue(job, now, kms) },
     // Not destructive: an expired import key is useless, and a client can request another one.
-    'drop-import-key': { destructive: false, run: (job) => dropImportKeyWhenDue(job, kms) },
-    [ERASE]: { destructive: false, run: () => kms.erase() },
+    'drop-import-key': { destructive: false, run: (job, { now }) => dropImportKeyWhenDue(job, now, kms) },
+    [ERASE]: { destructive: false, isSerial: true, run: () => kms.erase() },
   });
 
 /** Starts KMS. Custom key stores find no cluster until CloudHSM has called `useClusters`. */

@@ -8,7 +8,7 @@ import { temporaryStore } from './temporary.ts';
 const MIB = 1024 ** 2;
 const STORE_MIB = 320;
 
-test('an erasure needs far less memory than the store has bytes, and leaves no file', async (t) => {
+test('an erasure of all rows needs far less memory than the store has bytes, and leaves no file', async (t) => {
   const { store, file, destroy } = await temporaryStore();
   t.after(destroy);
   const content = Buffer.alloc(MIB / 16, 1);
@@ -18,7 +18,7 @@ test('an erasure needs far less memory than the store has bytes, and leaves no f
   }
   const before = process.memoryUsage.rss();
   const files = readdirSync(dirname(file));
-  assert.equal(await store.erase(), 'erased');
+  assert.equal(await store.eraseAll(), 'erased');
   const grown = (process.resourceUsage().maxRSS * 1024 - before) / MIB;
   t.diagnostic(`the peak was ${Math.round(grown)} MiB above the memory before`);
   assert.ok(statSync(file).size > STORE_MIB * MIB);

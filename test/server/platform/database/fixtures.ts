@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import type { Row, Store, TableName } from '../../../../src/server/platform/database/contract.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
 
@@ -30,3 +31,22 @@ export const plain = (rows: readonly Row[]) =>
   }));
 
 export const ids = (rows: readonly { readonly id: string }[]) => rows.map(({ id }) => id);
+
+/** A generator with a fixed seed (Numerical Recipes, section 7.1). */
+export function random(seed: number): () => number {
+  let state = seed;
+  return () => {
+    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
+    return state / 0x1_0000_0000;
+  };
+}
+
+/** Returns rows with random names of 90 characters. `size` is that of id, content and MAC together. */
+export const objectRows = (count: number, size: number): Row[] =>
+  Array.from({ length: count }, () => ({
+    table: 'object',
+    id: `bucket/${randomBytes(45).toString('hex')}`,
+    version: 1,
+    content: randomBytes(size - 97 - 33),
+    mac: randomBytes(33),
+  }));

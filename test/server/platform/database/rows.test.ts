@@ -41,6 +41,7 @@ class HeldReads {
       changes: (position, limit) => store.changes(position, limit),
       position: () => store.position(),
       erase: () => store.erase(),
+      eraseAll: () => store.eraseAll(),
       cut: () => store.cut(),
       close: () => store.close(),
     };

@@ -5,17 +5,8 @@ import { DatabaseSync } from 'node:sqlite';
 import { describe, it } from 'node:test';
 import type { Row } from '../../../../src/server/platform/database/contract.ts';
 import type { SqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
-import { isCode, row } from './fixtures.ts';
+import { isCode, random, row } from './fixtures.ts';
 import { temporaryStore } from './temporary.ts';
-
-/** A generator with a fixed seed (Numerical Recipes, section 7.1). */
-function random(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
-    return state / 0x1_0000_0000;
-  };
-}
 
 const marked = (mark: string, size: number): Buffer => Buffer.alloc(mark.length + size, mark);
 
@@ -37,13 +28,13 @@ async function churn(
     if (old) dead.push(old.mark);
     if (old && next() < 0.5) {
       rows.delete(id);
-      await store.commit({ delete: [{ table: 'material', id, version: old.version }] });
+      await store.commit({ delete: [{ table: 'object', id, version: old.version }] });
       continue;
     }
     const mark = `MARK${String(marks++).padStart(7, '0')};`;
     const content = marked(mark, next() < 0.05 ? next() * 9000 : next() * 400);
     const version = (old?.version ?? 0) + 1;
-    const row: Row = { table: 'material', id, version, content, mac: content.subarray(0, 12) };
+    const row: Row = { table: 'object', id, version, content, mac: content.subarray(0, 12) };
     await store.commit({
       put: [row],
       batch: { id: 1n, data: content, mac: content },
@@ -62,7 +53,7 @@ function marksIn(files: readonly string[]): Set<string> {
 }
 const filesOf = (folder: string) => readdirSync(folder).map((name) => join(folder, name));
 
-describe('erasing', () => {
+describe('erasing all deleted rows', () => {
   it('leaves no deleted or overwritten bytes in any file', async () => {
     const opened = await temporaryStore();
     const { store, file } = opened;
@@ -70,9 +61,9 @@ describe('erasing', () => {
       const first = await churn(store, 7, 1500);
       const before = marksIn(filesOf(dirname(file)));
       assert(first.dead.some((mark) => before.has(mark)));
-      assert.equal(await store.erase(), 'erased');
+      assert.equal(await store.eraseAll(), 'erased');
       assert.deepEqual(marksIn(filesOf(dirname(file))), first.live);
-      const rows = await store.scan('material', '', { limit: 10_000 });
+      const rows = await store.scan('object', '', { limit: 10_000 });
       assert.equal(rows.length, first.live.size);
     } finally {
       await opened.destroy();
@@ -85,7 +76,7 @@ describe('erasing', () => {
     try {
       const { live } = await churn(store, 11, 400);
       const cut = await store.cut();
-      const erasing = store.erase();
+      const erasing = store.eraseAll();
       assert((await cut.next()).length > 0);
       await cut.close();
       assert.equal(await erasing, 'erased');
@@ -104,7 +95,7 @@ describe('erasing', () => {
     reader.exec('BEGIN; SELECT * FROM row');
     const ended: string[] = [];
     const track = <T>(name: string, work: Promise<T>) => work.finally(() => ended.push(name));
-    const erasing = track('erase', store.erase());
+    const erasing = track('erase', store.eraseAll());
     for (let reads = 0; reads < 3; reads += 1) assert.equal((await store.get('key', 'a'))?.version, 1);
     const later = Promise.all([
       track('delete', store.commit({ delete: [{ table: 'key', id: 'a', version: 1 }] })),
@@ -112,7 +103,7 @@ describe('erasing', () => {
         assert.deepEqual(await cut.next(), []);
         await cut.close();
       }),
-      track('erase again', store.erase()),
+      track('erase again', store.eraseAll()),
     ]);
     assert.equal((await store.get('key', 'a'))?.version, 1);
     assert.deepEqual(ended, []);
@@ -126,16 +117,16 @@ describe('erasing', () => {
     t.after(destroy);
     await store.commit({ put: [row('a')] });
     renameSync(dirname(file), `${dirname(file)}.away`);
-    const erasing = store.erase().finally(() => renameSync(`${dirname(file)}.away`, dirname(file)));
+    const erasing = store.eraseAll().finally(() => renameSync(`${dirname(file)}.away`, dirname(file)));
     await assert.rejects(erasing, isCode('unavailable'));
     await store.commit({ put: [row('b')] });
-    assert.equal(await store.erase(), 'erased');
+    assert.equal(await store.eraseAll(), 'erased');
   });
 
   it('ends before the store closes', async (t) => {
     const { store, destroy } = await temporaryStore();
     t.after(destroy);
-    const erasing = store.erase();
+    const erasing = store.eraseAll();
     await store.position();
     await store.close();
     assert.equal(await erasing, 'erased');

@@ -6,11 +6,16 @@ import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { type TestContext, test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import threads, { type WorkerOptions } from 'node:worker_threads';
 import { lockDataFolder } from '../../../../src/base/files/data-lock.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
 import { createEraser } from '../../../../src/server/platform/database/eraser.ts';
-import { connect, openDatabase } from '../../../../src/server/platform/database/sqlite/database.ts';
+import {
+  connect,
+  openDatabase,
+  WAL_LIMIT_BYTES,
+} from '../../../../src/server/platform/database/sqlite/database.ts';
 import type { ErasureOutcome } from '../../../../src/server/platform/database/sqlite/erase.ts';
 import { prepareFile } from '../../../../src/server/platform/database/sqlite/file.ts';
 import type {
@@ -70,7 +75,7 @@ const erasuresEndWith = (outcome: ErasureOutcome) =>
     class extends EventEmitter {
       constructor() {
         super();
-        setImmediate(() => this.emit('message', outcome));
+        void setImmediate().then(() => this.emit('message', outcome));
       }
     },
   );
@@ -201,7 +206,8 @@ test('a closed cut is not read, and a closed store is not erased', async (t) => 
   await call('closeCut', { cut });
   await assert.rejects(call('readLedger', { cut }), { message: /was cancelled/ });
   await call('close', {});
-  await assert.rejects(call('erase', {}), { message: 'the store is closed' });
+  for (const op of ['erase', 'eraseAll'] as const)
+    await assert.rejects(call(op, {}), { message: 'the store is closed' });
 });
 
 /** Holds back each new thread. `next` waits for one, and returns a function that runs it to its end. */
@@ -212,10 +218,15 @@ function holdThreads() {
   class HeldWorker extends EventEmitter {
     constructor(file: string, options: WorkerOptions) {
       super();
-      held.emit('thread', async () => this.emit('exit', ...(await once(new Worker(file, options), 'exit'))));
+      held.emit('thread', async (beforeExit?: () => Promise<unknown>) => {
+        await once(new Worker(file, options), 'exit');
+        await beforeExit?.();
+        this.emit('exit');
+      });
     }
   }
-  const next = async (): Promise<() => Promise<void>> => (await all.next()).value?.[0];
+  const next = async (): Promise<(beforeExit?: () => Promise<unknown>) => Promise<void>> =>
+    (await all.next()).value?.[0];
   return { ...replaceBuiltin(threads, 'Worker', HeldWorker), next };
 }
 
@@ -231,18 +242,42 @@ test("the writes that a snapshot has kept in the WAL are not copied on the store
   assert.ok(fs.statSync(path).size < size, 'a commit has copied the WAL');
 
   const copy = await workers.next();
+  await put('during the copy');
+  const sizes = new Set<number>();
+  const measure = () => sizes.add(fs.statSync(`${path}-wal`).size);
+  measure();
   await copy();
   assert.ok(fs.statSync(path).size > size);
-  const truncate = await workers.next();
-  const waiting = put('during the truncation');
-  assert.ok(await call('get', { table: 'key', id: 'after the snapshot' }));
-  await truncate();
-  await waiting;
-  assert.ok(fs.statSync(`${path}-wal`).size < size / 100);
   // This call queues behind the checkpoint.
-  using _ = erasuresEndWith({ isBlocked: false });
-  await call('erase', {});
+  const erasing = call('erase', {}).then(() => true);
+  do measure();
+  while (!(await Promise.race([erasing, setImmediate(false)])));
+  measure();
+  const steps = [...sizes];
+  assert.equal(steps.at(-1), 0);
+  assert.ok(
+    steps.every((after, i) => (steps[i - 1] ?? 0) - after <= 16 * 2 ** 20),
+    `the WAL was not truncated in steps: ${steps}`,
+  );
   assert.equal(db.prepare('PRAGMA wal_autocheckpoint').get()?.wal_autocheckpoint, 1000);
+  assert.equal(db.prepare('PRAGMA journal_size_limit').get()?.journal_size_limit, WAL_LIMIT_BYTES);
+});
+
+test('writes that outrun the copy of the WAL wait for the next one', async (t) => {
+  const { call } = await serve(t);
+  using workers = holdThreads();
+  const put = (id: string, text?: string) => call('commit', { change: { put: [row(id, 1, text)] } });
+  const { cut } = await call('cut', {});
+  await put('during the snapshot', 'x'.repeat(17_000_000));
+  await call('closeCut', { cut });
+  const first = await workers.next();
+  await first(() => put('during the copy', 'x'.repeat(18_000_000)));
+  const second = await workers.next();
+  const waiting = put('during the next copy');
+  assert.equal(await call('get', { table: 'key', id: 'during the next copy' }), undefined);
+  await second();
+  await waiting;
+  await call('close', {});
 });
 
 const onLinux = { skip: process.platform !== 'linux' && 'needs Linux' };
@@ -259,7 +294,7 @@ test('the pages of an erasure go to the disk while it is still writing', onLinux
   });
   // A real thread would keep the process alive.
   using _alive = setTimeout(() => thread.emit('message', { isBlocked: false }), 60_000);
-  await call('erase', {});
+  await call('eraseAll', {});
   const files = [`${path}-wal`, path].map((name) => fs.realpathSync(name));
   assert.deepEqual(synced, [...files, ...files]);
 });
@@ -279,14 +314,14 @@ for (const [when, goodSyncs] of [
       done(new Error('EIO'));
       thread.emit('message', { isBlocked: false });
     });
-    await assert.rejects(call('erase', {}), { message: /the disk failed/ });
+    await assert.rejects(call('eraseAll', {}), { message: /the disk failed/ });
     await assert.rejects(call('commit', { change: { put: [row('a', 1)] } }), { message: /the disk failed/ });
     assert.equal(construct.mock.callCount(), when === 'before' ? 0 : 1);
   });
 
 test('after an erasure, another process still finds the store locked', async (t) => {
   const { path, call } = await serve(t);
-  await call('erase', {});
+  await call('eraseAll', {});
   const script = "new sqlite.DatabaseSync(process.argv[1]).exec('PRAGMA journal_mode = DELETE')";
   const args = ['--eval', `const sqlite = require('node:sqlite'); ${script}`, path];
   assert.match(spawnSync(process.execPath, args, { encoding: 'utf8' }).stderr, /database is locked/);
@@ -310,7 +345,7 @@ test('an erasure that a reader blocks, or that lacks space, fails alone', async 
     [{ message: 'no space', errcode: SQLITE_FULL }, { code: 'full' }],
   ] as const) {
     using _ = erasuresEndWith(outcome);
-    await assert.rejects(call('erase', {}), expected);
+    await assert.rejects(call('eraseAll', {}), expected);
     assert.equal(await call('position', {}), '0');
   }
 });
@@ -319,11 +354,12 @@ test('after the disk has failed once, nothing is read, written or erased', async
   const { call } = await serve(t);
   const failed = { code: 'unavailable', message: /the disk failed/ };
   using _broken = erasuresEndWith({ message: 'I/O error', errcode: SQLITE_IOERR });
-  await assert.rejects(call('erase', {}), failed);
+  await assert.rejects(call('eraseAll', {}), failed);
   using _healed = erasuresEndWith({ isBlocked: false });
   await assert.rejects(call('position', {}), failed);
   await assert.rejects(call('commit', { change: {} }), failed);
   await assert.rejects(call('erase', {}), failed);
+  await assert.rejects(call('eraseAll', {}), failed);
 });
 
 test('an erasure does not begin without space for a copy of the rows', async (t) => {

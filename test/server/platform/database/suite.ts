@@ -228,6 +228,7 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
     await store().commit({ put: [row('a', 1, 'secret')] });
     await store().commit({ delete: [{ table: 'key', id: 'a', version: 1 }] });
     assert.match(await store().erase(), /^(erased|pending)$/);
+    assert.match(await store().eraseAll(), /^(erased|pending)$/);
   });
 
   it('cuts between the writes that were called before and after', async () => {

@@ -169,6 +169,10 @@ export class PostgresStore implements Store {
     return 'pending' as const;
   }
 
+  eraseAll() {
+    return this.erase();
+  }
+
   cut(): Promise<PostgresCut> {
     return this.#commits.between(async () => {
       // A statement that fails ends its transaction.

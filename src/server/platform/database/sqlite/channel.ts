@@ -5,7 +5,15 @@
 import type { Worker } from 'node:worker_threads';
 import { PendingCalls } from '../../../../base/wire/pending-calls.ts';
 import { StoreError } from '../contract.ts';
-import { OPENED, type OperationName, type Operations, type Reply, type Request } from './messages.ts';
+import {
+  OPENED,
+  type OperationName,
+  type Operations,
+  type RebuildMessage,
+  type Reply,
+  type Request,
+} from './messages.ts';
+import type { RebuildProgress } from './rebuild.ts';
 
 /** Matches the worker's replies to calls by sequence number, and rejects failed calls with StoreError. */
 export class Channel {
@@ -17,10 +25,11 @@ export class Channel {
   /** Resolves when the worker has opened the store. */
   readonly opened = this.#opening.promise;
 
-  constructor(worker: Worker) {
+  constructor(worker: Worker, onRebuild?: RebuildProgress) {
     this.#worker = worker;
-    worker.on('message', (replies: readonly Reply[]) => {
-      for (const reply of replies) this.#settle(reply);
+    worker.on('message', (message: readonly Reply[] | RebuildMessage) => {
+      if ('percent' in message) onRebuild?.(message.percent);
+      else for (const reply of message) this.#settle(reply);
     });
     worker.on('error', (error) => this.end(`the store's worker failed: ${String(error)}`));
     worker.on('messageerror', (error) =>

@@ -1,41 +1,60 @@
 /**
- * Empties a WAL that has grown long, without holding up reads.
+ * The steps that empty the WAL, which erases deleted secrets (padding.ts), and ends what a snapshot began.
  *
  * SQLite copies the WAL into the database within a commit, whenever it has 1,000 new pages. But it cannot
  * copy what was written after an open cut began. A snapshot of a large store keeps its cut for minutes, and
  * the first commit afterwards would copy all the writes of that time, and the next one would truncate the
- * file. Both take time in proportion, and every read waits for the same thread. So the store leaves a long
- * WAL to a thread and a connection of its own (sqlite.org/wal.html, sections 3.2 and 6).
+ * file. Each takes seconds for a gigabyte, and every request waits for the same thread. So the store turns
+ * both off, leaves the copying to a thread and a connection of its own, and then truncates the file in steps
+ * (sqlite.org/wal.html, sections 3.2 and 6).
  */
 import { once } from 'node:events';
+import { realpathSync, statSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../../base/program-file.ts';
+import { BUSY_MS, WAL_LIMIT_BYTES } from './database.ts';
+import { schemaOf } from './migrate.ts';
 
 /** SQLite's default. */
 const AUTOMATIC_PAGES = 1000;
 /** A commit copies this many pages in about the time that starting a thread takes. */
-const LONG_PAGES = 4000;
+export const LONG_PAGES = 4000;
+const TRUNCATED_AT_ONCE = 16 * 1024 * 1024;
 
-export interface CheckpointOptions {
-  readonly path: string;
-  /** `PASSIVE` lets writes continue. `TRUNCATE` takes the write lock, and also empties the file. */
-  readonly mode: 'PASSIVE' | 'TRUNCATE';
-}
-
-/** Whether the WAL has too many pages for a commit to copy. */
-export function isWalLong(db: DatabaseSync): boolean {
+/** Returns the number of pages in the WAL that the database does not have yet. */
+export function countPendingPages(db: DatabaseSync): number {
   const { log, checkpointed } = db.prepare('PRAGMA wal_checkpoint(NOOP)').get() ?? {};
-  return Number(log) - Number(checkpointed) > LONG_PAGES;
+  return Number(log) - Number(checkpointed);
 }
 
-/** Sets whether the commits of this connection copy the WAL. */
+/** Sets whether the commits of this connection copy and truncate the WAL. */
 export function setAutomaticCheckpoints(db: DatabaseSync, isOn: boolean): void {
   db.exec(`PRAGMA wal_autocheckpoint = ${isOn ? AUTOMATIC_PAGES : 0}`);
+  db.exec(`PRAGMA journal_size_limit = ${isOn ? WAL_LIMIT_BYTES : -1}`);
 }
 
 /** Copies as much of the WAL as readers allow. If this rejects, the WAL still has every commit. */
-export async function checkpoint(workerData: CheckpointOptions): Promise<void> {
-  const options = { workerData, execArgv: [], env: {}, name: 'checkpoint' };
+export async function checkpoint(path: string): Promise<void> {
+  const options = { workerData: path, execArgv: [], env: {}, name: 'checkpoint' };
   await once(new Worker(programFile('server/platform/database/sqlite/checkpoint-worker'), options), 'exit');
+}
+
+/**
+ * Copies the pending pages, which MUST be few, and truncates the WAL by one step. It does not wait for a
+ * reader, because every request would wait with it.
+ */
+export function shrinkWal(db: DatabaseSync, path: string): 'empty' | 'shorter' | 'blocked' {
+  const rest = statSync(`${realpathSync(path)}-wal`).size - TRUNCATED_AT_ONCE;
+  db.exec('PRAGMA busy_timeout = 0');
+  try {
+    const mode = rest > 0 ? 'RESTART' : 'TRUNCATE';
+    if (db.prepare(`PRAGMA wal_checkpoint(${mode})`).get()?.busy !== 0) return 'blocked';
+  } finally {
+    db.exec(`PRAGMA busy_timeout = ${BUSY_MS}`);
+  }
+  if (rest <= 0) return 'empty';
+  // The first commit after a restart truncates the file to the limit. This one changes nothing else.
+  db.exec(`PRAGMA journal_size_limit = ${rest}; PRAGMA user_version = ${schemaOf(db)}`);
+  return 'shorter';
 }

@@ -6,15 +6,28 @@ import { DatabaseSync } from 'node:sqlite';
 import { StoreError } from '../contract.ts';
 import { prepareFile } from './file.ts';
 import { checkSchema, migrate } from './migrate.ts';
+import { PAGE_SIZE } from './padding.ts';
+import {
+  needsRebuild,
+  type RebuildProgress,
+  rebuild,
+  removeUnfinishedCopy,
+  requireSpaceForRebuild,
+} from './rebuild.ts';
 
 /**
  * Checking a store of this size takes half a second. Larger ones are not checked at start: damage is found
  * when it is read.
  */
 const CHECKED_BYTES = 128 * 1024 * 1024;
-const BUSY_MS = 5000;
+/** How long a statement waits for the lock of another process. */
+export const BUSY_MS = 5000;
+/** A commit truncates a longer WAL, once the database has all its pages. */
+export const WAL_LIMIT_BYTES = 64 * 1024 * 1024;
 
 const settings = [
+  // This affects only a new database.
+  `page_size = ${PAGE_SIZE}`,
   'journal_mode = WAL',
   // An acknowledged commit survives a power cut (sqlite.org/pragma.html#pragma_synchronous). fullfsync is for
   // macOS.
@@ -27,7 +40,7 @@ const settings = [
   'cell_size_check = ON',
   'trusted_schema = OFF',
   'cache_size = -32768',
-  'journal_size_limit = 67108864',
+  `journal_size_limit = ${WAL_LIMIT_BYTES}`,
 ];
 
 function checkWhole(db: DatabaseSync, path: string): void {
@@ -45,14 +58,14 @@ function checkWhole(db: DatabaseSync, path: string): void {
  * Uses a read-only connection, because closing a writable one would checkpoint the WAL into a rejected
  * database.
  */
-function checkReadOnly(path: string): void {
-  const db = new DatabaseSync(path, { timeout: BUSY_MS, readOnly: true });
-  try {
-    checkSchema(db, path);
-    checkWhole(db, path);
-  } finally {
-    db.close();
-  }
+function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
+  using db = new DatabaseSync(path, { timeout: BUSY_MS, readOnly: true });
+  checkSchema(db, path);
+  checkWhole(db, path);
+  removeUnfinishedCopy(path);
+  const isRebuildDue = needsRebuild(db);
+  if (isRebuildDue) requireSpaceForRebuild(db, path);
+  return { isRebuildDue };
 }
 
 /**
@@ -72,8 +85,8 @@ export function connect(path: string, prepare?: (db: DatabaseSync) => void): Dat
 }
 
 /** Opens or creates the database in WAL mode, and migrates it to the current schema. */
-export function openDatabase(path: string): DatabaseSync {
+export function openDatabase(path: string, report: RebuildProgress = () => undefined): DatabaseSync {
   prepareFile(path);
-  checkReadOnly(path);
+  if (checkReadOnly(path).isRebuildDue) rebuild(path, report);
   return connect(path, migrate);
 }

@@ -1,4 +1,4 @@
-/** The thread of one erasure (erase.ts). Its `workerData` is the path of the database. */
+/** The thread of one vacuum (erase.ts). Its `workerData` is the path of the database. */
 import { dirname, resolve } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../../../base/errors.ts';
@@ -12,7 +12,7 @@ const SPARE_BYTES = 4 * 1024 * 1024;
 
 function vacuum(path: string): ErasureOutcome {
   using db = connect(path);
-  // A vacuum that runs out of space would leave none for events, and tenants can cause one.
+  // A vacuum that runs out of space would leave none for events.
   const pragma = (name: string) => Number(db.prepare(`PRAGMA ${name}`).get()?.[name]);
   const needed = 2 * (pragma('page_count') - pragma('freelist_count')) * pragma('page_size') + SPARE_BYTES;
   if (freeSpace(path).bytes < needed)

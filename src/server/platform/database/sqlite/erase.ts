@@ -1,11 +1,12 @@
 /**
- * Makes deleted bytes unrecoverable from the store's files. secure_delete alone does not: when SQLite moves a
- * cell to another page, the old place keeps a copy until it is used again. A vacuum rewrites every page, and
- * the truncating checkpoint takes the old ones out of the log. `VACUUM INTO` would need half the space, but
- * a command that is reading the store would pair the old file with the new log.
+ * Makes all deleted rows unrecoverable from the store's files, including those without padding (padding.ts).
+ * A vacuum rewrites every page, and the truncating checkpoint takes the old ones out of the log. `VACUUM
+ * INTO` would need half the space, but a command that is reading the store would pair the old file with the
+ * new log.
  *
- * That takes time in proportion to the store, so it runs on a thread and a connection of its own, while the
- * store's worker keeps answering reads. Commits wait, and the disk needs space for two copies of the store.
+ * That takes time in proportion to the store, so only an operator can ask for it. It runs on a thread and a
+ * connection of its own, while the store's worker keeps answering reads. Commits wait, and the disk needs
+ * space for two copies of the store.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -19,11 +20,17 @@ export type ErasureOutcome =
   | { readonly isBlocked: boolean }
   | { readonly message: string; readonly errcode: unknown };
 
+export const blockedErasure = (): StoreError =>
+  new StoreError(
+    'unavailable',
+    'deleted rows are not yet erased: another process is reading the store; end it and try again',
+  );
+
 /**
  * Rewrites the database and empties its WAL. The caller MUST start no write and no cut until this settles.
  * Rejects with SQLite's error, or with StoreError `unavailable` if a reader blocks the checkpoint.
  */
-export async function erase(path: string): Promise<'erased'> {
+export async function eraseAll(path: string): Promise<'erased'> {
   const options = { workerData: path, execArgv: [], env: {}, name: 'erasure' };
   const worker = new Worker(programFile('server/platform/database/sqlite/erase-worker'), options);
   const [outcome] = (await once(worker, 'message')) as [ErasureOutcome];
@@ -31,10 +38,6 @@ export async function erase(path: string): Promise<'erased'> {
   if ('message' in outcome && (Number(outcome.errcode) & 0xff) === SQLITE_CANTOPEN)
     throw new StoreError('unavailable', `deleted rows are not yet erased: ${outcome.message}`);
   if ('message' in outcome) throw Object.assign(new Error(outcome.message), { errcode: outcome.errcode });
-  if (outcome.isBlocked)
-    throw new StoreError(
-      'unavailable',
-      'deleted rows are not yet erased: another process is reading the store; end it and try again',
-    );
+  if (outcome.isBlocked) throw blockedErasure();
   return 'erased';
 }

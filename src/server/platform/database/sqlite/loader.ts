@@ -5,13 +5,14 @@ import { DatabaseSync } from 'node:sqlite';
 import type { Row } from '../contract.ts';
 import { openDatabase } from './database.ts';
 import { schemaOf } from './migrate.ts';
+import { paddingOf } from './padding.ts';
 
 /** Fills a new store with rows that keep their versions and MACs. */
 export function openStoreLoader(path: string) {
   const db = openDatabase(path);
   db.exec('PRAGMA journal_mode = DELETE; BEGIN');
   const put = db.prepare(
-    'INSERT OR REPLACE INTO row (tbl, id, version, content, mac) VALUES (?, ?, ?, ?, ?)',
+    'INSERT OR REPLACE INTO row (tbl, id, version, mac, padding, content) VALUES (?, ?, ?, ?, zeroblob(?), ?)',
   );
   const remove = db.prepare('DELETE FROM row WHERE tbl = ? AND id = ?');
   return {
@@ -19,7 +20,7 @@ export function openStoreLoader(path: string) {
     /** Version 0 deletes the row. */
     put({ table, id, version, content, mac }: Row): void {
       if (version === 0) remove.run(table, id);
-      else put.run(table, id, version, content, mac);
+      else put.run(table, id, version, mac, paddingOf(table), content);
     },
     /** Commits. The change feed begins at `position`. */
     finish(position: string): void {

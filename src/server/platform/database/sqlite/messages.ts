@@ -44,6 +44,7 @@ export interface Operations {
   batches: { args: { ids: readonly bigint[]; bytes: number }; result: BatchPage };
   dropBatches: { args: { ids: readonly bigint[] }; result: undefined };
   erase: { args: object; result: 'erased' };
+  eraseAll: { args: object; result: 'erased' };
   cut: { args: object; result: OpenedCut };
   readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
   readLedger: { args: { cut: number }; result: readonly LedgerEntry[] };
@@ -68,6 +69,11 @@ export type Reply =
 
 /** The `seq` of the worker's first message, which reports whether the store could be opened. */
 export const OPENED = 0;
+
+/** Reports the progress of a rebuild (rebuild.ts), before the store is open. */
+export interface RebuildMessage {
+  readonly percent: number;
+}
 
 export interface WorkerOptions {
   readonly path: string;

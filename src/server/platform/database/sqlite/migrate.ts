@@ -37,7 +37,8 @@ function migrations(): readonly Migration[] {
 /** Returns the number of the schema that this release writes, in either store. */
 export const newestSchema = (): number => FIRST_SCHEMA - 1 + migrations().length;
 
-const pragma = (db: DatabaseSync, name: string): number =>
+/** Returns the value of a numeric PRAGMA. */
+export const pragma = (db: DatabaseSync, name: string): number =>
   Number(Object.values(db.prepare(`PRAGMA ${name}`).get() ?? {})[0]);
 
 /** Returns the schema version, which is 0 for a new database. */
@@ -63,13 +64,13 @@ export function checkSchema(db: DatabaseSync, path: string): void {
 }
 
 /**
- * Applies the pending migrations in one transaction. Otherwise an interrupted first start would leave a
- * schema that is refused as too old.
+ * Applies the pending migrations up to `last` in one transaction. Otherwise an interrupted first start would
+ * leave a schema that is refused as too old.
  */
-export function migrate(db: DatabaseSync): void {
+export function migrate(db: DatabaseSync, last = Infinity): void {
   const current = schemaOf(db);
   const steps = migrations()
-    .filter(({ version }) => version > current)
+    .filter(({ version }) => version > current && version <= last)
     .map(({ version, sql }) => `${sql}; PRAGMA user_version = ${version};`);
   if (steps.length === 0) return;
   db.exec(`BEGIN IMMEDIATE; ${steps.join('\n')} PRAGMA application_id = ${APPLICATION_ID}; COMMIT`);

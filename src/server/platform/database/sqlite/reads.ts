@@ -18,7 +18,7 @@ import type { BatchPage, CountPage } from './messages.ts';
 /** Greater than every text: SQLite sorts blobs after texts (sqlite.org/datatype3.html, section 4.1). */
 const NO_END = Uint8Array.of(0);
 
-/** Counting reads the pages of every row, so other requests get a turn after this many. */
+/** Counting reads the id of every row, so other requests get a turn after this many. */
 const COUNTED_AT_ONCE = 1000;
 
 type RowColumns = { id: string; version: number; content: Uint8Array; mac: Uint8Array };

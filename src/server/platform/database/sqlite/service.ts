@@ -1,11 +1,18 @@
 /** Handles batches of requests: first all writes, in groups, then reads and long-running operations. */
 
 import type { DatabaseSync } from 'node:sqlite';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import { StoreError } from '../contract.ts';
-import { checkpoint, isWalLong, setAutomaticCheckpoints } from './checkpoint.ts';
+import {
+  checkpoint,
+  countPendingPages,
+  LONG_PAGES,
+  setAutomaticCheckpoints,
+  shrinkWal,
+} from './checkpoint.ts';
 import { Cuts } from './cuts.ts';
-import { erase } from './erase.ts';
+import { blockedErasure, eraseAll } from './erase.ts';
 import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
 import { Reads } from './reads.ts';
@@ -15,13 +22,21 @@ import { type Write, Writes } from './writes.ts';
 /** The maximum number of writes in one transaction, which bounds the latency of the first. */
 const GROUP = 512;
 
-type Question = Exclude<Request, Write | RequestOf<'erase' | 'close'>>;
+/** Emptying the WAL pauses this long between two steps, in which the thread serves other requests. */
+const STEP_PAUSE_MS = 50;
+/** It gives up after this many steps that another process has blocked. */
+const MAX_BLOCKED_STEPS = 60;
+
+type LongRequest = RequestOf<'erase' | 'eraseAll' | 'close'>;
+type Question = Exclude<Request, Write | LongRequest>;
+const isLong = (request: Request): request is LongRequest =>
+  request.op === 'erase' || request.op === 'eraseAll' || request.op === 'close';
 const isWrite = (request: Request): request is Write =>
   request.op === 'commit' || request.op === 'dropBatches';
 
 /** Another thread has the write lock, and a cut would keep it from emptying the WAL. */
 const waitsForLock = (request: Request): boolean =>
-  isWrite(request) || request.op === 'cut' || request.op === 'erase' || request.op === 'close';
+  isWrite(request) || request.op === 'cut' || isLong(request);
 
 /** The worker's request handler. After a fatal error, every request except `close` fails with that error. */
 export class Service {
@@ -67,7 +82,7 @@ export class Service {
     const replies: Reply[] = [];
     for (const request of batch) {
       if (isWrite(request)) continue;
-      if (request.op === 'erase' || request.op === 'close') void this.#long(request);
+      if (isLong(request)) void this.#long(request);
       else replies.push(this.#attempt(request.seq, () => this.#answer(request)));
     }
     if (replies.length > 0) this.#send(replies);
@@ -118,13 +133,13 @@ export class Service {
     }
   }
 
-  #long(request: RequestOf<'erase' | 'close'>): Promise<void> {
-    const { seq, op } = request;
+  #long({ seq, op }: LongRequest): Promise<void> {
     // An earlier erasure may be waiting for them.
     if (op === 'close') this.#cuts.closeAll();
     return this.#longRequests.run(async () => {
       try {
-        this.#send([{ seq, value: op === 'erase' ? await this.#erase() : this.#close() }]);
+        if (op === 'close') this.#send([{ seq, value: this.#close() }]);
+        else this.#send([{ seq, value: await (op === 'erase' ? this.#erase() : this.#eraseAll()) }]);
       } catch (error) {
         this.#send([this.#failed(seq, error)]);
       }
@@ -136,39 +151,63 @@ export class Service {
     this.#writeback.close();
   }
 
-  #erase(): Promise<'erased'> {
-    return this.#lendWriteLock(() => erase(this.#path));
+  async #erase(): Promise<'erased'> {
+    if (!(await this.#emptyWal())) throw blockedErasure();
+    return 'erased';
+  }
+
+  async #eraseAll(): Promise<'erased'> {
+    await this.#awaitCuts();
+    return this.#lendWriteLock(() => eraseAll(this.#path));
   }
 
   #closeCut(cut: number): void {
     this.#cuts.close(cut);
-    if (this.#isCheckpointDue || !this.#db.isOpen || !isWalLong(this.#db)) return;
+    if (this.#isCheckpointDue || !this.#db.isOpen || countPendingPages(this.#db) <= LONG_PAGES) return;
     this.#isCheckpointDue = true;
     setAutomaticCheckpoints(this.#db, false);
     // If this fails, the next commit copies the WAL, or reports the fault of the disk.
-    void this.#longRequests.run(() => this.#emptyWal()).catch(() => undefined);
+    void this.#longRequests.run(() => this.#emptyWal()).catch((error: unknown) => this.#diagnose(error));
   }
 
-  /** Writes wait only for the second pass, which copies what they have added during the first. */
-  async #emptyWal(): Promise<void> {
-    const path = this.#path;
+  /** Empties the WAL in short steps (checkpoint.ts). Returns false if a reader of another process prevents it. */
+  async #emptyWal(): Promise<boolean> {
     try {
-      await this.#cuts.idle();
-      this.#requireUsable();
-      await this.#awaitThread(() => checkpoint({ path, mode: 'PASSIVE' }));
-      await this.#lendWriteLock(() => checkpoint({ path, mode: 'TRUNCATE' }));
+      for (let blocked = 0; blocked < MAX_BLOCKED_STEPS; await sleep(STEP_PAUSE_MS)) {
+        await this.#awaitCuts();
+        this.#isCheckpointDue = true;
+        setAutomaticCheckpoints(this.#db, false);
+        const isWalLong = countPendingPages(this.#db) > LONG_PAGES;
+        const outcome = isWalLong ? await this.#copyWal() : shrinkWal(this.#db, this.#path);
+        if (outcome === 'empty') return true;
+        if (outcome === 'blocked') blocked += 1;
+      }
+      return false;
     } finally {
       this.#isCheckpointDue = false;
       if (this.#db.isOpen) setAutomaticCheckpoints(this.#db, true);
     }
   }
 
-  /** Runs the work of another thread once no cut is open. Reads continue meanwhile, and writes wait. */
-  async #lendWriteLock<T>(work: () => Promise<T>): Promise<T> {
-    // Cuts keep old pages.
+  /** Writes continue meanwhile. They wait only if they outrun the copy, because the WAL would grow for ever. */
+  async #copyWal(): Promise<'shorter' | 'blocked'> {
+    const before = countPendingPages(this.#db);
+    const copy = () => checkpoint(this.#path);
+    await this.#awaitThread(copy);
+    if (countPendingPages(this.#db) < before) return 'shorter';
+    await this.#lendWriteLock(copy);
+    return 'blocked';
+  }
+
+  /** Resolves when no cut is open, because cuts keep old pages. */
+  async #awaitCuts(): Promise<void> {
     do await this.#cuts.idle();
     while (this.#cuts.isAnyOpen);
     this.#requireUsable();
+  }
+
+  /** Runs the work of another thread. Reads continue meanwhile, and writes and new cuts wait. */
+  async #lendWriteLock<T>(work: () => Promise<T>): Promise<T> {
     const waiting: Request[] = [];
     this.#waitingForLock = waiting;
     try {

@@ -14,15 +14,18 @@ import {
 } from '../contract.ts';
 import { Channel } from './channel.ts';
 import type { BatchPage, CountPage, WorkerOptions } from './messages.ts';
+import type { RebuildProgress } from './rebuild.ts';
 
 export interface SqliteOptions {
   /** The number of commits that the change feed retains. */
   readonly keepChanges?: number;
+  /** Called while the database is copied into the layout of this version, which can take minutes. */
+  readonly onRebuild?: RebuildProgress;
 }
 
 /**
- * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema` or, where the
- * file's owner or permissions are wrong, `unavailable`; then nothing was written.
+ * Opens or creates the store at `path`. Rejects with StoreError `corrupt`, `newer-schema`, `full` or, where
+ * the file's owner or permissions are wrong, `unavailable`; then no row was changed.
  */
 export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<SqliteStore> {
   const workerData: WorkerOptions = { path, keepChanges: options.keepChanges ?? KEEP_CHANGES };
@@ -33,6 +36,7 @@ export async function openSqliteStore(path: string, options: SqliteOptions = {})
       env: {},
       name: 'store',
     }),
+    options.onRebuild,
   );
   try {
     await channel.opened;
@@ -127,6 +131,10 @@ export class SqliteStore implements Store {
 
   erase() {
     return this.#channel.call('erase', {});
+  }
+
+  eraseAll() {
+    return this.#channel.call('eraseAll', {});
   }
 
   async cut(): Promise<StoreCut & Pick<BatchPage, 'batches'>> {

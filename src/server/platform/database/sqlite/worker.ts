@@ -2,7 +2,7 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { openDatabase } from './database.ts';
 import { diagnose } from './failures.ts';
-import { OPENED, type Reply, type Request, type WorkerOptions } from './messages.ts';
+import { OPENED, type RebuildMessage, type Reply, type Request, type WorkerOptions } from './messages.ts';
 import { Service } from './service.ts';
 
 const port = parentPort;
@@ -21,7 +21,8 @@ function gather(first: readonly Request[]): Request[] {
 }
 
 try {
-  const service = new Service(openDatabase(options.path), options, send);
+  const db = openDatabase(options.path, (percent) => port.postMessage({ percent } satisfies RebuildMessage));
+  const service = new Service(db, options, send);
   port.on('message', (first: readonly Request[]) => service.handle(gather(first)));
   send([{ seq: OPENED, value: undefined }]);
 } catch (error) {

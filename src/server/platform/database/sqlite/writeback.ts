@@ -1,7 +1,7 @@
 /**
  * Sends the pages that another thread writes to the disk while that thread is still writing.
  *
- * An erasure writes the whole store to the WAL, and then to the database. SQLite syncs each file only at the
+ * A vacuum writes the whole store to the WAL, and then to the database. SQLite syncs each file only at the
  * end, when the kernel may hold a gigabyte of it. That fills the disk's queue for as long as the sync takes.
  * Every call, even a read, waits until its event is on the same disk. Frequent syncs are short, and the queue
  * empties between them. They do not slow the writer, so they still grow on a disk that is slower than it.

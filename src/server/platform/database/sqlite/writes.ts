@@ -16,6 +16,7 @@ import {
 } from '../contract.ts';
 import { diagnose } from './failures.ts';
 import type { RequestOf } from './messages.ts';
+import { paddingOf } from './padding.ts';
 import type { Reads } from './reads.ts';
 
 export type Write = RequestOf<'commit'> | RequestOf<'dropBatches'>;
@@ -43,8 +44,12 @@ export class Writes {
       begin: prepare('BEGIN IMMEDIATE'),
       commit: prepare('COMMIT'),
       state: prepare('SELECT version, mac FROM row WHERE tbl = ? AND id = ?'),
-      insert: prepare('INSERT INTO row (tbl, id, version, content, mac) VALUES (?, ?, ?, ?, ?)'),
-      update: prepare('UPDATE row SET version = ?, content = ?, mac = ? WHERE tbl = ? AND id = ?'),
+      insert: prepare(
+        'INSERT INTO row (tbl, id, version, mac, padding, content) VALUES (?, ?, ?, ?, zeroblob(?), ?)',
+      ),
+      update: prepare(
+        'UPDATE row SET version = ?, mac = ?, padding = zeroblob(?), content = ? WHERE tbl = ? AND id = ?',
+      ),
       newMac: prepare('UPDATE row SET mac = ? WHERE tbl = ? AND id = ? AND mac = ?'),
       remove: prepare('DELETE FROM row WHERE tbl = ? AND id = ?'),
       change: prepare('INSERT INTO change (position, n, tbl, id, version) VALUES (?, ?, ?, ?, ?)'),
@@ -100,8 +105,9 @@ export class Writes {
     this.#position += 1;
     let n = 0;
     for (const { table, id, version, content, mac } of change.put ?? []) {
-      if (version === 1) this.#statements.insert.run(table, id, version, content, mac);
-      else this.#statements.update.run(version, content, mac, table, id);
+      const padding = paddingOf(table);
+      if (version === 1) this.#statements.insert.run(table, id, version, mac, padding, content);
+      else this.#statements.update.run(version, mac, padding, content, table, id);
       this.#statements.change.run(this.#position, n++, table, id, version);
     }
     for (const { table, id } of change.delete ?? []) {

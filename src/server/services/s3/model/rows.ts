@@ -208,6 +208,7 @@ export const objectTable = defineTable<ObjectRow>({
   secret: {
     kind: 'data-key',
     renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+    isPerObject: true,
   },
   backup: 'async',
   isDeciding: false,

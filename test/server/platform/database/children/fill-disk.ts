@@ -21,7 +21,7 @@ const row = (id: string) => ({
 });
 
 // The disk has room for a vacuum of the empty store, but not for the events that may arrive meanwhile.
-await assert.rejects(store.erase(), { code: 'full' });
+await assert.rejects(store.eraseAll(), { code: 'full' });
 
 const answered: string[] = [];
 const codes = new Set<string>();

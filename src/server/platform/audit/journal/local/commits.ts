@@ -13,7 +13,7 @@ export class CommittedBatches {
   readonly #table: BatchTable;
   readonly #acknowledged = new Map<bigint, WaitingBatch>();
   /**
-   * The numbered batches that SQLite still has. Their deletion is not awaited, because an erasure can delay
+   * The numbered batches that SQLite still has. Their deletion is not awaited, because a vacuum can delay
    * it.
    */
   readonly #dropping = new Set<bigint>();

@@ -1,13 +1,16 @@
 -- docs/internals/formats/store.md describes each column.
 
+-- This is the layout of schema 15. An older database gets it by a copy: ../rebuild.ts.
+-- The padding must come before the content: ../padding.ts.
 CREATE TABLE row (
   tbl     TEXT    NOT NULL,
   id      TEXT    NOT NULL,
   version INTEGER NOT NULL,
-  content BLOB    NOT NULL,
   mac     BLOB    NOT NULL,
-  PRIMARY KEY (tbl, id)
-) STRICT, WITHOUT ROWID;
+  padding BLOB    NOT NULL DEFAULT x'',
+  content BLOB    NOT NULL,
+  UNIQUE (tbl, id)
+) STRICT;
 
 -- Events that the journal may not hold yet, in the order of their commits.
 CREATE TABLE outbox (

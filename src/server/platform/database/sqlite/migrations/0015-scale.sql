@@ -1,2 +1,3 @@
--- docs/internals/formats/store.md describes each column.
+-- Table row gets rowids and the column padding. SQL alone would need space for two more copies, and show no
+-- progress, so ../rebuild.ts has done that before this file runs.
 SELECT 1;

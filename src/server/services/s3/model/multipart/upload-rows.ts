@@ -36,6 +36,7 @@ export const uploadTable = defineTable<UploadRow>({
   secret: {
     kind: 'data-key',
     renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+    isPerObject: true,
   },
   backup: 'async',
   isDeciding: false,

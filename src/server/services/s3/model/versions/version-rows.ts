@@ -25,6 +25,7 @@ export const versionTable = defineTable<VersionRow>({
   secret: {
     kind: 'data-key',
     renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+    isPerObject: true,
   },
   backup: 'async',
   isDeciding: false,

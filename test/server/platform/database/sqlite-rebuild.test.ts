@@ -1,0 +1,127 @@
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { type TestContext, test } from 'node:test';
+import { openDatabase } from '../../../../src/server/platform/database/sqlite/database.ts';
+import { newestSchema, pragma, schemaOf } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { PADDING_BYTES, PAGE_SIZE } from '../../../../src/server/platform/database/sqlite/padding.ts';
+import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
+import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
+import { temporaryFolder } from './temporary.ts';
+
+const DELETED = 'a deleted secret';
+
+/** Returns a store of 0.4.0 with a secret, the remains of another, and rows of objects. */
+async function oldStore(t: TestContext, objects = 100): Promise<string> {
+  const folder = await temporaryFolder();
+  t.after(folder.remove);
+  const path = join(folder.path, 'store.db');
+  fs.copyFileSync(join(import.meta.dirname, '../../../vectors/store/schema-14.db'), path);
+  fs.chmodSync(path, 0o600);
+  using db = new DatabaseSync(path);
+  db.exec(`
+    WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${objects})
+    INSERT INTO row SELECT 'object', 'bucket/' || i, i, randomblob(40), randomblob(33) FROM n;
+    INSERT INTO row VALUES ('material', 'kept', 1, randomblob(300), randomblob(33));
+    PRAGMA secure_delete = OFF;
+    INSERT INTO row VALUES ('material', 'gone', 1, CAST('${DELETED}' AS BLOB), x'00');
+    DELETE FROM row WHERE id = 'gone'`);
+  return path;
+}
+
+function read(path: string) {
+  using db = new DatabaseSync(path, { readOnly: true });
+  const rows = db.prepare(
+    "SELECT group_concat(concat_ws(' ', tbl, id, version, hex(content), hex(mac)) ORDER BY tbl, id) AS text FROM row",
+  );
+  return { schema: schemaOf(db), rows: rows.get()?.text };
+}
+
+const hasCopy = (path: string): boolean => fs.existsSync(`${path}.new`);
+
+test('an upgrade keeps every row, pads the secrets, erases deleted ones and reports its progress', async (t) => {
+  const path = await oldStore(t, 25_000);
+  const { rows } = read(path);
+  assert.ok(fs.readFileSync(path).includes(DELETED));
+  const reported: number[] = [];
+  const open = async () =>
+    (await openSqliteStore(path, { onRebuild: (each) => reported.push(each) })).close();
+  await open();
+  await open();
+  assert.deepEqual(reported, [0, 39, 79, 100]);
+  assert.deepEqual(fs.readdirSync(dirname(path)), ['store.db']);
+  assert.ok(!fs.readFileSync(path).includes(DELETED));
+  assert.deepEqual(read(path), { schema: newestSchema(), rows });
+  using db = new DatabaseSync(path);
+  const padded = db.prepare(
+    "SELECT tbl, length(padding) AS bytes FROM row WHERE padding != x'' ORDER BY tbl",
+  );
+  assert.deepEqual(
+    padded.all().map(({ tbl, bytes }) => [tbl, bytes]),
+    ['domain', 'material'].map((table) => [table, PADDING_BYTES]),
+  );
+});
+
+test('a kill during an upgrade leaves the old database, and the next start upgrades it', async (t) => {
+  const path = await oldStore(t, 15_000);
+  const before = read(path);
+  const child = join(import.meta.dirname, 'children/killed-rebuild.ts');
+  assert.equal(spawnSync(process.execPath, [child, path]).signal, 'SIGKILL');
+  assert.ok(hasCopy(path));
+  assert.deepEqual(read(path), before);
+  openDatabase(path).close();
+  assert.ok(!hasCopy(path));
+  assert.deepEqual(read(path), { ...before, schema: newestSchema() });
+});
+
+test('an upgrade includes the commits that a kill has left in the WAL', async (t) => {
+  const source = await oldStore(t);
+  const path = join(dirname(source), 'killed.db');
+  using db = new DatabaseSync(source);
+  db.exec("PRAGMA journal_mode = WAL; INSERT INTO row VALUES ('key', 'late', 1, x'01', x'02')");
+  for (const suffix of ['', '-wal']) fs.copyFileSync(source + suffix, path + suffix);
+  openDatabase(path).close();
+  assert.match(String(read(path).rows), /key late 1 01 02/);
+});
+
+test('an upgrade does not begin without space for the copy', async (t) => {
+  const path = await oldStore(t);
+  const before = fs.readFileSync(path);
+  const space = { ...fs.statfsSync(dirname(path)), bsize: 4096, bavail: 1024 };
+  using _disk = replaceBuiltin(fs, 'statfsSync', () => space);
+  assert.throws(() => openDatabase(path), { code: 'full', message: /needs 5 MiB.* has 4 MiB free/ });
+  assert.deepEqual(fs.readFileSync(path), before);
+});
+
+test('an upgrade that fails removes its copy', async (t) => {
+  const path = await oldStore(t);
+  const before = read(path);
+  using _rename = replaceBuiltin(fs, 'renameSync', failingWith('EIO'));
+  assert.throws(() => openDatabase(path), { code: 'EIO' });
+  assert.ok(!hasCopy(path));
+  assert.deepEqual(read(path), before);
+});
+
+test('a database is not replaced under a command that reads it', async (t) => {
+  const path = await oldStore(t);
+  using reader = new DatabaseSync(path);
+  reader.exec('PRAGMA journal_mode = WAL; SELECT * FROM meta');
+  await assert.rejects(openSqliteStore(path), { code: 'unavailable', message: /another process/ });
+  assert.equal(read(path).schema, 14);
+});
+
+for (const setting of ['page_size = 8192', 'auto_vacuum = FULL'])
+  test(`a database with ${setting}, in which padding would not work, is copied too`, async (t) => {
+    const path = await oldStore(t);
+    {
+      using db = openDatabase(path);
+      db.exec(`PRAGMA journal_mode = DELETE; PRAGMA ${setting}; VACUUM`);
+      assert.notDeepEqual([pragma(db, 'page_size'), pragma(db, 'auto_vacuum')], [PAGE_SIZE, 0]);
+    }
+    const before = read(path);
+    using db = openDatabase(path);
+    assert.deepEqual([pragma(db, 'page_size'), pragma(db, 'auto_vacuum')], [PAGE_SIZE, 0]);
+    assert.deepEqual(read(path), before);
+  });
