@@ -6,15 +6,16 @@
  * The first run fills a data folder in bench/.cache, and later runs use it again. If it is interrupted while
  * it stores objects, the next run resumes there. With the defaults the folder takes about 6 GB, and as much
  * again for the snapshot. The run fails if the front needs 512 MiB, a use of a key or a read of an object
- * takes 250 ms, or Encrypt costs 10 % more CPU time than on a new server.
+ * takes 250 ms, a change takes 500 ms, or Encrypt costs 10 % more CPU time than on a new server.
  */
-import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { constants, createPublicKey, hash, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { storePath } from '../src/base/files/data-files.ts';
 import { replaceFileDurably } from '../src/base/files/durable-file.ts';
 import { callOperator } from '../src/cli/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
@@ -40,11 +41,12 @@ const { values } = parseArgs({
 const calls = Number(values.calls);
 const objects = Number(values.objects);
 const keys = Number(values.keys);
-const LIMITS = { mib: 512, waitMs: 250, cpuRatio: 1.1 };
+const LIMITS = { mib: 512, waitMs: 250, changeMs: 500, cpuRatio: 1.1 };
 const CONNECTIONS = 64;
 const ROUNDS = 5;
+const ENCRYPTION = 'x-amz-server-side-encryption';
 const PROGRESS_EVERY = 50_000;
-const folder = benchPath('.cache', `aged-${calls}-${objects}-${keys}`);
+const folder = benchPath('.cache', `aged-sse-kms-${calls}-${objects}-${keys}`);
 const data = join(folder, 'data');
 const record = join(folder, 'filled.json');
 const agent = new Agent({ keepAlive: true });
@@ -61,8 +63,16 @@ const targetOf = (server: TestServer): Target => ({
   credentials: credentialsIn(server.data),
   agent,
 });
-const s3 = async (target: Target, method: string, path: string, body = Buffer.alloc(0)) =>
-  (await send(target, s3Message(method, path), body)).toArray();
+const s3 = async (target: Target, method: string, path: string) =>
+  (await send(target, s3Message(method, path))).toArray();
+/** Returns a name of about 90 characters. Uploads arrive in no order of their names, as those of many clients do. */
+const pathOf = (index: number): string =>
+  `/aged/exports/customer-${index % 997}/2026/${hash('sha256', String(index)).slice(0, 50)}/part.parquet`;
+/** Objects are under SSE-KMS without a bucket key, which gives the largest rows. */
+const put = async (target: Target, path: string, KeyId = '') => {
+  const headers = { [ENCRYPTION]: 'aws:kms', [`${ENCRYPTION}-aws-kms-key-id`]: KeyId };
+  return (await send(target, s3Message('PUT', path, headers), content)).toArray();
+};
 const createKey = async (target: Target, input: Input = {}) =>
   textIn(((await call(target, 'CreateKey', input)).KeyMetadata as Input).KeyId);
 const encrypt = (KeyId: string | undefined) => ({ KeyId, Plaintext: content.toString('base64') });
@@ -114,11 +124,11 @@ async function fill(): Promise<Filled> {
   if (earlier === undefined) await createOldFolder();
   return withServer(async (server) => {
     const target = targetOf(server);
-    const put = (index: number) => s3(target, 'PUT', `/aged/${index}`, content);
     let filled = earlier ?? (await addKeysAndBucket(target));
+    const [KeyId] = filled.keyIds;
     while (filled.objects < objects) {
       const end = Math.min(filled.objects + PROGRESS_EVERY, objects);
-      await repeatMany('Storing objects', filled.objects, end, put);
+      await repeatMany('Storing objects', filled.objects, end, (index) => put(target, pathOf(index), KeyId));
       filled = { ...filled, objects: end };
       await replaceFileDurably(record, JSON.stringify(filled), 0o600);
     }
@@ -153,8 +163,8 @@ async function measureStep<T>(
   ownDelay.enable();
   const [use, read, change, result] = await Promise.all([
     longestWait(() => call(target, 'Encrypt', encrypt(keyIds[randomInt(keys)]))),
-    longestWait(() => s3(target, 'GET', `/aged/${randomInt(objects)}`)),
-    longestWait(() => s3(target, 'PUT', '/aged/changed', content)),
+    longestWait(() => s3(target, 'GET', pathOf(randomInt(objects)))),
+    longestWait(() => put(target, '/aged/changed', keyIds[0])),
     step().finally(() => {
       isRunning = false;
     }),
@@ -164,7 +174,7 @@ async function measureStep<T>(
   const mib = peakMib(server.pid);
   report(
     `${name}: ${seconds.toFixed(1)} s, ${mib} MiB so far; longest waits: key ${use} ms, read ${read} ms, change ${change} ms`,
-    mib < LIMITS.mib && Math.max(use, read) < LIMITS.waitMs,
+    mib < LIMITS.mib && Math.max(use, read) < LIMITS.waitMs && change < LIMITS.changeMs,
   );
   const ownMs = Math.round(ownDelay.max / 1e6);
   if (ownMs > LIMITS.waitMs / 2) console.log(`  The benchmark itself stood still for ${ownMs} ms.`);
@@ -255,13 +265,15 @@ const began = performance.now();
 await withServer(async (server) => {
   const target = targetOf(server);
   console.log(`${calls} past calls, ${objects} objects, ${keys} keys`);
+  console.log(`database: ${Math.round(statSync(storePath(data)).size / 2 ** 20)} MiB`);
   console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${peakMib(server.pid)} MiB`);
   const measure = <T>(name: string, step: () => Promise<T>) => measureStep(server, keyIds, name, step);
   await measure('rotation of the domain key', rotateDomainKey);
   await measure('erasure of a key', () => eraseKey(target));
   const BackupId = await measure('snapshot', takeSnapshot);
   await measure('deletion of the snapshot', () => callOperator(data, 'DeleteBackup', { BackupId }));
-  await measure('custody question', () => askCustody(target, keyIds[0]));
+  await measure('custody question about the key of all objects', () => askCustody(target, keyIds[0]));
+  await measure('custody question about another key', () => askCustody(target, keyIds.at(-1)));
   await measure('checkpoint', () => callOperator(data, 'CreateCheckpoint', {}));
   await compareEncrypt(server, keyIds[0]);
 }).finally(() => agent.destroy());

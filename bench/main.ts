@@ -17,6 +17,7 @@ import { pkcs11, signing } from './groups/pkcs11.ts';
 import { policy } from './groups/policy.ts';
 import { rekey } from './groups/rekey.ts';
 import { s3 } from './groups/s3.ts';
+import { s3Tls } from './groups/s3-tls.ts';
 import { slowCalls } from './groups/slow-calls.ts';
 import { volumes } from './groups/volumes.ts';
 import { xks } from './groups/xks.ts';
@@ -39,6 +40,7 @@ const groups: readonly Group[] = [
   pkcs11,
   signing,
   s3,
+  s3Tls,
   rekey,
   volumes,
   policy,
@@ -104,9 +106,9 @@ const closeOnSignal = (...benches: readonly Workbench[]): void => {
 const compare = async (options: Options, commit: string): Promise<void> => {
   const now = new Workbench(options);
   // The other groups load code of the working tree into the benchmark's own processes.
-  const wanted = [kms, keyPairs, keyHost, s3].filter((group) => isWanted(group, now));
+  const wanted = [kms, keyPairs, keyHost, s3, s3Tls].filter((group) => isWanted(group, now));
   if (wanted.length === 0)
-    throw new UsageError('--against compares operations of kms, key-pairs, key-host and s3.');
+    throw new UsageError('--against compares operations of kms, key-pairs, key-host, s3 and s3-tls.');
   const checkout = await buildCommit(commit);
   const then = new Workbench(options, checkout);
   closeOnSignal(now, then);

@@ -80,6 +80,8 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
              100,000 keys with versions, beside plain files through node:http, the floor (the same plus AES-GCM, MD5
              and CRC-64), and SeaweedFS and MinIO (with and without SSE-S3) if the programs weed and minio are on the
              PATH (conda-forge: seaweedfs, minio-server)
+  s3-tls     PutObject and GetObject of 4 KiB and 8 MiB with TLS, as clients send them, beside plain files and MinIO with
+             SSE-S3, both with TLS too
   rekey      moving 100,000 versions of 4 KiB, or 512 of 1 MiB, to another key, beside CopyObject; the aim is 0.8
   volumes    fio over NBD with TLS and durable writes, beside nbdkit with its LUKS filter (Debian packages fio, nbdkit and
              qemu-utils); the aims are its speed, and 300 MiB of memory with 50 volumes
@@ -96,11 +98,12 @@ Compares Lockholm with its alternatives, which take turns on this machine. The g
   --rounds N         turns of each contender; medians are shown (default 3, at most 20)
   --connections N,N  connections, each with one request in flight (default 1,16,64; at most 512); large objects take one
   --operations A,B   of ${operationNames.join(', ')} (default all)
-  --sizes A,B        of ${sizeNames.join(', ')}: 64 B and 16 KiB for hsm, 4 KiB, 1 MiB, 256 MiB and 1 GiB for s3 (default all)
+  --sizes A,B        of ${sizeNames.join(', ')}: 64 B and 16 KiB for hsm, 4 KiB, 1 MiB, 256 MiB and 1 GiB for s3,
+                     4 KiB and 8 MiB for s3-tls (default all)
   --only A,B         groups, or contenders of them (default all; what they are compared with is always measured):
                      ${listed(choices).join('\n                     ')}
   --against COMMIT   alternates between the working tree and a commit, and prints the ratio of their requests per
-                     CPU-second with its quartiles, for the groups kms, key-pairs, key-host and s3, and that of the
+                     CPU-second with its quartiles, for the groups kms, key-pairs, key-host, s3 and s3-tls, and that of the
                      time that a clone takes to start. It changes the defaults to:
                      ${againstDefaults.join(' ')}
   --json             prints the JSON that is written to bench/results/ rather than the table

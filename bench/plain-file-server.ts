@@ -1,10 +1,11 @@
 /**
  * The yardstick for S3: a node:http server that only stores request bodies as files, and optionally syncs
- * them.
+ * them. With TLS_CERT and TLS_KEY, which name files, it speaks TLS.
  */
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createReadStream, createWriteStream, readFileSync } from 'node:fs';
 import { mkdir, stat } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
@@ -35,8 +36,12 @@ const answer = async (request: IncomingMessage, response: ServerResponse) => {
   }
 };
 
-const server = createServer((request, response) => {
+const listener = (request: IncomingMessage, response: ServerResponse) => {
   answer(request, response).catch(() => response.destroy());
-});
+};
+const { TLS_CERT, TLS_KEY = '' } = process.env;
+const server = TLS_CERT
+  ? createTlsServer({ cert: readFileSync(TLS_CERT), key: readFileSync(TLS_KEY) }, listener)
+  : createServer(listener);
 server.listen(Number(port), '127.0.0.1');
 process.on('SIGTERM', () => process.exit(0));

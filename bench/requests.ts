@@ -1,5 +1,6 @@
 /** Signed requests to KMS and S3, either sent directly or serialized as HTTP/1.1 for the load generator. */
 import { type Agent, request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
 import { Sha256 } from '@aws-crypto/sha256-js';
 import { SignatureV4 } from '@smithy/signature-v4';
 
@@ -11,6 +12,8 @@ export interface Credentials {
 export interface Target {
   readonly port: number;
   readonly credentials: Credentials;
+  /** If it is set, requests use TLS and trust this authority, in PEM. */
+  readonly ca?: string;
   /** Reuses connections; by default each request has its own. */
   readonly agent?: Agent;
 }
@@ -103,14 +106,9 @@ export const send = async (
 ): Promise<IncomingMessage> => {
   const headers = { ...(await sign(target, message)), 'content-length': piece.length * times };
   const { method, path } = message;
-  const request = httpRequest({
-    host: HOST,
-    port: target.port,
-    method,
-    path,
-    headers,
-    agent: target.agent ?? false,
-  });
+  const { port, ca, agent = false } = target;
+  const options = { host: HOST, port, method, path, headers, agent };
+  const request = ca === undefined ? httpRequest(options) : httpsRequest({ ...options, ca });
   const answered = new Promise<IncomingMessage>((resolve, reject) => {
     request.on('response', resolve).on('error', reject);
   });

@@ -2,6 +2,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { get as httpGet } from 'node:http';
+import { get as httpsGet } from 'node:https';
 import { type AddressInfo, createServer } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -42,19 +44,27 @@ const dataFolder = (name: string): string => {
   return mkdtempSync(benchPath('.cache', `${name}-data-`));
 };
 
-const isReady = async (url: string): Promise<boolean> => {
+const isReady = async ({ ca, readyPath: path }: Contender, port: number): Promise<boolean> => {
+  const options = { host: '127.0.0.1', port, path, agent: false, signal: AbortSignal.timeout(1000) };
+  const request = ca === undefined ? httpGet(options) : httpsGet({ ...options, ca });
+  // The timeout can also end the request after its response has begun.
+  request.on('error', () => undefined);
   try {
-    const answer = await fetch(url, { signal: AbortSignal.timeout(1000) });
-    await answer.arrayBuffer();
-    return answer.status < 500;
+    const [answer] = await once(request, 'response');
+    await answer.toArray();
+    return answer.statusCode < 500;
   } catch {
     return false;
   }
 };
 
-const waitUntilReady = async (child: ChildProcess, url: string, log: string): Promise<void> => {
+const waitUntilReady = async (
+  child: ChildProcess,
+  ask: () => Promise<boolean>,
+  log: string,
+): Promise<void> => {
   const deadline = performance.now() + START_TIMEOUT_MS;
-  while (!(await isReady(url))) {
+  while (!(await ask())) {
     const ended = child.exitCode !== null || child.signalCode !== null || child.pid === undefined;
     if (ended || performance.now() > deadline) {
       throw new Error(
@@ -93,7 +103,7 @@ export const startServer = async (contender: Contender, checkout: string): Promi
     if (statSync(log).size > KEPT_LOG_BYTES) rmSync(log);
   };
   try {
-    await waitUntilReady(child, `http://127.0.0.1:${port}${contender.readyPath}`, log);
+    await waitUntilReady(child, () => isReady(contender, port), log);
   } catch (error) {
     await stop();
     throw error;

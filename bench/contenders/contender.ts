@@ -18,6 +18,8 @@ export interface Contender {
    * the source of the Lockholm to measure.
    */
   command(port: number, folder: string, checkout: string): Command;
+  /** If it is set, the server speaks TLS with this self-signed certificate, in PEM. */
+  readonly ca?: string;
   /** A path that responds with a status below 500 once the server is ready. */
   readonly readyPath: string;
   /** Returns the credentials to sign with. Undefined for a server that does not speak the APIs of AWS. */

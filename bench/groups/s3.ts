@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../src/base/ids.ts';
 import { runToEnd } from '../child.ts';
 import type { Contender } from '../contenders/contender.ts';
-import { credentialsIn, lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
+import { lockholm, lockholmWithBackup } from '../contenders/lockholm.ts';
 import { minio, minioWithSseS3 } from '../contenders/minio.ts';
 import { floor, plainFiles, plainSynced } from '../contenders/plain-files.ts';
 import { seaweedFs } from '../contenders/seaweedfs.ts';
@@ -19,7 +19,7 @@ const SYNCED = plainSynced.name;
 const SSE_S3 = 'sse-s3';
 const SSE_KMS = 'sse-kms';
 const ENCRYPTION = 'x-amz-server-side-encryption';
-const SSE_S3_HEADERS = { [ENCRYPTION]: 'AES256' };
+export const SSE_S3_HEADERS = { [ENCRYPTION]: 'AES256' };
 
 /** A bucket on one of the servers, with the headers that select the encryption of its objects. */
 export interface Bucket {
@@ -30,7 +30,7 @@ export interface Bucket {
   readonly isS3: boolean;
 }
 
-interface Size {
+export interface Size {
   readonly name: SizeName;
   readonly pieceBytes: number;
   readonly pieces: number;
@@ -65,7 +65,8 @@ interface Work {
  * reads share its unwrapping. Real objects are mostly written at different times. So each object that is read
  * has a bucket of its own there, and therefore its own data key.
  */
-const sharesDataKeys = ({ name }: Bucket): boolean => name === SSE_S3 || name === lockholmWithBackup.name;
+const sharesDataKeys = ({ name }: Bucket): boolean =>
+  name.startsWith(SSE_S3) || name === lockholmWithBackup.name;
 
 const bucketPathOf = (bucket: Bucket, method: Method, index: number): string =>
   method === 'GET' && index > 0 && sharesDataKeys(bucket) ? `/${bucket.name}-${index}` : `/${bucket.name}`;
@@ -131,7 +132,8 @@ const subjectOf = (bucket: Bucket, work: Work, size: Size, connections: number):
     await runToEnd('sync', []);
     const paths = work.inParts ? await partPaths(bucket) : pathsOf(bucket, size, work.method);
     const requests = await Promise.all(paths.map((path) => requestOf(bucket, work, size, path)));
-    const plan = { ...spanOf(seconds), host: '127.0.0.1', port: target.port, connections, requests };
+    const { port, ca } = target;
+    const plan = { ...spanOf(seconds), host: '127.0.0.1', port, ...(ca && { ca }), connections, requests };
     return measureTurn('load.ts', plan, { server: pid });
   },
 });
@@ -148,7 +150,8 @@ const connectionsFor = ({ inParts }: Work, { pieces }: Size, asked: readonly num
   return pieces === 1 ? asked : [1];
 };
 
-const trialsOf = (buckets: readonly Bucket[], size: Size, { options }: Workbench): Trial[] =>
+/** Returns the trials of all chosen operations on objects of one size. */
+export const trialsOf = (buckets: readonly Bucket[], size: Size, { options }: Workbench): Trial[] =>
   operations
     .filter(({ operation, sizes: own }) => options.operations.includes(operation) && own.includes(size.name))
     .flatMap((work) =>
@@ -169,16 +172,28 @@ const others: readonly Contender[] = [lockholmWithBackup, seaweedFs, minio, mini
 /** How long to retry the first upload. Some servers respond before they can store anything. */
 const START_MS = 20_000;
 
-const otherBucket = async (contender: Contender, bench: Workbench): Promise<Bucket | undefined> =>
+const startTarget = async (contender: Contender, bench: Workbench) => {
+  const { port, pid, folder } = await bench.start(contender);
+  const { ca, credentials } = contender;
+  return {
+    pid,
+    target: { port, credentials: assertDefined(credentials, 'credentials')(folder), ...(ca && { ca }) },
+  };
+};
+
+/** Starts another S3 server. Returns undefined if it is not installed. */
+export const otherBucket = async (
+  contender: Contender,
+  bench: Workbench,
+  headers: Bucket['headers'] = {},
+): Promise<Bucket | undefined> =>
   bench.attempt(contender.name, async () => {
-    const { port, pid, folder } = await bench.start(contender);
-    const target = { port, credentials: assertDefined(contender.credentials, 'credentials')(folder) };
+    const { pid, target } = await startTarget(contender, bench);
     const deadline = Date.now() + START_MS;
     for (;;)
       try {
         (await send(target, s3Message('PUT', '/probe'))).resume();
         (await send(target, s3Message('PUT', '/probe/key'), Buffer.from('x'))).resume();
-        const headers = contender === minioWithSseS3 ? SSE_S3_HEADERS : {};
         return { name: contender.name, pid, target, headers, isS3: true };
       } catch (error) {
         if (Date.now() > deadline) throw error;
@@ -186,24 +201,32 @@ const otherBucket = async (contender: Contender, bench: Workbench): Promise<Buck
       }
   });
 
-const plainBucket = async (contender: Contender, bench: Workbench): Promise<Bucket> => {
-  const { port, pid } = await bench.start(contender);
-  const credentials = { accessKeyId: 'none', secretAccessKey: 'none' };
-  return { name: contender.name, pid, target: { port, credentials }, headers: {}, isS3: false };
-};
+/** Starts a server of plain files. */
+export const plainBucket = async (contender: Contender, bench: Workbench): Promise<Bucket> => ({
+  name: contender.name,
+  ...(await startTarget(contender, bench)),
+  headers: {},
+  isS3: false,
+});
 
-const lockholmBuckets = async (bench: Workbench): Promise<readonly Bucket[]> => {
-  const { port, pid, folder } = await bench.start(lockholm);
-  const target = { port, credentials: credentialsIn(folder) };
+/** Starts Lockholm, and returns those of its buckets for SSE-S3 and SSE-KMS that were chosen. */
+export const lockholmBuckets = async (
+  contender: Contender,
+  [sseS3, sseKms]: readonly [string, string],
+  bench: Workbench,
+): Promise<readonly Bucket[]> => {
+  if (!bench.wants(sseS3) && !bench.wants(sseKms)) return [];
+  const { pid, target } = await startTarget(contender, bench);
   const underKey = { [ENCRYPTION]: 'aws:kms', [`${ENCRYPTION}-aws-kms-key-id`]: await makeKey(target) };
   const buckets = [
-    { name: SSE_S3, pid, target, headers: SSE_S3_HEADERS, isS3: true },
-    { name: SSE_KMS, pid, target, headers: underKey, isS3: true },
+    { name: sseS3, pid, target, headers: SSE_S3_HEADERS, isS3: true },
+    { name: sseKms, pid, target, headers: underKey, isS3: true },
   ];
   return buckets.filter(({ name }) => bench.wants(name));
 };
 
-const make = async (bucket: Bucket, wanted: readonly Size[]): Promise<void> => {
+/** Creates the buckets and objects that the trials read. */
+export const make = async (bucket: Bucket, wanted: readonly Size[]): Promise<void> => {
   logProgress(`${bucket.name}: storing objects`);
   const length = Math.max(1, ...wanted.map(({ objects }) => objects));
   for (const path of new Set(Array.from({ length }, (_, index) => bucketPathOf(bucket, 'GET', index))))
@@ -226,9 +249,9 @@ export const s3: Group = {
     const buckets = [await plainBucket(plainFiles, bench)];
     for (const contender of [plainSynced, floor].filter(({ name }) => bench.wants(name)))
       buckets.push(await plainBucket(contender, bench));
-    if (bench.wants(SSE_S3) || bench.wants(SSE_KMS)) buckets.push(...(await lockholmBuckets(bench)));
+    buckets.push(...(await lockholmBuckets(lockholm, [SSE_S3, SSE_KMS], bench)));
     for (const contender of others.filter(({ name }) => bench.wants(name))) {
-      const bucket = await otherBucket(contender, bench);
+      const bucket = await otherBucket(contender, bench, contender === minioWithSseS3 ? SSE_S3_HEADERS : {});
       if (bucket !== undefined) buckets.push(bucket);
     }
     for (const bucket of buckets) await make(bucket, wanted);
