@@ -459,8 +459,8 @@ groups:
           severity: warning
         annotations:
           summary: Deleted secrets may still be in the files of the database.
-          description: Stop other programs that read the database, and check that the disk has space for two copies of it. The
-            server retries automatically.
+          description: Stop other programs that read the database, and check that its disk has free space. The server retries
+            automatically.
       - alert: LockholmJobFailing
         expr: lockholm_problem{kind="JobFailing"} == 1
         for: 15m

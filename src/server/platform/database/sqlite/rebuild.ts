@@ -16,8 +16,6 @@ import { migrate, pragma, schemaOf } from './migrate.ts';
 import { PADDED_TABLES } from './padded-tables.ts';
 import { PADDING_BYTES, PAGE_SIZE, paddingOf } from './padding.ts';
 
-/** The first schema in which `row` is an ordinary table, with padding. */
-const PADDED_SCHEMA = 15;
 const ROWS_AT_ONCE = 10_000;
 const MIB = 1024 * 1024;
 /** The rest of the start needs this much. */
@@ -32,9 +30,9 @@ const copyPathOf = (path: string): string => `${realpathSync(path)}.new`;
 export const removeUnfinishedCopy = (path: string): void => rmSync(copyPathOf(path), { force: true });
 
 export function needsRebuild(db: DatabaseSync): boolean {
-  const schema = schemaOf(db);
-  if (schema === 0) return false;
-  return schema < PADDED_SCHEMA || pragma(db, 'page_size') !== PAGE_SIZE || pragma(db, 'auto_vacuum') !== 0;
+  if (schemaOf(db) === 0) return false;
+  const padding = db.prepare("SELECT 1 FROM pragma_table_info('row') WHERE name = 'padding'").get();
+  return padding === undefined || pragma(db, 'page_size') !== PAGE_SIZE || pragma(db, 'auto_vacuum') !== 0;
 }
 
 /**
