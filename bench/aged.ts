@@ -65,7 +65,7 @@ const targetOf = (server: TestServer): Target => ({
 });
 const s3 = async (target: Target, method: string, path: string) =>
   (await send(target, s3Message(method, path))).toArray();
-/** Returns a name of about 90 characters. Uploads arrive in no order of their names, as those of many clients do. */
+/** Returns a name of about 90 characters. Consecutive indexes give names that are far apart. */
 const pathOf = (index: number): string =>
   `/aged/exports/customer-${index % 997}/2026/${hash('sha256', String(index)).slice(0, 50)}/part.parquet`;
 /** Objects are under SSE-KMS without a bucket key, which gives the largest rows. */

@@ -1,4 +1,4 @@
-/** Gives a contender a certificate for 127.0.0.1. All have the same one, so that their handshakes cost alike. */
+/** Gives a contender a certificate for 127.0.0.1. All get the same, so that handshakes cost alike. */
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** Measures what clients really send: TLS, and the 8 MiB into which the AWS CLI and boto3 split large files. */
+/** Measures what clients send: TLS, and the 8 MiB into which the AWS CLI and boto3 split large files. */
 import { lockholm } from '../contenders/lockholm.ts';
 import { minioWithSseS3 } from '../contenders/minio.ts';
 import { plainFiles } from '../contenders/plain-files.ts';

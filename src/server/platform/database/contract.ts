@@ -202,9 +202,8 @@ export interface Store {
   /** Returns the position of the last commit. */
   position(): Promise<string>;
   /**
-   * Makes deleted secrets unrecoverable from the store's files, except those of objects (`isErasedRoutinely`
-   * in table.ts). Tenants can cause this, so its cost MUST NOT grow with the store. Returns `pending` if it
-   * needs a rotation of the domain key as well.
+   * Makes deleted secrets, except those of objects, unrecoverable from the store's files. Its cost MUST NOT
+   * grow with the store. Returns `pending` if it needs a rotation of the domain key as well.
    */
   erase(): Promise<'erased' | 'pending'>;
   /** Like `erase`, for the deleted rows of all tables. It may rewrite the store, while commits wait. */

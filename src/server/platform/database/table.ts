@@ -81,16 +81,9 @@ export interface TableSecret {
    * its owner does. `notNeeded` says why an earlier copy gains nothing from it.
    */
   readonly renewal: 'by-server' | { readonly byOwner: string } | { readonly notNeeded: string };
-  /**
-   * Set it if the table has a row for each object. A routine erasure needs 4 KiB in each row, so it leaves
-   * such a table to `lockholm admin storage erase`.
-   */
+  /** Set it for rows of objects. `Store.erase` needs 4 KiB in each row, so it leaves them to `eraseAll`. */
   readonly isPerObject?: true;
 }
-
-/** Whether `Store.erase` makes the deleted rows of a table unrecoverable. */
-export const isErasedRoutinely = ({ secret, token }: TableDefinition<object>): boolean =>
-  token !== 'none' || (secret !== 'none' && !secret.isPerObject);
 
 /** The renewal that follows one rotation of the seal. */
 export interface Renewal {

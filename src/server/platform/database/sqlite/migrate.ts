@@ -37,7 +37,6 @@ function migrations(): readonly Migration[] {
 /** Returns the number of the schema that this release writes, in either store. */
 export const newestSchema = (): number => FIRST_SCHEMA - 1 + migrations().length;
 
-/** Returns the value of a numeric PRAGMA. */
 export const pragma = (db: DatabaseSync, name: string): number =>
   Number(Object.values(db.prepare(`PRAGMA ${name}`).get() ?? {})[0]);
 

@@ -100,7 +100,7 @@ function writeCopy(original: string, copy: string, report: RebuildProgress): voi
   migrate(db);
 }
 
-/** Copies in the order of the ids, which fills the pages of the index, and keeps a listing's rows together. */
+/** Copies in the order of the ids, which fills the index's pages and keeps a listing's rows together. */
 function copyRows(db: DatabaseSync, report: RebuildProgress): void {
   db.function('padding_of', { deterministic: true }, (table) => paddingOf(String(table)));
   const total = Number(db.prepare('SELECT count(*) AS n FROM old.row').get()?.n);

@@ -170,7 +170,7 @@ export class Service {
     void this.#longRequests.run(() => this.#emptyWal()).catch((error: unknown) => this.#diagnose(error));
   }
 
-  /** Empties the WAL in short steps (checkpoint.ts). Returns false if a reader of another process prevents it. */
+  /** Empties the WAL in short steps (checkpoint.ts). Returns false if another process prevents it. */
   async #emptyWal(): Promise<boolean> {
     try {
       for (let blocked = 0; blocked < MAX_BLOCKED_STEPS; await sleep(STEP_PAUSE_MS)) {
@@ -189,7 +189,7 @@ export class Service {
     }
   }
 
-  /** Writes continue meanwhile. They wait only if they outrun the copy, because the WAL would grow for ever. */
+  /** Writes wait only if they outrun the copy, because the WAL would then grow for ever. */
   async #copyWal(): Promise<'shorter' | 'blocked'> {
     const before = countPendingPages(this.#db);
     const copy = () => checkpoint(this.#path);
