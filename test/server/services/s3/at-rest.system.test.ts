@@ -104,7 +104,7 @@ describe('a stored object', () => {
 });
 
 test(
-  'remnants of a deleted object leave the database when the domain key is rotated',
+  'remnants of a deleted object leave the database with `admin storage erase`',
   needsOneServer('searches the file of SQLite'),
   async () => {
     const generations = () => {
@@ -119,7 +119,7 @@ test(
     const own = generations().difference(before);
     assert.equal(own.size, 1);
     assert.equal((await s3('DELETE', '/bucket/deleted')).status, 204);
-    const { code, stderr } = await lockholm(['admin', 'domain', 'rotate', '--wait', '--data', server.data]);
+    const { code, stderr } = await lockholm(['admin', 'storage', 'erase', '--data', server.data]);
     assert.equal(code, 0, stderr);
     const left = generations();
     assert.ok(left.size > 0 && left.isDisjointFrom(own));
