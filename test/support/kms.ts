@@ -22,7 +22,7 @@ import type { Store } from '../../src/server/platform/database/contract.ts';
 import { engineAuthenticator } from '../../src/server/platform/database/engine-authenticator.ts';
 import { parsePostgresUrl } from '../../src/server/platform/database/postgres/address.ts';
 import { openRows } from '../../src/server/platform/database/rows.ts';
-import type { Rows } from '../../src/server/platform/database/rows-contract.ts';
+import type { FrontRows } from '../../src/server/platform/database/rows-contract.ts';
 import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { jobsDueAt } from '../../src/server/platform/jobs/due-jobs.ts';
@@ -68,7 +68,8 @@ export interface TestKms {
   readonly kms: Kms;
   readonly stores: StoreParts;
   readonly engine: Engine;
-  readonly rows: Rows;
+  readonly store: Store;
+  readonly rows: FrontRows;
   readonly folder: string;
   readonly clock: { time: number; now(): number };
   /** Messages that the pipeline logged, from level error on. */
@@ -169,7 +170,7 @@ export async function startKms({
     return { store, rows, keyStores, kms, pipeline, bound };
   };
   const nodes = await Array.fromAsync(await openStores(folder), startNode);
-  const { rows, keyStores, kms } = assertDefined(nodes[0], 'node');
+  const { store, rows, keyStores, kms } = assertDefined(nodes[0], 'node');
 
   let calls = 0;
   const call: TestKms['call'] = async (operation, input = {}, options = {}) => {
@@ -209,6 +210,7 @@ export async function startKms({
     kms,
     stores: keyStores.stores,
     engine,
+    store,
     rows,
     guard,
     folder,

@@ -24,6 +24,10 @@ const soaks: NamedPrograms = {
     about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as npm test',
     defaults: { FUZZ_SEED: String(Math.floor(Date.now() / 1000)), LOCKHOLM_FUZZ: '100' },
   },
+  names: {
+    file: 'test/server/many-names.ts',
+    about: 'sweeps and prunes 17 million simulated files in under 512 MiB: [MILLIONS]',
+  },
   year: {
     file: 'test/system/year/soak.ts',
     about: 'lives through 400 days with tenants and disasters: [--seed N] [--days N] [--nodes]',

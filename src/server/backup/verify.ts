@@ -3,6 +3,8 @@
  * MACs.
  */
 
+import { PARTITIONS, SpillFile } from '../../base/files/spill-file.ts';
+import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
 import { CAPTURES_FOLDER } from '../../keys/volume-host/layout.ts';
 import { collectDamage, damagedFile, ignoreDamage, missingFile } from './errors.ts';
 import type { Archive } from './repository/archive.ts';
@@ -59,18 +61,23 @@ export function withProgress(repository: Repository, progress?: (bytes: number) 
 export async function verifyRepository(repository: Repository, from = 1): Promise<VerifyResult> {
   for (;;) {
     const first = await firstRetained(repository);
-    const checking = new Verification(repository).run(Math.max(first, from));
+    await using verification = new Verification(repository);
+    const checking = verification.run(Math.max(first, from));
     await Promise.allSettled([checking]);
     if (first === (await firstRetained(repository))) return checking;
   }
 }
 
-class Verification {
+/** This many copies are checked as they are found. The names of further ones wait in a temporary file. */
+const MAX_CHECKED = 100_000;
+
+class Verification implements AsyncDisposable {
   readonly #repository: Repository;
   readonly #damage: string[] = [];
   readonly #notices: string[] = [];
   readonly #collect = collectDamage(this.#damage);
   readonly #checked = new Set<string>();
+  #unchecked: SpillFile | undefined;
   /** The content that the last snapshot and the points after it report as lost. */
   #lost: string[] = [];
   #hasCaptures = false;
@@ -102,6 +109,9 @@ class Verification {
       from ??= point?.summary.time;
       if (point) await this.#verifyPoint(point, first, head?.pending ?? []);
     }
+    for (let partition = 0; partition < PARTITIONS; partition++)
+      for (const name of (await this.#unchecked?.read(partition)) ?? [])
+        await readCopy(repository, name).catch(this.#collect);
     if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
     if (this.#thinned > first)
@@ -117,6 +127,10 @@ class Verification {
       losses,
       notices: this.#notices,
     };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#unchecked?.[Symbol.asyncDispose]();
   }
 
   async #verifyPoint(point: Archive<Point>, first: number, pending: readonly string[]): Promise<void> {
@@ -168,6 +182,11 @@ class Verification {
 
   async #checkCopy(name: string): Promise<void> {
     if (this.#checked.has(name)) return;
+    if (this.#checked.size >= MAX_CHECKED) {
+      this.#unchecked ??= new SpillFile(findTemporaryFolder());
+      this.#unchecked.add(name);
+      return this.#unchecked.flushIfFull();
+    }
     this.#checked.add(name);
     await readCopy(this.#repository, name).catch(this.#collect);
   }

@@ -16,7 +16,6 @@ import { withDefinitions } from '../operator/subsystems.ts';
 import { startOrders } from '../orders/index.ts';
 import type { RetentionRules } from '../platform/audit/retention.ts';
 import { createEraser } from '../platform/database/eraser.ts';
-import { countIfNew } from '../platform/database/recount.ts';
 import { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
 import { ServiceHost } from '../platform/service/host.ts';
@@ -28,6 +27,7 @@ import { cloudHsmService } from '../services/cloudhsm/index.ts';
 import { ec2Service } from '../services/ec2/index.ts';
 import { services } from '../services/index.ts';
 import { kmsService } from '../services/kms/index.ts';
+import { startCounting } from './counting.ts';
 import { useHosts } from './hosts.ts';
 import { openPipeline } from './pipeline.ts';
 import type { Base, Hosts, JoinedFront, ServingFront } from './stages.ts';
@@ -43,8 +43,7 @@ export async function startServices(
   using activation = new Activation({ ...front, suspension });
   const base = await openBase(front, suspension, useHosts(front, hsmHost, localVolumes));
   const host = await startHost(base, activation);
-  // A disk that is full must not stop the start, and the next one counts again.
-  await countIfNew(front).catch((error: unknown) => log.warn('the ledger could not be counted', { error }));
+  await startCounting(front);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   const { attachments } = await host.use(ec2Service);
   const backup = await bindBackup({ ...base, isNode: membership.isNode, host, clusters, attachments });

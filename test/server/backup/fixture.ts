@@ -104,7 +104,7 @@ export async function setUp(t: TestContext) {
           step(() => writeCopy(folder, name, path, () => undefined)),
         ...faults,
       });
-      const pruner = new Pruner(access, async () => new Set());
+      const pruner = new Pruner(access, async () => new Set(), data);
       const ignore = async () => undefined;
       const writer = new PointWriter({
         ...(await readHead(folder, source)),

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
@@ -295,7 +296,11 @@ async function beforePruning() {
   await writer.write(true);
   await writer.copied();
   const kept = (await listSnapshots(repository, source)).at(-1) ?? assert.fail();
-  return { ...server, kept, prune: () => new Pruner(repository, async () => new Set()).prune(kept, writer) };
+  return {
+    ...server,
+    kept,
+    prune: () => new Pruner(repository, async () => new Set(), tmpdir()).prune(kept, writer),
+  };
 }
 
 test('nothing is pruned if the snapshot to keep is damaged', async () => {

@@ -5,6 +5,8 @@ import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
 import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
+import { recount } from '../../../src/server/platform/database/recount.ts';
+import { bucketTable, objectTable } from '../../../src/server/services/s3/index.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { importing } from '../services/kms/importing.ts';
@@ -24,9 +26,11 @@ async function storeObject(more: object): Promise<void> {
   });
   await overwriteRow(kms.rows, 'object', 'old/a', {
     generation: '',
+    modified: kms.clock.time,
     wrap: { by: 'kms', keyArn, materialId },
     ...more,
   });
+  await recount({ ...kms, tables: { allTables: [bucketTable, objectTable] } });
 }
 
 test('an answer warns that the log cannot be confirmed', async () => {

@@ -8,9 +8,11 @@ import { contentsOf } from '../../../src/server/custody/collect/objects.ts';
 import { theftReport } from '../../../src/server/custody/theft/report.ts';
 import { reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { RENEWAL_ROW } from '../../../src/server/platform/database/pending-renewal.ts';
+import { recount } from '../../../src/server/platform/database/recount.ts';
 import { endStolenSeal } from '../../../src/server/seal/stolen.ts';
 import { findOutsideRights } from '../../../src/server/services/lockholm/index.ts';
-import { newUploadId } from '../../../src/server/services/s3/model/multipart/uploads.ts';
+import { bucketTable } from '../../../src/server/services/s3/index.ts';
+import { newUploadId } from '../../../src/server/services/s3/model/multipart/upload-ids.ts';
 import { policyOf } from '../../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { deleteRow, overwriteRow } from '../../support/rows.ts';
@@ -77,6 +79,8 @@ test('an upload from before the account was secured is listed, and its object co
   await overwriteRow(rows, 'bucket', 'files', bucket);
   await overwriteRow(rows, 'bucket-by-account', `${ACCOUNT}/files`, {});
   await secure();
+  assert.ok((await listed()).includes('s3://files'), 'a bucket that is not counted yet is listed');
+  await recount({ ...kms, tables: { allTables: [bucketTable] } });
   for (const [times, isListed] of [
     [{ created }, true],
     [{ created, rekeyed: created }, true],

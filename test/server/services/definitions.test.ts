@@ -151,7 +151,7 @@ test('tables have distinct names, and backups exclude those that say so', () => 
     [
       ...['shared-settings', 'node', 'leader', 'ledger-count', 'console-key', 'ended-seal'],
       ...['backup-progress', 'unsaved-key', 'journal-segment'],
-      ...['import-key', 'unused-content', 'content-claim', 'snapshot-block'],
+      ...['import-key', 'unused-content', 'content-claim', 'lifecycle-run', 'snapshot-block'],
     ],
   );
 });

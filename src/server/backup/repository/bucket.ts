@@ -31,8 +31,19 @@ const MAX_LISTED = 2_000_000;
 /** This object occupies the reserve. Content is copied only while it exists (reserve.ts). */
 const RESERVE_KEY = 'probe/reserve';
 const RESERVE_BYTES = 8 * 1024 * 1024;
-/** Copies are listed in groups, by their encrypted names. */
-const GROUPS = Array.from({ length: 16 }, (_, i) => `files/0${i.toString(16)}`);
+/**
+ * Copies are listed in groups, by the first six bits of their encrypted names. The map has the start of each
+ * group's keys.
+ */
+const GROUPS = new Map(
+  Array.from({ length: 64 }, (_, bits) => {
+    const first = Buffer.of(bits << 2);
+    return [
+      `files/${first.toString('hex')}`,
+      `0${first.toString('hex')[0]}/${first.toString('base64url')[0]}`,
+    ];
+  }),
+);
 
 /**
  * Returns the generation of the seal that a copy is encrypted for, or NaN if the key is not that of a copy.
@@ -49,9 +60,9 @@ export async function initBucketRepository(client: BucketClient, id: string): Pr
 }
 
 /** Returns the keys in a folder of the bucket, in order. */
-export async function listKeys(client: BucketClient, folder: string): Promise<string[]> {
+export async function listKeys(client: BucketClient, folder: string, start = ''): Promise<string[]> {
   const keys: string[] = [];
-  for await (const { key } of client.list(`${folder}/`))
+  for await (const { key } of client.list(`${folder}/${start}`))
     if (keys.push(key) > MAX_LISTED)
       throw new BackupError('unavailable', `${client.url}/${folder} has too many objects`);
   return keys.sort();
@@ -197,9 +208,9 @@ export function bucketRepository(
   const repository: WritableRepository = {
     async list(folder) {
       if (folder === 'partial') return [...uploads.keys()].sort();
-      if (folder === 'files') return GROUPS;
-      if (!GROUPS.includes(folder)) return listKeys(client, folder);
-      const keys = await listKeys(client, folder.replace('files', copies));
+      if (folder === 'files') return [...GROUPS.keys()];
+      if (!GROUPS.has(folder)) return listKeys(client, folder);
+      const keys = await listKeys(client, copies, GROUPS.get(folder));
       const decrypt = (key: string) =>
         cipher.decryptName(Buffer.from(key.split('/').at(-1) ?? '', 'base64url'));
       return keys.flatMap((key) => decrypt(key) ?? []).sort();

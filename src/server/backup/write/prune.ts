@@ -26,6 +26,7 @@ import { baseOfCopy } from '../volumes/capture.ts';
 import { isOfEarlierSeal, openAuthentic } from './authentic.ts';
 import type { PointWriter } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
+import { unusedCopies } from './unused-copies.ts';
 
 const UNUSED_AT_ONCE = 10_000;
 
@@ -103,12 +104,14 @@ export class Pruner {
   readonly #intact = new Set<string>();
   #used: Set<number> | undefined;
   readonly #listBases: () => Promise<ReadonlySet<string>>;
+  readonly #scratch: string;
 
   /**
    * `listBases` returns the ids of the server's current captures. The differential captures based on them are
-   * kept.
+   * kept. `scratch` is the folder for temporary files.
    */
-  constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>) {
+  constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>, scratch: string) {
+    this.#scratch = scratch;
     this.#listBases = listBases;
     this.repository = {
       ...repository,
@@ -165,31 +168,38 @@ export class Pruner {
       if (head[0] === 'file') await findCopy(repository, copyName(head[1]));
   }
 
+  /** `recent` has the fingerprints of the copies that the writer has used since its last index. */
   async #removeUnused(
-    used: Set<number>,
+    recent: ReadonlySet<number>,
     keptIndex: string,
     writer: Pick<PointWriter, 'head'>,
   ): Promise<void> {
     const { repository } = this;
-    const snapshots = await listNumbered(repository, 'snapshots');
-    const indexes = await listNumbered(repository, 'content');
-    // A disk that is briefly unmounted lists nothing, which must not make every copy look unused.
-    if (snapshots.length === 0 || !indexes.includes(keptIndex)) throw missingFile(keptIndex);
-    for (const name of snapshots)
-      for (const path of (await openArchive<Point>(repository, name)).summary.segments)
-        used.add(fingerprintOf(copyName(path)));
-    for (const name of indexes)
-      for await (const [head] of readRecords(repository, await openArchive(repository, name)))
-        if (head[0] === 'file') used.add(fingerprintOf(copyName(head[1])));
-    const bases = await this.#listBases();
-    const isUsed = (name: string): boolean =>
-      used.has(fingerprintOf(withoutAlias(name))) || bases.has(baseOfCopy(name) ?? '');
-    const checks = { requireSoleWriter: () => requireSoleWriter(repository, writer), isNeeded: isUsed };
+    let bases: ReadonlySet<string> | undefined;
+    const isNeeded = (name: string): boolean =>
+      recent.has(fingerprintOf(withoutAlias(name))) || bases?.has(baseOfCopy(name) ?? '') === true;
+    const checks = { requireSoleWriter: () => requireSoleWriter(repository, writer), isNeeded };
     const unused: string[] = [];
-    for await (const name of listCopies(repository))
-      if (!isUsed(name) && unused.push(name) === UNUSED_AT_ONCE)
+    const named = namedCopies(repository, keptIndex);
+    for await (const name of unusedCopies(listCopies(repository), named, this.#scratch)) {
+      bases ??= await this.#listBases();
+      if (!isNeeded(name) && unused.push(name) === UNUSED_AT_ONCE)
         await repository.removeCopies(unused.splice(0), checks);
+    }
     await repository.removeCopies(unused, checks);
     await repository.removeEarlierCopies();
   }
+}
+
+/** Yields the name of each copy that a snapshot or a content index needs, many of them repeatedly. */
+async function* namedCopies(repository: Repository, keptIndex: string): AsyncGenerator<string> {
+  const snapshots = await listNumbered(repository, 'snapshots');
+  const indexes = await listNumbered(repository, 'content');
+  // A disk that is briefly unmounted lists nothing, which must not make every copy look unused.
+  if (snapshots.length === 0 || !indexes.includes(keptIndex)) throw missingFile(keptIndex);
+  for (const name of snapshots)
+    yield* (await openArchive<Point>(repository, name)).summary.segments.map(copyName);
+  for (const name of indexes)
+    for await (const [head] of readRecords(repository, await openArchive(repository, name)))
+      if (head[0] === 'file') yield copyName(head[1]);
 }

@@ -230,7 +230,7 @@ export async function openSession(
   failed: (error: unknown) => void,
 ): Promise<BackupSession> {
   const { source, days, guard } = parts;
-  const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
+  const pruner = prunerOf(access, source);
   const { repository } = pruner;
   const { id, head } = await readOwnHead(repository, parts);
   await repository.removeUploads();
@@ -277,7 +277,7 @@ export async function freeFullRepository(
   allowsIncomplete: boolean,
 ): Promise<void> {
   const { source } = parts;
-  const pruner = new Pruner(access, async () => new Set((await source.captures.list()).map(({ id }) => id)));
+  const pruner = prunerOf(access, source);
   const { id, head } = await readOwnHead(access, parts);
   await access.removeUploads();
   const state = { snapshots: await listSnapshots(access, source), hasLostContent: false, isSuccessor: false };
@@ -354,3 +354,6 @@ function trackVolumes(
     },
   });
 }
+
+const prunerOf = (access: RepositoryAccess, { captures, data }: SessionParts['source']): Pruner =>
+  new Pruner(access, async () => new Set((await captures.list()).map(({ id }) => id)), data);

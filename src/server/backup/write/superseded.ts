@@ -4,6 +4,8 @@
  * keep their rows, and are incomplete until a snapshot allows them to be pruned.
  */
 
+import { hash } from 'node:crypto';
+import { SpilledPairs, SpillFile } from '../../../base/files/spill-file.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import { ignoreDamage } from '../errors.ts';
 import { openArchive, readRecords } from '../repository/archive.ts';
@@ -22,10 +24,11 @@ import { putMarker } from '../repository/reserve.ts';
 import { openAuthentic } from './authentic.ts';
 import type { BackupSource } from './source.ts';
 
-const placeOf = (path: string, offset: number): number => fingerprintOf(`${path} ${offset}`);
+const placeOf = (path: string, offset: number): string => fingerprintOf(`${path} ${offset}`).toString(36);
 
 /**
- * Follows the points after a snapshot, and returns the number of the last one with the places of its content.
+ * Follows the points after a snapshot, and returns the number of the last one. It adds the places of that
+ * point's content to `needed`.
  * With `onlyComplete`, it stops before the first point that lacks content.
  */
 async function followPoints(
@@ -33,10 +36,12 @@ async function followPoints(
   source: BackupSource,
   snapshot: Point,
   onlyComplete: boolean,
+  needed: SpillFile,
 ) {
   const open = <Summary>(name: string) =>
     openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
-  const places = new Map<string, readonly number[]>();
+  // Each state of a row is numbered, so that none is taken for a repetition.
+  await using states = new SpilledPairs(source.data);
   let archive = await openAuthentic<Point>(repository, snapshotName(snapshot), source);
   // The clock may have been set back, so the last point need not have the latest time.
   let { time } = snapshot;
@@ -46,10 +51,8 @@ async function followPoints(
       const { files } = source.tableNamed(head[1]);
       if (files === 'none') continue;
       const refs = head[3] === 0 ? [] : files.of(decodeRow<object>(rowOfRecord(head, body)).value);
-      places.set(
-        `${head[1]} ${head[2]}`,
-        refs.map((ref) => placeOf(ref.path, offsetOf(ref))),
-      );
+      const places = refs.map((ref) => placeOf(ref.path, offsetOf(ref)));
+      await states.add(hash('sha256', `${head[1]} ${head[2]}`, 'base64'), [states.size, ...places].join(' '));
     }
     const next = await open<Point>(pointName(archive.summary.number + 1));
     if (!next?.summary.hasChanges) break;
@@ -59,7 +62,12 @@ async function followPoints(
     archive = next;
     time = Math.max(time, next.summary.time);
   }
-  return { number: archive.summary.number, time, needed: new Set([...places.values()].flat()) };
+  for await (const pairs of states.read()) {
+    for (const last of new Map(pairs).values())
+      for (const place of last.split(' ').slice(1)) needed.add(place);
+    await needed.flushIfFull();
+  }
+  return { number: archive.summary.number, time };
 }
 
 interface Options {
@@ -79,36 +87,62 @@ export async function removeSuperseded(
   snapshot: Point,
   { onlyComplete, until, requireSoleWriter }: Options,
 ): Promise<boolean> {
-  const { number, time, needed } = await followPoints(repository, source, snapshot, onlyComplete);
+  await using needed = new SpillFile(source.data);
+  const { number, time } = await followPoints(repository, source, snapshot, onlyComplete, needed);
   if (until !== undefined && (time > until || (await repository.size(thinnedName(number))) !== undefined))
     return false;
-  const recordsOf = async (name: string) => readRecords(repository, await openArchive(repository, name));
-  const earlier = new Set<string>();
-  for (const name of await listNumbered(repository, 'content'))
-    for await (const [head] of await recordsOf(name)) {
-      const isLater = pointNumberOf(name) > number;
-      if (head[0] === 'list' && (isLater || needed.has(placeOf(head[1], head[2]))))
-        for (const part of head[3]) needed.add(placeOf(part.path, offsetOf(part)));
-      if (head[0] === 'file' && isLater) needed.add(placeOf(head[1], -1));
-      else if (head[0] === 'file') earlier.add(head[1]);
-    }
-  const unused = [...earlier].filter((path) => !needed.has(placeOf(path, -1)));
-  const names = unused.map(copyName).filter(isObjectCopy);
-  for (const name of await listNumbered(repository, 'ranges')) {
-    let isNeeded = pointNumberOf(name) >= number;
-    if (!isNeeded)
-      for await (const [head] of await recordsOf(name))
-        isNeeded ||= head[0] === 'range' && needed.has(placeOf(head[1], head[2]));
-    if (!isNeeded) names.push(name);
-  }
-  if (names.length === 0) return false;
-  await requireSoleWriter();
-  // The marker should precede the removals. If it does not fit, it is tried again after each of them.
   const mark = () => putMarker(repository, thinnedName(number));
-  let isMarked = await mark();
-  for (const name of names) {
+  let hasBegun = false;
+  let isMarked = false;
+  for await (const name of findSuperseded(repository, number, needed, source.data)) {
+    if (!hasBegun) {
+      await requireSoleWriter();
+      // The marker should precede the removals. If it does not fit, it is tried again after each of them.
+      isMarked = await mark();
+      hasBegun = true;
+    }
     await repository.removeUnique(name);
     if (!isMarked) isMarked = await mark();
   }
-  return true;
+  return hasBegun;
+}
+
+/**
+ * Yields the copies of objects and the archives of ranges that only the points before `number` need. It reads
+ * the repository before it yields the first.
+ */
+async function* findSuperseded(
+  repository: RepositoryAccess,
+  number: number,
+  needed: SpillFile,
+  scratch: string,
+): AsyncGenerator<string> {
+  const recordsOf = async (name: string) => readRecords(repository, await openArchive(repository, name));
+  const need = (place: string) => {
+    needed.add(place);
+    return needed.flushIfFull();
+  };
+  await using parts = new SpilledPairs(scratch);
+  await using copies = new SpilledPairs(scratch);
+  await using ranges = new SpilledPairs(scratch);
+  for (const name of await listNumbered(repository, 'content'))
+    for await (const [head] of await recordsOf(name)) {
+      const isLater = pointNumberOf(name) > number;
+      if (head[0] === 'file')
+        await (isLater ? need(placeOf(head[1], -1)) : copies.add(placeOf(head[1], -1), head[1]));
+      if (head[0] !== 'list') continue;
+      for (const place of head[3].map((part) => placeOf(part.path, offsetOf(part))))
+        await (isLater ? need(place) : parts.add(placeOf(head[1], head[2]), place));
+    }
+  for await (const [, place] of parts.select('in', needed)) await need(place);
+  const archives = new Set(
+    (await listNumbered(repository, 'ranges')).filter((name) => pointNumberOf(name) < number),
+  );
+  for (const name of archives)
+    for await (const [head] of await recordsOf(name))
+      if (head[0] === 'range') await ranges.add(placeOf(head[1], head[2]), name);
+  for await (const [, name] of ranges.select('in', needed)) archives.delete(name);
+  for await (const [, path] of copies.select('not-in', needed))
+    if (isObjectCopy(copyName(path))) yield copyName(path);
+  yield* archives;
 }

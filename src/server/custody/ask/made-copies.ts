@@ -20,6 +20,7 @@ import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { usedMaterials } from '../collect/objects.ts';
 import { type RelatedPlace, sourcePlaces } from '../collect/related.ts';
 import type { Sources } from '../collect/sources.ts';
+import { UnknownContentError } from '../collect/tallied-rows.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import { Ladder } from '../rate/ladder.ts';
 import { mainParties } from '../rate/main-parties.ts';
@@ -122,11 +123,17 @@ function doubtsAbout(parts: Parts, found: FoundSubject, to: Destination): Promis
 async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }: Destination) {
   const { sources, collector } = parts;
   const bucket = place.slice(bucketArn('').length);
-  const present = await unlessRefused(findWithHistory(sources, bucketName(bucket)));
+  const finding = findWithHistory(sources, bucketName(bucket));
+  const isUnknown = await finding.then(
+    () => false,
+    (error: unknown) => error instanceof UnknownContentError,
+  );
+  const present = await unlessRefused(finding);
   // Deleted objects are traced below, from the time of the copy.
   const copy = present?.isEmptied ? undefined : present;
   const traced = sourcePlaces(sources, [{ name: bucket, created: since, isVisible: copy !== undefined }]);
   const doubts = [
+    ...(isUnknown ? untraced(parts) : []),
     ...(copy ? await copyDoubts(parts, found, copy) : []),
     ...(await collector.callers.receivedFacts({ question: found, keys: [], ...traced }, new Set())),
   ];

@@ -24,9 +24,10 @@ import {
 } from '../../services/ec2/index.ts';
 import { type BackupGroup, backupExists } from './backups.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
+import type { ObjectsUnder } from './found-subject.ts';
 import { type KeyHistory, kmsKeyHistory } from './key-history.ts';
 import type { MaterialContext } from './materials.ts';
-import { keyNameOf, type ObjectsUnder, resolveMaterial } from './objects.ts';
+import { keyNameOf, resolveMaterial } from './objects.ts';
 import type { DiskSubject, Question } from './question.ts';
 import type { KnownBackup } from './sources.ts';
 import { volumeMachineFacts } from './volume-machines.ts';

@@ -2,8 +2,15 @@
 
 import type { AccountId } from '../../../base/ids.ts';
 import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
-import type { ObjectsUnder } from './objects.ts';
+import type { KeyName } from './key-history.ts';
 import type { Question } from './question.ts';
+
+export interface ObjectsUnder {
+  readonly material: string;
+  /** Undefined for the S3 root of the bucket's account, and for keys that clients send. */
+  readonly key: KeyName | undefined;
+  readonly objects: number;
+}
 
 export const subjectKinds = [
   'key',

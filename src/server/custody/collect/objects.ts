@@ -9,33 +9,26 @@ import { lineageOf } from '../../services/kms/index.ts';
 import {
   bucketArn,
   bucketTable,
-  contentTables,
   type EarlierKey,
   getBucket,
-  getObject,
-  isMarker,
-  type ObjectRow,
-  partTable,
+  type Protection,
   type StoredBucket,
-  type StoredVersion,
-  timeOfUploadId,
-  uploadTable,
-  versionsOf,
-  versionTable,
+  type TalliedRows,
   worstOf,
 } from '../../services/s3/index.ts';
 import { lastStored, listErasures } from '../records/erasures.ts';
 import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
+import type { ObjectsUnder } from './found-subject.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
 import type { EarlierBucket, EarlierMaterial } from './question.ts';
 import type { Sources } from './sources.ts';
-
-export interface ObjectsUnder {
-  readonly material: string;
-  /** Undefined for the S3 root of the bucket's account, and for keys that clients send. */
-  readonly key: KeyName | undefined;
-  readonly objects: number;
-}
+import {
+  ignoreUnknownContent,
+  tallyBucket,
+  tallyBucketWithAge,
+  tallyObject,
+  tallyPrefix,
+} from './tallied-rows.ts';
 
 export interface Contents {
   readonly account: AccountId;
@@ -45,71 +38,58 @@ export interface Contents {
   readonly earlierBuckets: readonly EarlierBucket[];
   /**
    * When the oldest version was written, in ms since the epoch. 0 if a version has older content, or none
-   * exists.
+   * exists. For a bucket, it can be the time of a version that has been deleted since.
    */
   readonly written: number;
 }
 
 /**
  * Counts all versions in a bucket, or those of one object, by material. Returns undefined if the bucket or
- * the object does not exist.
+ * the object does not exist. Rejects with UnknownContentError.
  */
 export async function contentsOf(rows: Rows, bucket: string, object?: string): Promise<Contents | undefined> {
   const found = await getBucket(rows, bucket);
   if (found === undefined) return undefined;
   const { account } = found.value;
-  const bucketKey = bucketKeyOf(found);
-  const versions = object === undefined ? versionsIn(rows, bucket) : versionsNamed(rows, bucket, object);
-  const history = new Map<string, EarlierKey>();
-  const remember = (keys: readonly EarlierKey[] = []): void => {
-    for (const key of keys) {
-      const name = `${key.bucket} ${key.material}`;
-      history.set(name, worstOf(key, history.get(name) ?? key));
-    }
-  };
-  // Read uploads first, so that one that is completed in the meantime is found as an object.
-  const uploads = object === undefined ? await uploadsIn(rows, found, remember) : [];
-  let oldest = Infinity;
-  const counted = await countVersions(rows, versions, bucket, account, (row) => {
-    remember(row.earlier);
-    // The key and the parts of a multipart object are older than its completion.
-    oldest = Math.min(oldest, row.modified, row.parts ? timeOfUploadId(row.parts.upload) : Infinity);
-  });
-  const written = history.size > 0 || counted.length === 0 ? 0 : oldest;
-  const under = [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];
+  const tallied = await (object === undefined
+    ? tallyBucketWithAge(rows, bucket)
+    : tallyObject(rows, bucket, object));
+  const under = await materialsOf(rows, found, tallied);
   if (object !== undefined && under.length === 0) return undefined;
-  return { account, bucketKey, under, written, ...(await resolveHistory(rows, history.values(), account)) };
+  const byKey = Map.groupBy(tallied.earlier, (key) => `${key.bucket} ${key.material}`);
+  const history = [...byKey.values()].map((same) => same.reduce(worstOf));
+  const written = history.length > 0 || tallied.versions.length === 0 ? 0 : tallied.oldest;
+  const bucketKey = bucketKeyOf(found);
+  return { account, bucketKey, under, written, ...(await resolveHistory(rows, history, account)) };
 }
 
-/** Returns the materials of the versions and uploads whose names begin with `prefix`, or equal it. */
+/**
+ * Returns the materials of the versions and uploads whose names begin with `prefix`, or equal it. Rejects
+ * with UnknownContentError.
+ */
 export async function materialsIn(
   rows: Rows,
   bucket: StoredBucket,
   prefix: string,
   isExact: boolean,
 ): Promise<readonly ObjectsUnder[]> {
-  const { id, value } = bucket;
-  const versions = isExact ? versionsNamed(rows, id, prefix) : versionsIn(rows, id, prefix);
-  const uploads = await uploadsIn(rows, bucket, () => undefined, prefix);
-  const counted = await countVersions(rows, versions, id, value.account);
-  return [...new Map([...uploads, ...counted].map((each) => [each.material, each])).values()];
+  const { uploads, versions } = await tallyPrefix(rows, bucket.id, prefix, isExact);
+  const exact = isExact ? await tallyObject(rows, bucket.id, prefix) : undefined;
+  return materialsOf(rows, bucket, { uploads, versions: exact?.versions ?? versions });
 }
 
-/** Returns the materials of unfinished uploads. Their parts are on disk, and any writer can complete them. */
-async function uploadsIn(
+/** Unfinished uploads count with no objects. Their parts are on disk, and any writer can complete them. */
+async function materialsOf(
   rows: Rows,
   { id, value: { account } }: StoredBucket,
-  remember: (keys?: readonly EarlierKey[]) => void,
-  prefix = '',
+  { uploads, versions }: Pick<TalliedRows, 'uploads' | 'versions'>,
 ): Promise<readonly ObjectsUnder[]> {
-  const found = new Map<string, ObjectsUnder>();
-  for await (const { value } of scanAll(rows, uploadTable, `${id}/${prefix}`)) {
-    const under = protectionOf(value, id, account);
-    found.set(under.material, { ...under, objects: 0 });
+  const counted = new Map<string, ObjectsUnder>();
+  for (const { wrap, count } of [...uploads.map((wrap) => ({ wrap, count: 0 })), ...versions]) {
+    const under = protectionOf(wrap, id, account);
+    counted.set(under.material, { ...under, objects: (counted.get(under.material)?.objects ?? 0) + count });
   }
-  if (found.size > 0)
-    for await (const { value } of scanAll(rows, partTable, `${id}/${prefix}`)) remember(value.earlier);
-  return Array.fromAsync(found.values(), (under) => resolveMaterial(rows, under));
+  return Array.fromAsync(counted.values(), (under) => resolveMaterial(rows, under));
 }
 
 async function resolveHistory(
@@ -175,34 +155,6 @@ async function findEarlier(
   return key && found ? { key, material: found } : undefined;
 }
 
-async function* versionsIn(rows: Rows, bucket: string, prefix = ''): AsyncGenerator<StoredVersion> {
-  for (const table of contentTables) yield* scanAll(rows, table, `${bucket}/${prefix}`);
-}
-
-async function* versionsNamed(rows: Rows, bucket: string, key: string): AsyncGenerator<StoredVersion> {
-  const current = await getObject(rows, bucket, key);
-  if (current !== undefined) yield current;
-  yield* scanAll(rows, versionTable, versionsOf(bucket, key));
-}
-
-async function countVersions(
-  rows: Rows,
-  versions: AsyncIterable<StoredVersion>,
-  bucket: string,
-  account: AccountId,
-  visit?: (row: ObjectRow) => void,
-): Promise<readonly ObjectsUnder[]> {
-  const counted = new Map<string, ObjectsUnder>();
-  for await (const { value } of versions) {
-    if (isMarker(value)) continue;
-    visit?.(value);
-    const under = protectionOf(value, bucket, account);
-    const objects = (counted.get(under.material)?.objects ?? 0) + 1;
-    counted.set(under.material, { ...under, objects });
-  }
-  return Promise.all([...counted.values()].map((under) => resolveMaterial(rows, under)));
-}
-
 /**
  * Fills in the material id of a key in HSMs. KMS does not return it to callers, but such a key has only one
  * material.
@@ -213,10 +165,10 @@ export async function resolveMaterial(rows: Rows, under: ObjectsUnder): Promise<
   return { ...under, material };
 }
 
-function protectionOf({ wrap }: Pick<ObjectRow, 'wrap'>, bucket: string, account: AccountId): ObjectsUnder {
-  if (wrap.by === 'customer') return { material: customerKeysName(bucket), key: undefined, objects: 1 };
-  if (wrap.by === 's3-root') return { material: s3RootName(account, wrap.root), key: undefined, objects: 1 };
-  return { material: wrap.materialId || wrap.keyArn, key: keyNameOf(wrap.keyArn), objects: 1 };
+function protectionOf(wrap: Protection, bucket: string, account: AccountId): Omit<ObjectsUnder, 'objects'> {
+  if (wrap.by === 'customer') return { material: customerKeysName(bucket), key: undefined };
+  if (wrap.by === 's3-root') return { material: s3RootName(account, wrap.root), key: undefined };
+  return { material: wrap.materialId || wrap.keyArn, key: keyNameOf(wrap.keyArn) };
 }
 
 /** Parses a key ARN. Returns undefined for any other string. */
@@ -226,13 +178,13 @@ export function keyNameOf(arn: string): KeyName | undefined {
   return parsed && id && { account: parsed.account, region: parsed.region, id };
 }
 
-/** How many objects of all buckets are under each material. */
-export async function countObjects(rows: Rows): Promise<ReadonlyMap<string, number>> {
+/** Returns how many objects of all buckets are under each material, or undefined if that is not known. */
+export async function countObjects(rows: Rows): Promise<ReadonlyMap<string, number> | undefined> {
   const counts = new Map<string, number>();
-  for await (const { id, value } of scanAll(rows, bucketTable, '')) {
-    const account = parseAccountId(value.account);
-    if (account === undefined) continue;
-    for (const { material, objects } of await countVersions(rows, versionsIn(rows, id), id, account))
+  for await (const bucket of scanAll(rows, bucketTable, '')) {
+    const tallied = await tallyBucket(rows, bucket.id).catch(ignoreUnknownContent);
+    if (tallied === undefined) return undefined;
+    for (const { material, objects } of await materialsOf(rows, bucket, tallied))
       counts.set(material, (counts.get(material) ?? 0) + objects);
   }
   return counts;

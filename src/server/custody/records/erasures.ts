@@ -9,10 +9,10 @@ import { scanAll } from '../../platform/database/scan-all.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import {
   bucketTable,
-  contentTables,
   type EarlierKey,
-  isMarker,
+  getBucket,
   materialOf,
+  readTallies,
   UNKNOWN_MATERIAL,
 } from '../../services/s3/index.ts';
 
@@ -22,6 +22,8 @@ export interface Erasure {
   readonly ended: number;
   /** A digest for each bucket and material that still had a version. */
   readonly inUse: readonly string[];
+  /** Set if the content of a bucket was not known, so that any material may have been in use. */
+  readonly isInUseUnknown?: boolean;
 }
 
 const erasureTable = settingTable.as<{ readonly runs: readonly Erasure[] }>();
@@ -45,18 +47,16 @@ export async function eraseAndRecord(
 ): Promise<void> {
   const began = now();
   const inUse = new Set<string>();
+  let isInUseUnknown = false;
   for await (const { id, value: bucket } of scanAll(rows, bucketTable, '')) {
-    const materials = new Set<string>();
-    // A version may move between the tables during the scan, so read them twice.
-    for (const table of [...contentTables, ...contentTables])
-      for await (const { value } of scanAll(rows, table, `${id}/`)) {
-        if (isMarker(value)) continue;
-        materials.add(materialOf(value.wrap, bucket.account));
-      }
-    for (const material of materials) inUse.add(digestOf(id, material));
+    const tallies = await rows.tallies(id);
+    const versions = tallies && readTallies(tallies)?.versions;
+    // A bucket that has just been deleted has no tallies, and no versions either.
+    isInUseUnknown ||= versions === undefined && (await getBucket(rows, id)) !== undefined;
+    for (const { wrap } of versions ?? []) inUse.add(digestOf(id, materialOf(wrap, bucket.account)));
   }
   await erase();
-  const run = { began, ended: now(), inUse: [...inUse] };
+  const run = { began, ended: now(), inUse: [...inUse], ...(isInUseUnknown && { isInUseUnknown }) };
   await retryConflicts(async () => {
     const stored = await rows.get(erasureTable, ROW);
     const runs = [...(stored?.value.runs ?? []), run].slice(-MAX_RUNS);
@@ -75,5 +75,5 @@ export function lastStored(
   const later = runs.filter(({ began }) => began > time);
   if (!remains) return later[0]?.ended;
   if (material === UNKNOWN_MATERIAL) return undefined;
-  return later.find(({ inUse }) => !inUse.includes(digestOf(bucket, material)))?.ended;
+  return later.find((run) => !run.isInUseUnknown && !run.inUse.includes(digestOf(bucket, material)))?.ended;
 }

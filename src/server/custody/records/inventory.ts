@@ -165,6 +165,7 @@ export const dataFolderFiles: Files = [
   [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
   [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],
+  [/^spill-[0-9a-f-]{36}$/, noSecret],
   [/^(?:front-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [/^(?:VERSION|node|held|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/, noSecret],
 ];

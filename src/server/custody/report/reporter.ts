@@ -33,6 +33,7 @@ import { type Collected, Collector } from '../collect/collector.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { countObjects } from '../collect/objects.ts';
 import type { Reach } from '../collect/reach.ts';
+import { UnknownContentError } from '../collect/tallied-rows.ts';
 import { describeLog, witnessNotes } from '../model/checkpoint.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { Omitted, ReportPage, SubjectReport } from '../model/report.ts';
@@ -216,7 +217,8 @@ export class Reporter {
         return { found: [subject, ...(await transferredKeySubjects(rows, subject))] };
       } catch (error) {
         if (!(error instanceof SubjectError)) throw error;
-        return { found: [], missing: { name, reason: error.message, empty: true } };
+        const empty = !(error instanceof UnknownContentError);
+        return { found: [], missing: { name, reason: error.message, empty } };
       }
     };
     const all = await mapInBatches(names, find);

@@ -1,23 +1,24 @@
 /** Finds the data that would become unreadable without a KMS key. */
 
-import { isDeepStrictEqual } from 'node:util';
 import type { KeyDependent, ListKeyDependentsResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { type AccountId, accountInArn, accountRegionPrefix } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defaultsTable, listDisks } from '../../services/ec2/index.ts';
 import { aliasesByKey } from '../../services/kms/index.ts';
-import { bucketsByAccount, getBucket, type StoredBucket, uploadTable } from '../../services/s3/index.ts';
+import { bucketsByAccount, getBucket, type Protection, type StoredBucket } from '../../services/s3/index.ts';
 import { listProxies } from '../../services/xks/index.ts';
 import { SubjectError } from '../collect/found-subject.ts';
 import { type KeyName, kmsKeyHistory } from '../collect/key-history.ts';
-import { contentsOf, keyNameOf } from '../collect/objects.ts';
+import { keyNameOf } from '../collect/objects.ts';
 import type { Sources } from '../collect/sources.ts';
+import { tallyBucket } from '../collect/tallied-rows.ts';
 
 const MAX_DEPENDENTS = 1000;
 
 /**
- * `sources` MUST be the view of `account`. Rejects with SubjectError unless `arn` is a key of that account.
+ * `sources` MUST be the view of `account`. Rejects with SubjectError unless `arn` is a key of that account,
+ * and if the content of one of its buckets is not known.
  */
 export async function listKeyDependents(
   { rows, keyOutputs }: Sources,
@@ -68,25 +69,18 @@ async function* bucketsUnder(
   arn: string,
   names: ReadonlySet<string>,
 ): AsyncGenerator<KeyDependent> {
+  const isUnderKey = (wrap: Protection): boolean => wrap.by === 'kms' && wrap.keyArn === arn;
   for await (const { id } of scanAll(rows, bucketsByAccount.as<object>(), '')) {
     const Name = id.slice(id.lastIndexOf('/') + 1);
     const bucket = await getBucket(rows, Name);
     if (bucket === undefined) continue;
-    const { under = [] } = (await contentsOf(rows, Name)) ?? {};
-    const Objects = under
-      .filter((each) => isDeepStrictEqual(each.key, key))
-      .reduce((sum, { objects }) => sum + objects, 0);
-    const HasUploads = await hasUploads(rows, Name, arn);
+    const { versions, uploads } = await tallyBucket(rows, Name);
+    const Objects = versions.reduce((sum, { wrap, count }) => sum + (isUnderKey(wrap) ? count : 0), 0);
+    const HasUploads = uploads.some(isUnderKey);
     const IsDefault = bucket.value.region === key.region && isDefaultOf(bucket.value, arn, names);
     if (Objects > 0 || HasUploads || IsDefault)
       yield { Kind: 'bucket', Name, Objects, HasUploads, IsDefault };
   }
-}
-
-async function hasUploads(rows: Rows, bucket: string, arn: string): Promise<boolean> {
-  for await (const { value } of scanAll(rows, uploadTable, `${bucket}/`))
-    if ('keyArn' in value.wrap && value.wrap.keyArn === arn) return true;
-  return false;
 }
 
 /** A bucket keeps its key's name as it was given: an id, an alias, or the ARN of either. */

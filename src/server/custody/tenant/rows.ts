@@ -47,7 +47,8 @@ function ownershipOf(table: string): Ownership {
 /** The part of the lineage that is keyed by hash: `arrival/<hash>/<account>/...`. */
 const ARRIVAL = 'arrival/';
 
-const refuse = (): Promise<never> => Promise.reject(new Error("a tenant's view supports only get and scan"));
+const refuse = (): Promise<never> =>
+  Promise.reject(new Error("a tenant's view supports only get, scan and tallies"));
 
 export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
   const ownsBucket = async (id: string) =>
@@ -86,5 +87,11 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
     }
   }
 
-  return { get, scan, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
+  /** The owner is checked afterwards, because another account can take the name at any time. */
+  async function tallies(bucket: string): ReturnType<Rows['tallies']> {
+    const found = await rows.tallies(bucket);
+    return (await ownsBucket(bucket)) ? found : undefined;
+  }
+
+  return { get, scan, tallies, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
 }

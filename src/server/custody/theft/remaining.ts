@@ -29,8 +29,9 @@ import { exposureOf, uploadTable } from '../../services/s3/index.ts';
 import { listProxies, proxyArn } from '../../services/xks/index.ts';
 import { bucketKeysOf } from '../collect/bucket-keys.ts';
 import { hsmKeyHistory, type KeyHistory, kmsKeyHistory, s3RootHistory } from '../collect/key-history.ts';
-import { contentsOf } from '../collect/objects.ts';
+import { materialsIn } from '../collect/objects.ts';
 import type { Stolen, TheftParts } from '../collect/stolen.ts';
+import { ignoreUnknownContent } from '../collect/tallied-rows.ts';
 import { transferredKeys } from '../subjects/hsm-subjects.ts';
 import { MOVE_CREDENTIALS } from '../words/seal-steps.ts';
 import { securingSteps } from './securing.ts';
@@ -187,8 +188,14 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
   for (const { bucket } of await bucketKeysOf(rows, account)) {
     const Name = bucketName(bucket.id);
     if (!isAsked(scope, Name)) continue;
+    const under = await materialsIn(rows, bucket, '', false).catch(ignoreUnknownContent);
+    if (under === undefined) {
+      const Why = 'It is not known yet which keys protect its objects.';
+      yield { Kind: 'bucket', Name, Why, Steps: ['Ask again in a few minutes.'] };
+      continue;
+    }
     const keys: KeyHistory[] = [];
-    for (const { key: name, material } of (await contentsOf(rows, bucket.id))?.under ?? []) {
+    for (const { key: name, material } of under) {
       const key = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
       if (key !== undefined && (await stolen.hasMaterialOf(key, material))) keys.push(key);
     }

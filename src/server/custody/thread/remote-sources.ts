@@ -82,7 +82,7 @@ export function remoteSources(
 }
 
 const refuse = (): Promise<never> =>
-  Promise.reject(new Error('the custody thread supports only get and scan'));
+  Promise.reject(new Error('the custody thread supports only get, scan and tallies'));
 
 function remoteRows({ later }: FrontCalls): Rows {
   /**
@@ -99,5 +99,6 @@ function remoteRows({ later }: FrontCalls): Rows {
   const scan = <T>({ name }: ReadTable<T>, prefix: string, options: ScanOptions) =>
     later('scan')(name, prefix, options) as Promise<readonly Stored<T>[]>;
 
-  return { get, scan, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
+  const tallies = later('tallies');
+  return { get, scan, tallies, peek: () => undefined, getTogether: refuse, count: refuse, commit: refuse };
 }

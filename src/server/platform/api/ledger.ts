@@ -26,7 +26,7 @@ import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { heldWithoutBlocks, type Limits, limitsOf, QuotaError, refusalOf, type Standing } from './limits.ts';
 
 export interface LedgerParts {
-  readonly store: Pick<Store, 'usage'>;
+  readonly store: Pick<Store, 'usage' | 'cut'>;
   readonly rows: Rows;
   readonly space: RowSpace;
   /** Whether the content of objects takes space on the same disk as the rows. */
@@ -162,6 +162,15 @@ export class Ledger {
     await this.#queue.run(() => this.#read(tally), account);
     const standing = this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
     return { used: { ...tally.used }, limits: limitsOf(standing) };
+  }
+
+  /** Returns the sums of some tables over all accounts. */
+  async sumOf(tables: readonly { readonly name: string }[]): Promise<Amounts> {
+    const cut = await this.#parts.store.cut();
+    const sum = noAmounts();
+    for (const entry of await cut.ledger().finally(() => cut.close()))
+      if (tables.some(({ name }) => name === entry.table)) addAmounts(sum, entry);
+    return sum;
   }
 
   /**

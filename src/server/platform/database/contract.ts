@@ -8,6 +8,7 @@
  * byte order.
  */
 import { CodedError } from '../../../base/errors.ts';
+import type { StoredTally, TallyEntry } from './tally-contract.ts';
 
 /** The number of commits that the change feed retains. */
 export const KEEP_CHANGES = 100_000;
@@ -112,6 +113,8 @@ export interface StoreChange {
   readonly announce?: readonly RowRef[];
   /** The store adds these to its ledger. That has no condition, so it causes no conflict. */
   readonly entries?: readonly LedgerEntry[];
+  /** Like `entries`, for the tallies. */
+  readonly tallies?: readonly TallyEntry[];
   /** The journal's wrapper of the store turns this event and `copies` into `batch`. */
   readonly event?: CommitEvent;
   readonly copies?: readonly CommitEvent[];
@@ -174,6 +177,7 @@ export interface StoreCut extends CutFacts {
    */
   next(since?: string): Promise<readonly Row[]>;
   ledger(): Promise<readonly LedgerEntry[]>;
+  tallies(): Promise<readonly StoredTally[]>;
   /** Erasures wait for this. */
   close(): Promise<void>;
 }
@@ -188,6 +192,8 @@ export interface Store {
   count(table: TableName, prefix: string): Promise<number>;
   /** Sums the ledger for one account, or for each. An account without entries is left out. */
   usage(account?: string): Promise<readonly AccountUsage[]>;
+  /** Returns the tallies of a bucket, from one snapshot. */
+  tallies(bucket: string): Promise<readonly StoredTally[]>;
   /**
    * Applies a change atomically and durably. Rejects with StoreError `conflict` if a condition does not hold.
    */

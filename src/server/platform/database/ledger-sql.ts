@@ -1,9 +1,16 @@
-/** The queries of the ledger, which SQLite and PostgreSQL share. Each takes the name of the table. */
+/**
+ * The queries of the ledger and the tallies, which SQLite and PostgreSQL share. Each takes the name of the
+ * table.
+ */
 
 export const allEntriesSql = (ledger: string): string => `
   SELECT account, bucket, tbl AS "table", row_count AS "rowCount", row_bytes AS "rowBytes",
     content_bytes AS "contentBytes", provisioned_bytes AS "provisionedBytes", processes
   FROM ${ledger} ORDER BY account, bucket, tbl`;
+
+/** Selects all tallies, unless a condition is appended. */
+export const talliesSql = (tally: string): string =>
+  `SELECT bucket, name, count, peak, peak_check AS "peakCheck" FROM ${tally}`;
 
 /** Sums the entries of the accounts from $1 to $2, and those of their buckets. */
 export const usageSql = (ledger: string, precondition = 'true'): string => `

@@ -1,8 +1,8 @@
 /**
- * Makes the ledger equal the sum over all rows, while other calls and nodes keep committing.
+ * Makes the ledger and the tallies equal the sums over all rows, while other calls and nodes keep committing.
  *
- * The ledger is wrong after rows have changed without a commit: a migration, a restore, an edit from outside.
- * A recount reads rows and ledger from one cut, and commits the difference. Commits after the cut add their
+ * They are wrong after rows have changed without a commit: a migration, a restore, an edit from outside.
+ * A recount reads rows and sums from one cut, and commits the difference. Commits after the cut add their
  * own entries, so the difference stays right. It must be added only once, so its commit also replaces the row
  * of `countTable` that the cut had.
  */
@@ -13,12 +13,18 @@ import type { LedgerEntry, Row, Store } from './contract.ts';
 import { decodeRow } from './row-content.ts';
 import type { Rows, Stored } from './rows-contract.ts';
 import { defineTable, type Table, type Tables, untypedTable } from './table.ts';
+import { checkTallies, TallySums } from './tallies.ts';
+import { COMPLETE, type TallyEntry } from './tally-contract.ts';
 
-/**
- * One row, with the position of the last recount's cut. Every restore leaves it out, so the next start counts
- * again.
- */
-export const countTable = defineTable<{ readonly position: string }>({
+interface LastCount {
+  /** The position of its cut. */
+  readonly position: string;
+  /** Absent if a version without tallies has counted. */
+  readonly hasTallies?: true;
+}
+
+/** One row about the last recount. Every restore leaves it out, so the next start counts again. */
+export const countTable = defineTable<LastCount>({
   ...untypedTable('ledger-count'),
   sinceSchema: 12,
   backup: 'never',
@@ -26,51 +32,85 @@ export const countTable = defineTable<{ readonly position: string }>({
 const LAST = 'last';
 
 export interface RecountParts {
-  readonly store: Pick<Store, 'cut' | 'count'>;
+  readonly store: Pick<Store, 'cut' | 'get'>;
   readonly rows: Pick<Rows, 'commit'>;
   readonly tables: Pick<Tables, 'allTables'>;
+  /** It gets the number of rows so far after each page, and can throw to end the recount. */
+  readonly progress?: (rows: number) => void;
 }
 
 /** Counts the rows unless this store has done so since it was migrated or restored. */
 export const countIfNew = (parts: RecountParts): Promise<void> =>
   retryConflicts(async () => {
-    if ((await parts.store.count(countTable.name, LAST)) === 0) await correct(parts);
+    const last = await parts.store.get(countTable.name, LAST);
+    if (!(last && decodeRow<LastCount>(last).value.hasTallies)) await correct(parts);
   });
 
-/** Counts the rows, and returns the entries that it added to correct the ledger. */
-export const recount = (parts: RecountParts): Promise<readonly LedgerEntry[]> =>
+/** Counts the rows, and returns the entries that it added to correct the ledger and the tallies. */
+export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> =>
   retryConflicts(() => correct(parts));
 
-async function correct({ store, rows, tables }: RecountParts): Promise<readonly LedgerEntry[]> {
+async function correct(parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> {
+  const { store, rows, tables, progress } = parts;
+  await markDamagedAsIncomplete(parts);
   const byName = new Map(tables.allTables.map((table) => [table.name, table]));
   const difference = new EntrySums();
-  let last: Stored<{ readonly position: string }> | undefined;
+  const tallySums = new TallySums();
+  let last: Stored<LastCount> | undefined;
+  let counted = 0;
   const cut = await store.cut();
   try {
     for (const entry of await cut.ledger()) difference.add(entry, -1);
-    for (let page = await cut.next(); page.length > 0; page = await cut.next())
+    for (const tally of await cut.tallies()) tallySums.subtractStored(tally);
+    for (let page = await cut.next(); page.length > 0; page = await cut.next()) {
       for (const row of page) {
         if (row.table === countTable.name && row.id === LAST) last = decodeRow(row);
-        const entry = entryOfStored(row, byName.get(row.table));
-        if (entry !== undefined) difference.add(entry);
+        addStored(row, byName.get(row.table), difference, tallySums);
       }
+      counted += page.length;
+      progress?.(counted);
+    }
   } finally {
     await cut.close();
   }
   const { entries } = difference;
-  await rows.commit({ ...countTable.upsert(LAST, last, { position: cut.position }), entries });
-  return entries;
+  const { entries: tallies } = tallySums;
+  const record = countTable.upsert(LAST, last, { position: cut.position, hasTallies: true });
+  await rows.commit({ ...record, entries, tallies });
+  return [...entries, ...tallies];
 }
 
 /**
- * No MAC is checked, because the ledger decides no access. A row that is forged so badly that it has no entry
- * is left out.
+ * A count that is too low can reach zero during the recount. The store would then drop its peak, which may be
+ * that of a row that the cut lacks. It drops nothing of a bucket that is not complete.
  */
-function entryOfStored({ id, content }: Row, table: Table<object> | undefined): LedgerEntry | undefined {
-  if (table === undefined || table.charges === 'none') return undefined;
+async function markDamagedAsIncomplete({ store, rows }: RecountParts): Promise<void> {
+  const cut = await store.cut();
+  const stored = await cut.tallies().finally(() => cut.close());
+  const tallies = [...Map.groupBy(stored, ({ bucket }) => bucket).values()]
+    .filter((ofBucket) => checkTallies(ofBucket) === undefined)
+    .flatMap((ofBucket) => ofBucket.filter(({ name, count }) => name === COMPLETE && count > 0))
+    .map(({ bucket, name, count }) => ({ bucket, name, count: -count, peak: 0 }));
+  if (tallies.length > 0) await rows.commit({ tallies });
+}
+
+/**
+ * No MAC is checked, because the sums decide no access. A row that is forged so badly that it has no entry is
+ * left out of the ledger. The tallies get it as a row without members.
+ */
+function addStored(
+  { id, content }: Row,
+  table: Table<object> | undefined,
+  entries: EntrySums,
+  tallies: TallySums,
+): void {
+  if (table === undefined || table.charges === 'none') return;
   try {
-    return entryOf(table.name, table.charges, id, JSON.parse(Buffer.from(content).toString()));
+    const value: object = JSON.parse(Buffer.from(content).toString());
+    const entry = entryOf(table.name, table.charges, id, value);
+    if (entry !== undefined) entries.add(entry);
+    tallies.addRow(table.charges, { id, value });
   } catch {
-    return undefined;
+    tallies.addRow(table.charges, { id, value: {} });
   }
 }

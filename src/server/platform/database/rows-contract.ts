@@ -17,6 +17,7 @@ import type {
   ScanOptions,
   TableName,
 } from './contract.ts';
+import type { Tally, TallyEntry } from './tally-contract.ts';
 
 export interface Stored<T> {
   readonly id: string;
@@ -37,9 +38,14 @@ export type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' |
     | { readonly account?: never; readonly bucket: string }
   );
 
+/** Says that a row counts once in a tally. */
+export type RowTally = Omit<TallyEntry, 'count'>;
+
 export interface Charges<Row> {
   /** The result MUST depend on the row alone. Undefined means that the row is the server's. */
   of(row: Pick<Stored<Row>, 'id' | 'value'>): Charge | undefined;
+  /** The result MUST depend on the row alone. It MUST NOT throw, even for a row without members. */
+  tallies?(row: Pick<Stored<Row>, 'id' | 'value'>): readonly RowTally[];
 }
 
 interface WrittenRow extends RowRef {
@@ -60,6 +66,8 @@ export interface RowsChange {
   readonly delete?: readonly (WrittenRow & { readonly read: Stored<object> | 'index-entry' })[];
   /** The entries for the ledger. By default they are computed from `put` and `delete`. */
   readonly entries?: readonly LedgerEntry[];
+  /** Like `entries`, for the tallies. */
+  readonly tallies?: readonly TallyEntry[];
   readonly event?: CommitEvent;
   /** Work that must succeed before the commit, such as writing a file that a row refers to. */
   readonly after?: Promise<void>;
@@ -80,6 +88,8 @@ export interface Rows {
   scan<T>(table: ReadTable<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
   /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
   count(table: ReadTable<object>, prefix: string): Promise<number>;
+  /** Returns the tallies of a bucket. Undefined means unknown: they are incomplete or damaged. */
+  tallies(bucket: string): Promise<readonly Tally[] | undefined>;
   /**
    * Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before
    * retrying.
@@ -141,6 +151,8 @@ export interface FrontRows extends Rows, ChangeFeed {
   /** Evicts rows whose changes the feed may have hidden. The next `refresh` calls their listeners. */
   invalidate(changes: TableChanges): void;
   clearCache(): void;
+  /** Sets the function that is called whenever `tallies` returns undefined. */
+  onUnknownTallies(listener: (bucket: string) => void): void;
 }
 
 // The supervisor needs only this class, and so does not load this file.

@@ -27,6 +27,8 @@ import type {
   TableChanges,
 } from './rows-contract.ts';
 import type { Table } from './table.ts';
+import { checkTallies, talliesOf } from './tallies.ts';
+import type { Tally } from './tally-contract.ts';
 
 export interface RowsOptions {
   /** Rows cached for each table. */
@@ -78,6 +80,7 @@ class AuthenticatedRows implements FrontRows {
   /** The arguments of `invalidate` that the listeners have yet to get. */
   readonly #undelivered: TableChanges[] = [];
   #position: string;
+  #onUnknownTallies: ((bucket: string) => void) | undefined;
   readonly #refresh = coalesceRuns(() => this.#readFeed());
 
   constructor(store: Store, authenticator: RowAuthenticator, limits: CacheLimits, position: string) {
@@ -133,6 +136,16 @@ class AuthenticatedRows implements FrontRows {
     return inTurn(this.#reading, () => this.#store.count(table, prefix));
   }
 
+  async tallies(bucket: string): Promise<readonly Tally[] | undefined> {
+    const found = checkTallies(await inTurn(this.#reading, () => this.#store.tallies(bucket)));
+    if (found === undefined) this.#onUnknownTallies?.(bucket);
+    return found;
+  }
+
+  onUnknownTallies(listener: (bucket: string) => void): void {
+    this.#onUnknownTallies = listener;
+  }
+
   async commit(change: RowsChange): Promise<void> {
     const unsigned = (change.put ?? []).map(({ table, id, read, value }) => ({
       table,
@@ -144,6 +157,7 @@ class AuthenticatedRows implements FrontRows {
       this.#table(table);
     const { event } = change;
     const { entries } = new EntrySums(change.entries ?? entriesOf(change));
+    const tallies = change.tallies ?? talliesOf(change);
     const [macs] = await Promise.all([this.#authenticator.authenticate(unsigned), change.after]);
     const put = unsigned.map((row, i) => ({
       ...row,
@@ -159,6 +173,7 @@ class AuthenticatedRows implements FrontRows {
         ...(change.delete && { delete: change.delete.map(stateOf) }),
         put,
         ...(entries.length > 0 && { entries }),
+        ...(tallies.length > 0 && { tallies }),
         ...(event && { event }),
         ...(event?.copies && { copies: event.copies }),
       });

@@ -8,6 +8,7 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   scan: (table, prefix, options) => store.scan(table, prefix, options),
   count: (table, prefix) => store.count(table, prefix),
   usage: (account) => store.usage(account),
+  tallies: (bucket) => store.tallies(bucket),
   changes: (position, limit) => store.changes(position, limit),
   position: () => store.position(),
   erase: () => store.erase(),

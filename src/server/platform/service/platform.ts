@@ -32,7 +32,7 @@ export interface SharedPlatform {
   /** `call.commit` applies the limits of accounts. Use this for anything else that a tenant can add. */
   readonly ledger: Pick<
     Ledger,
-    'commit' | 'reserve' | 'describe' | 'heldOfShare' | 'storageLimit' | 'blocks'
+    'commit' | 'reserve' | 'describe' | 'sumOf' | 'heldOfShare' | 'storageLimit' | 'blocks'
   >;
   readonly feed: ChangeFeed;
   /** Undefined if the database has only one server. */

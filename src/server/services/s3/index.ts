@@ -10,6 +10,7 @@ import { s3RootTable } from './envelope/s3-root.ts';
 import { notImplemented } from './errors.ts';
 import { accountBlockTable } from './model/buckets/public-access.ts';
 import { effects } from './model/effects.ts';
+import { longRunTable } from './model/lifecycle/long-runs.ts';
 import { partTable, uploadTable } from './model/multipart/upload-rows.ts';
 import { PLACEHOLDER_REGIONS } from './model/names.ts';
 import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
@@ -55,6 +56,7 @@ export const s3Service = defineService({
     unusedContentTable,
     claimTable,
     contentProviderTable,
+    longRunTable,
   ],
   resources: [bucketResource],
   operations: operationTable.map(toOperationRow),
@@ -99,19 +101,24 @@ export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
 export { materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
 export { exposureOf, partTable, uploadTable } from './model/multipart/upload-rows.ts';
-export { timeOfUploadId } from './model/multipart/uploads.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';
 export { keyValues } from './model/requested-key.ts';
 export {
   bucketsByAccount,
   bucketTable,
-  type EarlierKey,
   getBucket,
   getObject,
   type ObjectRow,
   objectTable,
   type StoredBucket,
 } from './model/rows.ts';
+export {
+  type EarlierKey,
+  type Protection,
+  readTallies,
+  type TalliedRows,
+  talliesOfRow,
+} from './model/tallies.ts';
 export {
   contentTables,
   isMarker,

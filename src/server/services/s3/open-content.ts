@@ -8,6 +8,7 @@ import { BodyThreads } from './content/body-threads.ts';
 import { bucketStore } from './content/bucket/bucket-store.ts';
 import { ContentBucket, contentBucketOf } from './content/bucket/content-bucket.ts';
 import { Ownership } from './content/bucket/ownership.ts';
+import { type PackGarbage, recordCleanStop, takeCleanStop } from './content/clean-stop.ts';
 import { ObjectFiles } from './content/files.ts';
 import { folderStore } from './content/folder-store.ts';
 import { Packs } from './content/packs.ts';
@@ -15,17 +16,14 @@ import type { ContentStore } from './content/store.ts';
 import { BucketUpkeep } from './model/storage/bucket-upkeep.ts';
 import { claimBucket, claimFolder } from './model/storage/claim-content.ts';
 import type { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
-import { type PartFilesOf, sweep } from './model/storage/sweep.ts';
-
-/** The maximum number of objects listed in one log line. */
-export const OBJECTS_PER_LOG_LINE = 100;
+import { type SweepParts, sweep } from './model/storage/sweep.ts';
 
 export interface OpenContent {
   readonly store: ContentStore;
   /** Present for a bucket. */
   readonly upkeep?: BucketUpkeep;
-  /** Starts to remove the content that no row refers to. */
-  startCleanup(reclaimer: StorageReclaimer, partFilesOf: PartFilesOf): void;
+  /** Starts to remove the content that no row refers to. It MUST be called before the first upload. */
+  startCleanup(reclaimer: StorageReclaimer, partFilesOf: SweepParts['partFilesOf']): void;
 }
 
 /** Rejects with BucketError if the settings do not name the place where the content is. */
@@ -38,7 +36,7 @@ export async function openContent(platform: Platform, folder: string): Promise<O
   const bucket = new ContentBucket(settings, folder, live.current.objectsUploadMemory);
   const ownership = new Ownership(bucket, rows);
   const store = bucketStore(bucket, rows, clock, threads);
-  const upkeep = new BucketUpkeep(bucket, store, ownership, platform);
+  const upkeep = new BucketUpkeep(bucket, ownership, platform);
   platform.whileLeading((term) => upkeep.lead(term));
   closing.defer(async () => void (await Promise.all([upkeep.stop(), bucket.close()])));
   await retryConflicts(() => claimBucket(bucket, ownership, rows, live.current.data, clock.now()));
@@ -52,29 +50,44 @@ async function openFolder(
 ): Promise<OpenContent> {
   await claimFolder(rows, live.current.data);
   const unremoved = (error: unknown) => log.warn('a file of an object was not removed', { error });
-  const files = closing.adopt(await ObjectFiles.open(folder, unremoved, backup.mayRemove), (open) =>
-    open.close(),
-  );
+  const files = await ObjectFiles.open(folder, unremoved, backup.mayRemove);
+  const lastStop = await takeCleanStop(folder);
+  /** Returns the record of a clean stop, if this is one. */
+  let recordOfStop = (): PackGarbage | undefined => lastStop;
+  closing.defer(async () => {
+    await files.close();
+    const record = files.isClean ? recordOfStop() : undefined;
+    // If the disk is full, the next start sweeps.
+    if (record !== undefined) await recordCleanStop(folder, record).catch(() => undefined);
+  });
   const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
-  // List the files before any request can write one. They are compared with the rows later, in the
-  // background.
-  const found = { files: await files.list(), packs: await packs.sizes() };
   return {
     store: folderStore(files, packs, threads),
     startCleanup(reclaimer, partFilesOf) {
-      const sweeping = sweep(found, rows, reclaimer.content, files, packs, partFilesOf).then(
-        ({ removed, gone, missing }) => {
-          reclaimer.addGarbage(gone);
-          if (removed > 0) log.warn('files that belong to no object were removed', { removed });
-          for (let at = 0; at < missing.length; at += OBJECTS_PER_LOG_LINE)
-            log.error(
-              'objects have no content: put the files of the data folder back (docs/operate/backup.md), or delete them',
-              { missing: missing.length, objects: missing.slice(at, at + OBJECTS_PER_LOG_LINE) },
-            );
-        },
-        (error: unknown) => log.warn('object files could not be compared with the index', { error }),
-      );
-      closing.defer(() => sweeping);
+      let isSwept = lastStop !== undefined;
+      recordOfStop = () => (isSwept && !reclaimer.isRetainingFiles ? reclaimer.packGarbage : undefined);
+      if (lastStop !== undefined) return reclaimer.resume(lastStop);
+      const checkOpen = (): void => reclaimer.checkOpen();
+      const parts = {
+        rows,
+        content: reclaimer.content,
+        files,
+        packs,
+        partFilesOf,
+        scratch: folder,
+        checkOpen,
+      };
+      reclaimer.runInBackground(async () => {
+        const { removed, garbage, unlisted } = await sweep(parts);
+        isSwept = unlisted === undefined;
+        reclaimer.addGarbage(garbage);
+        if (removed > 0) log.warn('files that belong to no object were removed', { removed });
+        if (unlisted !== undefined)
+          log.error(
+            'the parts of an object cannot be listed, so no unused file was removed: run lockholm admin storage check',
+            { object: unlisted },
+          );
+      });
     },
   };
 }

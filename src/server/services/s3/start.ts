@@ -29,12 +29,14 @@ import type { NamedContent } from './model/storage/content-rows.ts';
 import { StorageCheck } from './model/storage/storage-check.ts';
 import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { readPartList } from './model/stored-object.ts';
-import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
-import { OBJECTS_PER_LOG_LINE, openContent } from './open-content.ts';
+import { contentTables, isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
+import { openContent } from './open-content.ts';
 import { followNodeNames } from './requests/host-checks.ts';
 
 /** The memory that the location of one part takes. */
 const PART_BYTES = 400;
+/** The maximum number of objects listed in one log line. */
+const OBJECTS_PER_LOG_LINE = 100;
 
 /** Opens object storage and starts its background tasks. */
 export async function startS3(platform: Platform) {
@@ -163,6 +165,7 @@ export async function startS3(platform: Platform) {
   );
   const check = new StorageCheck(
     s3,
+    () => platform.ledger.sumOf(contentTables),
     () => clock.now(),
     ({ damaged, problems }) => {
       if (damaged > 0)
@@ -197,7 +200,8 @@ export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
     return parts.map(contentFile);
   },
   free(table, deleted, { s3 }) {
-    // The sweep at the next start removes the parts of unfinished uploads.
+    // The sweep at the next start removes the files of parts.
+    if (deleted.length > 0) s3.content.leaveToSweep();
     if (table.name === partTable.name) return;
     s3.reclaimer.reclaim((deleted as readonly StoredVersion[]).filter(isObject).map(({ value }) => value));
   },

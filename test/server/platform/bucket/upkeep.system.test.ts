@@ -62,7 +62,7 @@ async function setUp(t: TestContext) {
   } = {}) {
     const backup = { isDrill: () => isDrill, mayRemove };
     const guard = { trustedTime: async () => trustedTime as TrustedTime };
-    const upkeep = new BucketUpkeep(bucket, content, ownership, {
+    const upkeep = new BucketUpkeep(bucket, ownership, {
       rows,
       clock,
       guard,

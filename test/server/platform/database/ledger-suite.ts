@@ -6,6 +6,7 @@ import { countIfNew, type RecountParts, recount } from '../../../../src/server/p
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { defineTable, joinChanges, untypedTable } from '../../../../src/server/platform/database/table.ts';
+import { COMPLETE } from '../../../../src/server/platform/database/tally-contract.ts';
 import { isCode, type OpenStore } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 
@@ -14,11 +15,19 @@ const B = '444455556666';
 const notes = defineTable<object>({ ...untypedTable('note'), charges: toAccountOfId });
 const buckets = defineTable<{ readonly account: string }>({
   ...untypedTable('bucket'),
-  charges: { of: ({ id, value: { account } }) => ({ account, bucket: id }) },
+  charges: {
+    of: ({ id, value: { account } }) => ({ account, bucket: id }),
+    tallies: ({ id }) => [{ bucket: id, name: COMPLETE, peak: 0 }],
+  },
 });
 const objects = defineTable<{ readonly size: number }>({
   ...untypedTable('object'),
-  charges: { of: ({ id, value }) => ({ bucket: id.slice(0, 1), contentBytes: value.size }) },
+  charges: {
+    of: ({ id, value }) => ({ bucket: id.slice(0, 1), contentBytes: value.size }),
+    tallies: ({ id, value: { size } }) => [
+      { bucket: id.slice(0, 1), name: size % 2 ? 'odd' : 'even', peak: size },
+    ],
+  },
 });
 
 export function ledgerSuite(name: string, open: () => Promise<OpenStore>): void {
@@ -66,6 +75,58 @@ export function ledgerSuite(name: string, open: () => Promise<OpenStore>): void 
       const [corrections] = await Promise.all([Promise.all([recount(parts), recount(parts)]), ...commits]);
       assert.equal(corrections.flat().length, 1);
       assert.deepEqual(await usage(B), [[B, 4, 0]]);
+    });
+
+    const tallies = async (bucket: string) =>
+      (await rows.tallies(bucket))?.map(({ name, count, peak }) => `${name} ${count} ${peak}`).sort();
+    const put = (id: string, size: number) => rows.commit(objects.insert(id, { size }));
+    const remove = async (id: string) => rows.commit(objects.delete(await read(objects, id)));
+
+    it('tallies rows exactly, and keeps a peak until its count is zero', async () => {
+      await rows.commit(buckets.insert('c', { account: A }));
+      assert.deepEqual(await tallies('c'), []);
+      await Promise.all([1, 2, 7].map((size) => put(`c/${size}`, size)));
+      await assert.rejects(put('c/1', 9), isCode('conflict'));
+      await remove('c/7');
+      await rows.commit(objects.update(await read(objects, 'c/2'), { size: 4 }));
+      assert.deepEqual(await tallies('c'), ['even 1 4', 'odd 1 7']);
+      await remove('c/1');
+      await put('c/3', 3);
+      assert.deepEqual(await tallies('c'), ['even 1 4', 'odd 1 3']);
+      assert.deepEqual(await recount(parts), []);
+      for (const id of ['c/2', 'c/3']) await remove(id);
+      await rows.commit(buckets.delete(await read(buckets, 'c')));
+      assert.deepEqual(await opened.store.tallies('c'), []);
+    });
+
+    it('knows no tallies of an older bucket until a recount, which loses no peak of a concurrent commit', async () => {
+      await rows.commit(untypedTable('bucket').insert('d', { account: A }));
+      await rows.commit(untypedTable('object').insert('d/old', { size: 1 }));
+      assert.equal(await tallies('d'), undefined);
+      let rivals = [() => put('d/new', 9).then(() => remove('d/old'))];
+      const commit: Rows['commit'] = async (change) => {
+        for (const rival of rivals) await rival();
+        rivals = [];
+        await rows.commit(change);
+      };
+      await recount({ ...parts, rows: { commit } });
+      assert.deepEqual(await tallies('d'), ['odd 1 9']);
+    });
+
+    it('knows no tallies of a bucket if one is damaged, until a recount', async () => {
+      for (const [name, count] of [
+        ['odd', -1],
+        ['odd', 1],
+        ['even', 1],
+        [COMPLETE, -1],
+        ['checksum', 1],
+      ] as const) {
+        await opened.store.commit({ tallies: [{ bucket: 'd', name, count, peak: 0 }] });
+        assert.equal(await tallies('d'), undefined, name);
+        assert.notEqual(await tallies('a'), undefined);
+        await recount(parts);
+        assert.deepEqual(await tallies('d'), ['odd 1 9']);
+      }
     });
   });
 }

@@ -35,6 +35,7 @@ class HeldReads {
         return found;
       },
       scan: (table, prefix, options) => store.scan(table, prefix, options),
+      tallies: (bucket) => store.tallies(bucket),
       count: (table, prefix) => store.count(table, prefix),
       usage: (account) => store.usage(account),
       commit: (change) => store.commit(change),

@@ -4,8 +4,9 @@
  */
 
 import assert from 'node:assert/strict';
+import { globSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
@@ -13,12 +14,9 @@ import {
   type AbandonedParts,
   startUploadExpiry,
 } from '../../../../src/server/services/s3/model/multipart/abandoned-uploads.ts';
+import { newUploadId } from '../../../../src/server/services/s3/model/multipart/upload-ids.ts';
 import { partTable, uploadTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
-import {
-  newUploadId,
-  partRowId,
-  uploadRowId,
-} from '../../../../src/server/services/s3/model/multipart/uploads.ts';
+import { partRowId, uploadRowId } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
 import { startKms } from '../../../support/kms.ts';
 import { overwriteRow } from '../../../support/rows.ts';
@@ -48,7 +46,7 @@ test('uploads older than the configured age are removed with their part files', 
     startUploadExpiry({
       isSuspended: () => false,
       rows,
-      content: { release: () => ({}), remove: (names) => files.remove(names) },
+      content: { release: () => ({}), remove: (names) => files.remove(names), leaveToSweep: assert.fail },
       reclaimer,
       clock,
       days,
@@ -57,7 +55,7 @@ test('uploads older than the configured age are removed with their part files', 
     })();
     await reclaimer.close();
     await files.close();
-    return files.list();
+    return new Set(globSync('??/*', { cwd: join(folder, 'objects') }).map((path) => basename(path)));
   };
 
   const old = await begin('old');

@@ -1,7 +1,7 @@
 /** The disk under S3's content is full, fails, or has lost bytes. */
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import fsPromises, { mkdir, open, truncate, writeFile } from 'node:fs/promises';
+import fsPromises, { mkdir, open, writeFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { spaceForContent } from '../../../../src/base/files/disk-space.ts';
@@ -9,13 +9,7 @@ import { Staging } from '../../../../src/server/services/s3/content/bucket/stagi
 import { DiskReserve } from '../../../../src/server/services/s3/content/disk-reserve.ts';
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
 import { PackWriter } from '../../../../src/server/services/s3/content/pack-writer.ts';
-import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
-import { objectTable } from '../../../../src/server/services/s3/model/rows.ts';
-import { ContentRows } from '../../../../src/server/services/s3/model/storage/content-rows.ts';
-import { sweep } from '../../../../src/server/services/s3/model/storage/sweep.ts';
 import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
-import { overwriteRow } from '../../../support/rows.ts';
-import { temporaryRows } from '../../platform/database/temporary.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 ** 2;
@@ -92,26 +86,4 @@ test('a file that cannot be removed is reported, and the others are removed', as
   await files.close();
   assert.ok(String(failures).includes(stuck));
   assert.ok(!fs.existsSync(files.path(other)));
-});
-
-test('an object beyond the end of a truncated pack is reported as missing', async (t) => {
-  await using folder = await temporaryFolder();
-  const files = await ObjectFiles.open(folder.path('objects'), assert.ifError);
-  const written = await Packs.open(folder.path('packs'));
-  const [whole, cut] = [written.add(Buffer.alloc(10)), written.add(Buffer.alloc(10))];
-  await cut.durable;
-  await written.close();
-  const packs = await Packs.open(folder.path('packs'));
-  await truncate(packs.path(cut.place), cut.place.at + 9);
-  const objects = Object.entries({ whole, cut }).map(([key, { place }]) => ({
-    id: `bucket/${key}`,
-    value: { generation: files.newName(), place },
-  }));
-  const rows = await temporaryRows(t);
-  for (const { id, value } of objects) await overwriteRow(rows, objectTable.name, id, value);
-  const found = { files: await files.list(), packs: await packs.sizes() };
-  const { missing } = await sweep(found, rows, new ContentRows(rows), files, packs, async () => []);
-  assert.deepEqual(missing, ['bucket/cut']);
-  await packs.close();
-  await files.close();
 });

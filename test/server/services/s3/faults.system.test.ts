@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { ServiceError } from '../../../../src/base/errors.ts';
 import { EngineError } from '../../../../src/keys/engine/protocol/messages.ts';
 import { BucketError } from '../../../../src/server/platform/bucket/errors.ts';
+import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { ItemDamaged } from '../../../../src/server/platform/service/disclosure.ts';
 import { bucketDisclosure } from '../../../../src/server/services/s3/disclosure.ts';
 import { AlteredObject, MissingObject } from '../../../../src/server/services/s3/envelope/object-errors.ts';
@@ -84,6 +85,7 @@ test('one storage check runs at a time, and counts neither delete markers nor an
     new Promise<CheckState>((resolve) => {
       const check = new StorageCheck(
         { ...s3, reclaimer, content: { ...s3.content, locate } },
+        async () => noAmounts(),
         clock.now,
         resolve,
       );

@@ -1,8 +1,10 @@
 /** A rival or a fault gets in the way of work on objects and uploads. The operations run in this process. */
+
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { ServiceError } from '../../../../src/base/errors.ts';
+import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import type { RowsChange } from '../../../../src/server/platform/database/rows-contract.ts';
 import { MissingObject } from '../../../../src/server/services/s3/envelope/object-errors.ts';
 import { EarlyReply } from '../../../../src/server/services/s3/model/early-reply.ts';
@@ -83,14 +85,14 @@ for (const deleted of [['/checked/key'], ['/checked/key', '/checked']])
       yield* listed;
     });
     const { promise, resolve } = Promise.withResolvers<CheckState>();
-    new StorageCheck(s3, clock.now, resolve).start(call);
+    new StorageCheck(s3, async () => noAmounts(), clock.now, resolve).start(call);
     const { total, problems, failure } = await promise;
     assert.deepEqual([total.objects, problems, failure], [1, [], undefined]);
   });
 
 test('a second storage check is refused while the first runs', async () => {
   const { promise, resolve } = Promise.withResolvers<CheckState>();
-  const operation = startStorageCheck(new StorageCheck(s3, clock.now, resolve));
+  const operation = startStorageCheck(new StorageCheck(s3, async () => noAmounts(), clock.now, resolve));
   const start = () => operation.run({}, call, null);
   start();
   assert.throws(start, { code: 'CheckInProgressException' });

@@ -9,11 +9,8 @@ import {
   type LifecycleParts,
   runLifecycles,
 } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
-import {
-  newUploadId,
-  partRowId,
-  uploadRowId,
-} from '../../../../src/server/services/s3/model/multipart/uploads.ts';
+import { newUploadId } from '../../../../src/server/services/s3/model/multipart/upload-ids.ts';
+import { partRowId, uploadRowId } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
 import {
   bucketTable,
   objectTable,

@@ -186,6 +186,6 @@ test('files left by a kill during the rewrite of a pack are removed', async () =
   const left = `${path}/${'ab'.repeat(16)}.new`;
   await writeFile(left, '');
   await truncate(left, 100);
-  await (await Packs.open(path)).close();
+  await (await Packs.open(path)).removeUnfinished();
   assert.deepEqual(await readdir(path), []);
 });

@@ -43,7 +43,7 @@ async function claiming(t: TestContext, marker: typeof OWN, previous: string | n
   const ownership = new Ownership(bucket, rows);
   await ownership.record(OWN, previous, 0);
   const parts = { rows, clock: { now: () => 0 }, log: { error: () => undefined } };
-  const upkeep = new BucketUpkeep(bucket, {} as never, ownership, parts as never);
+  const upkeep = new BucketUpkeep(bucket, ownership, parts as never);
   t.after(() => upkeep.stop());
   return { rows, client, ownership, upkeep, start: () => claimBucket(bucket, ownership, rows, tmpdir(), 0) };
 }

@@ -24,7 +24,7 @@ test('space written for small objects while the engine was unavailable is reclai
   await using _ = { [Symbol.asyncDispose]: () => files.close() };
   const reclaimer = new StorageReclaimer({ rows, files, packs, failed: assert.ifError });
   const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
-  const s3 = { content: { packs }, reclaimer, rows, keys } as unknown as S3;
+  const s3 = { content: { packs, confirm: () => undefined }, reclaimer, rows, keys } as unknown as S3;
   const call = newCall();
   const put = async (): Promise<string> => {
     const packed = packs.add(randomBytes(MIB));

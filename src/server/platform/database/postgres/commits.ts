@@ -110,6 +110,7 @@ function encodeChange(change: StoreChange): string {
       provisioned_bytes: entry.provisionedBytes,
       processes: entry.processes,
     })),
+    tallies: change.tallies,
     batch: change.batch && { data: base64(change.batch.data), mac: base64(change.batch.mac) },
   });
 }

@@ -1,7 +1,8 @@
 /** A view of one instant: a REPEATABLE READ transaction (PostgreSQL manual, section 13.2.2). */
 import { checkPosition } from '../check.ts';
 import type { LedgerEntry, Row, StoreCut } from '../contract.ts';
-import { allEntriesSql } from '../ledger-sql.ts';
+import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
+import type { StoredTally } from '../tally-contract.ts';
 import type { Queryable, Transaction } from './database.ts';
 
 const PAGE_ROWS = 200;
@@ -42,6 +43,7 @@ export async function openCut(
       return query<Row>(`FETCH ${PAGE_ROWS} FROM ${cursor}`);
     },
     ledger: () => query<LedgerEntry>(allEntriesSql('lockholm.ledger')),
+    tallies: () => query<StoredTally>(talliesSql('lockholm.tally')),
     query,
     close: rollback,
   };

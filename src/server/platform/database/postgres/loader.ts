@@ -65,9 +65,10 @@ export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
     COLUMNS.map((name) => rows.map((row) => row[name])),
   );
 
-/** Empties some tables and the change feed, and continues at `position`. */
+/** Empties some tables, the tallies and the change feed, and continues at `position`. */
 export async function breakHistory(database: Queryable, emptied: readonly TableName[], position: string) {
   await database.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
+  await database.query('DELETE FROM lockholm.tally');
   await database.query('DELETE FROM lockholm.change');
   await database.query('DELETE FROM lockholm.commit_mark');
   await database.query(

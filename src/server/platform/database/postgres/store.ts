@@ -14,9 +14,10 @@ import {
   StoreError,
   type TableName,
 } from '../contract.ts';
-import { accountRange, usageSql } from '../ledger-sql.ts';
+import { accountRange, talliesSql, usageSql } from '../ledger-sql.ts';
 import { prefixEnd } from '../prefix.ts';
 import { newestSchema } from '../sqlite/migrate.ts';
+import type { StoredTally } from '../tally-contract.ts';
 import type { PostgresAddress } from './address.ts';
 import { CommitQueue, type Outcome } from './commits.ts';
 import { openCut, type PostgresCut } from './cut.ts';
@@ -136,6 +137,12 @@ export class PostgresStore implements Store {
 
   usage(account?: string) {
     return this.database.query<AccountUsage>(usageSql('lockholm.ledger', ON_PRIMARY), accountRange(account));
+  }
+
+  async tallies(bucket: string) {
+    checkId(bucket);
+    const sql = `${talliesSql('lockholm.tally')} WHERE ${ON_PRIMARY} AND bucket = $1`;
+    return this.database.query<StoredTally>(sql, [bucket]);
   }
 
   async commit(change: StoreChange) {

@@ -5,7 +5,8 @@
 import { DatabaseSync } from 'node:sqlite';
 import type { LedgerEntry, Row } from '../contract.ts';
 import { StoreError } from '../contract.ts';
-import { allEntriesSql } from '../ledger-sql.ts';
+import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
+import type { StoredTally } from '../tally-contract.ts';
 import type { OpenedCut } from './messages.ts';
 import { schemaOf } from './migrate.ts';
 import { Reads } from './reads.ts';
@@ -74,6 +75,11 @@ export class Cuts {
   ledger(cut: number): readonly LedgerEntry[] {
     const found: readonly object[] = this.#require(cut).db.prepare(allEntriesSql('ledger')).all();
     return found as readonly LedgerEntry[];
+  }
+
+  tallies(cut: number): readonly StoredTally[] {
+    const found: readonly object[] = this.#require(cut).db.prepare(talliesSql('tally')).all();
+    return found as readonly StoredTally[];
   }
 
   #require(cut: number): OpenCut {

@@ -13,6 +13,7 @@ import type {
   StoreErrorCode,
   TableName,
 } from '../contract.ts';
+import type { StoredTally } from '../tally-contract.ts';
 
 export interface BatchPage {
   readonly batches: readonly Required<LogBatch>[];
@@ -36,6 +37,7 @@ export interface Operations {
   scan: { args: { table: TableName; prefix: string; options: ScanOptions }; result: readonly Row[] };
   count: { args: { table: TableName; prefix: string; after: string | undefined }; result: CountPage };
   usage: { args: { account: string | undefined }; result: readonly AccountUsage[] };
+  tallies: { args: { bucket: string }; result: readonly StoredTally[] };
   reusableBytes: { args: object; result: number };
   commit: { args: { change: StoreChange }; result: CommitResult };
   changes: { args: { position: string; limit: number }; result: readonly ChangeEntry[] };
@@ -48,6 +50,7 @@ export interface Operations {
   cut: { args: object; result: OpenedCut };
   readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
   readLedger: { args: { cut: number }; result: readonly LedgerEntry[] };
+  readTallies: { args: { cut: number }; result: readonly StoredTally[] };
   closeCut: { args: { cut: number }; result: undefined };
   close: { args: object; result: undefined };
 }

@@ -2,7 +2,6 @@
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import {
-  type AccountUsage,
   type ChangeEntry,
   type LogBatch,
   type Row,
@@ -11,7 +10,6 @@ import {
   StoreError,
   type TableName,
 } from '../contract.ts';
-import { accountRange, usageSql } from '../ledger-sql.ts';
 import { prefixEnd } from '../prefix.ts';
 import type { BatchPage, CountPage } from './messages.ts';
 
@@ -34,12 +32,8 @@ export class Reads {
   readonly #db: DatabaseSync;
   #batchIds: StatementSync | undefined;
   #batch: StatementSync | undefined;
-  #usage: StatementSync | undefined;
 
-  /**
-   * These queries work on every schema version. Those for batches and the ledger do not, so they are prepared
-   * on first use.
-   */
+  /** These queries work on every schema version. Those for batches do not, and are prepared on first use. */
   constructor(db: DatabaseSync) {
     this.#db = db;
     this.#get = db.prepare('SELECT id, version, content, mac FROM row WHERE tbl = ? AND id = ?');
@@ -82,13 +76,6 @@ export class Reads {
     const end = prefixEnd(prefix) ?? NO_END;
     const { n, last } = this.#count.get(table, lowest(prefix, after), end) as { n: number; last: string };
     return n < COUNTED_AT_ONCE ? { rows: n } : { rows: n, last };
-  }
-
-  usage(account: string | undefined): readonly AccountUsage[] {
-    this.#usage ??= this.#db.prepare(usageSql('ledger'));
-    const [$1, $2] = accountRange(account);
-    const found: readonly object[] = this.#usage.all({ $1, $2 });
-    return found as readonly AccountUsage[];
   }
 
   /** Returns the size of the file's unused pages. */

@@ -16,6 +16,7 @@ import { blockedErasure, eraseAll } from './erase.ts';
 import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
 import { Reads } from './reads.ts';
+import { Sums } from './sums.ts';
 import { Writeback } from './writeback.ts';
 import { type Write, Writes } from './writes.ts';
 
@@ -44,6 +45,7 @@ export class Service {
   readonly #path: string;
   readonly #send: (replies: readonly Reply[]) => void;
   readonly #reads: Reads;
+  readonly #sums: Sums;
   readonly #writes: Writes;
   readonly #cuts: Cuts;
   readonly #writeback: Writeback;
@@ -59,6 +61,7 @@ export class Service {
     this.#send = send;
     this.#cuts = new Cuts(options.path);
     this.#reads = new Reads(db);
+    this.#sums = new Sums(db);
     this.#writes = new Writes(db, this.#reads, options.path, options.keepChanges);
     this.#writeback = new Writeback(options.path);
   }
@@ -111,7 +114,9 @@ export class Service {
       case 'count':
         return this.#reads.count(request.table, request.prefix, request.after);
       case 'usage':
-        return this.#reads.usage(request.account);
+        return this.#sums.usage(request.account);
+      case 'tallies':
+        return this.#sums.tallies(request.bucket);
       case 'reusableBytes':
         return this.#reads.reusableBytes();
       case 'changes':
@@ -124,6 +129,8 @@ export class Service {
         return this.#cuts.next(request.cut, request.since);
       case 'readLedger':
         return this.#cuts.ledger(request.cut);
+      case 'readTallies':
+        return this.#cuts.tallies(request.cut);
       case 'closeCut':
         return this.#closeCut(request.cut);
       case 'batchIds':

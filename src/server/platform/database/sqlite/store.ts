@@ -94,6 +94,11 @@ export class SqliteStore implements Store {
     return this.#channel.call('usage', { account });
   }
 
+  async tallies(bucket: string) {
+    checkId(bucket);
+    return this.#channel.call('tallies', { bucket });
+  }
+
   /** Returns the space of deleted rows, which stays in the file until new rows take it. */
   reusableBytes() {
     return this.#channel.call('reusableBytes', {});
@@ -143,6 +148,7 @@ export class SqliteStore implements Store {
       ...facts,
       next: (since) => this.#channel.call('readCut', { cut, since }),
       ledger: () => this.#channel.call('readLedger', { cut }),
+      tallies: () => this.#channel.call('readTallies', { cut }),
       close: () => this.#channel.call('closeCut', { cut }),
     };
   }

@@ -18,6 +18,7 @@ import { diagnose } from './failures.ts';
 import type { RequestOf } from './messages.ts';
 import { paddingOf } from './padding.ts';
 import type { Reads } from './reads.ts';
+import { prepareTallyWrites } from './tally-writes.ts';
 
 export type Write = RequestOf<'commit'> | RequestOf<'dropBatches'>;
 export type Outcome = { readonly value: unknown } | { readonly error: unknown };
@@ -32,6 +33,7 @@ export class Writes {
   readonly #path: string;
   readonly #keepChanges: number;
   readonly #statements;
+  readonly #addTallies;
   #position = 0;
 
   constructor(db: DatabaseSync, reads: Reads, path: string, keepChanges: number) {
@@ -39,6 +41,7 @@ export class Writes {
     this.#reads = reads;
     this.#path = path;
     this.#keepChanges = keepChanges;
+    this.#addTallies = prepareTallyWrites(db);
     const prepare = (sql: string) => db.prepare(sql);
     this.#statements = {
       begin: prepare('BEGIN IMMEDIATE'),
@@ -119,6 +122,7 @@ export class Writes {
     for (const { table, id, mac, replaces } of change.newMacs ?? [])
       this.#statements.newMac.run(mac, table, id, replaces);
     for (const entry of change.entries ?? []) sums.add(entry);
+    if (change.tallies) this.#addTallies(change.tallies);
     const { batch } = change;
     if (batch) this.#statements.batch.run(batch.id ?? null, batch.data, batch.mac);
     return { value: { position: String(this.#position) } };

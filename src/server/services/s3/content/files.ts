@@ -9,11 +9,13 @@ import { join } from 'node:path';
 import { takeRandom } from '../../../../base/crypto/random-pool.ts';
 import { checkNotReplaced, syncFolder } from '../../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../../base/files/missing-files.ts';
+import { PARTITIONS } from '../../../../base/files/spill-file.ts';
 import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
 import type { BackupView } from '../../../platform/service/platform.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
 
-const SHARDS = 256;
+/** A sweep compares each folder with one partition of its temporary file. */
+const SHARDS = PARTITIONS;
 const FOLDER_MODE = 0o700;
 /** This many consecutive names share a folder. That is usually more than are written concurrently. */
 const NAMES_PER_SHARD = 64;
@@ -28,6 +30,9 @@ const removalsAtOnce = (backlog: number): number => Math.min(backlog, 4 + Math.f
 
 const shardName = (shard: number): string => shard.toString(16).padStart(2, '0');
 
+/** Returns the number of the folder that has a file. */
+export const shardOf = (name: string): number => Number.parseInt(name.slice(0, 2), 16);
+
 /** Names, syncs and removes object files. Removals run in the background; `close` waits for them. */
 export class ObjectFiles {
   readonly #folder: string;
@@ -37,6 +42,12 @@ export class ObjectFiles {
   /** The files that the next round of removals takes. */
   #unused: string[] = [];
   readonly #removeInTurn = coalesceRuns(() => this.#removeUnused().catch(this.#failed));
+  /** New files that are not known to have a row. */
+  readonly #unconfirmed = new Set<string>();
+  /** The number of files that were passed to `remove`, and are still there. */
+  #removing = 0;
+  #hasLeftovers = false;
+  #onName: ((name: string) => void) | undefined;
   #named = randomInt(SHARDS * NAMES_PER_SHARD);
 
   private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
@@ -66,7 +77,39 @@ export class ObjectFiles {
     this.#named = (this.#named + 1) % (SHARDS * NAMES_PER_SHARD);
     const name = takeRandom(GENERATION_SIZE);
     name[0] = Math.floor(this.#named / NAMES_PER_SHARD);
-    return name.toString('hex');
+    const text = name.toString('hex');
+    this.#onName?.(text);
+    return text;
+  }
+
+  /** Passes each new name to `listener`, until the result is disposed of. There can be one at a time. */
+  watchNames(listener: (name: string) => void): Disposable {
+    this.#onName = listener;
+    return {
+      [Symbol.dispose]: () => {
+        this.#onName = undefined;
+      },
+    };
+  }
+
+  /** Records that a file may be created. It counts as left over until `confirm` or `remove` is called. */
+  begin(name: string): void {
+    this.#unconfirmed.add(name);
+  }
+
+  /** Records that a row names the file, or that it does not exist. */
+  confirm(name: string): void {
+    this.#unconfirmed.delete(name);
+  }
+
+  /** Makes the next start sweep. */
+  leaveToSweep(): void {
+    this.#hasLeftovers = true;
+  }
+
+  /** Whether each file that this process has written or released has a row, or is gone. */
+  get isClean(): boolean {
+    return !this.#hasLeftovers && this.#removing === 0 && this.#unconfirmed.size === 0;
   }
 
   /** Returns the path of a generation's file. Throws TypeError unless `name` is 32 hexadecimal digits. */
@@ -89,7 +132,11 @@ export class ObjectFiles {
   /** Deletes files that no row refers to, once backups have them. The next start removes any that remain. */
   remove(names: readonly string[]): void {
     if (this.#unused.length === 0) void this.#removeInTurn();
-    for (const name of names) this.#unused.push(name);
+    for (const name of names) {
+      this.#unused.push(name);
+      this.#unconfirmed.delete(name);
+    }
+    this.#removing += names.length;
   }
 
   /**
@@ -112,16 +159,14 @@ export class ObjectFiles {
 
   async #removeFile(name: string): Promise<void> {
     await unlink(this.path(name)).catch(ignoreMissing);
+    this.#removing -= 1;
   }
 
-  /** The names of all files. */
-  async list(): Promise<Set<string>> {
-    const names = new Set<string>();
-    for (let shard = 0; shard < SHARDS; shard++) {
-      for (const name of await readdir(join(this.#folder, shardName(shard))))
-        if (NAME.test(name)) names.add(name);
-    }
-    return names;
+  /** Returns the names of the files in one folder. */
+  async list(shard: number): Promise<readonly string[]> {
+    const prefix = shardName(shard);
+    const names = await readdir(join(this.#folder, prefix));
+    return names.filter((name) => NAME.test(name) && name.startsWith(prefix));
   }
 
   /** Waits for the removals that have been started. */

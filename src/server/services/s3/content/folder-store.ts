@@ -6,22 +6,27 @@ import type { Packs } from './packs.ts';
 import type { ContentStore } from './store.ts';
 
 /**
- * Keeps content in the data folder. It needs no rows, because each start sweeps the files that have no
- * object.
+ * Keeps content in the data folder. It needs no rows, because a start sweeps the files that have no
+ * object, unless the last stop has left none.
  */
 export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThreads): ContentStore => ({
   packs,
   newName: () => files.newName(),
   createWriter(generation, length, options) {
     const writer = threads.writerFor(length, options, files.path(generation));
+    files.begin(generation);
     return {
       write: (piece) => writer.write(piece),
       digests: () => writer.digests(),
       gmac: () => writer.gmac(),
-      abort: () => writer.abort(),
+      async abort() {
+        await writer.abort();
+        if (!existsSync(files.path(generation))) files.confirm(generation);
+      },
       async finish(sealedManifest) {
         const small = await writer.finish(sealedManifest);
         if (small === undefined) await files.sync(generation);
+        else files.confirm(generation);
         return small && packs.add(small);
       },
     };
@@ -30,6 +35,8 @@ export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThrea
     place === undefined ? inFile(files.path(generation)) : inPack(packs.path(place), place, generation),
   isMissing: (generation) => !existsSync(files.path(generation)),
   adopt: () => ({}),
+  confirm: (generation) => files.confirm(generation),
+  leaveToSweep: () => files.leaveToSweep(),
   release: () => ({}),
   remove: (generations) => files.remove(generations),
   finishRemovals: () => files.finishRemovals(),

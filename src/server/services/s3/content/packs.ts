@@ -1,9 +1,11 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { syncFolder, writeWhole } from '../../../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../../../base/files/missing-files.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { READ_ONLY } from './file-bytes.ts';
 import { PackWriter } from './pack-writer.ts';
+import { BLOCK } from './used-blocks.ts';
 
 export const PACK_BYTES = 32 * 1024 * 1024;
 /** The approximate number of bytes that compaction copies at a time. */
@@ -13,8 +15,6 @@ const NEW = '.new';
 const FOLDER_MODE = 0o700;
 /** The unit of `blocks` in stat(2), in bytes. */
 const STAT_BLOCK_SIZE = 512;
-/** The usual block size of file systems. */
-const BLOCK = 4096;
 
 export interface Packed {
   readonly place: PackLocation;
@@ -22,15 +22,14 @@ export interface Packed {
   readonly durable: Promise<void>;
 }
 
-/** The file length and the allocated disk space of each pack, in bytes. */
-export type PackSizes = ReadonlyMap<string, { readonly size: number; readonly allocated: number }>;
-
 /** Appends small objects to the open pack, and compacts closed packs. */
 export class Packs {
   readonly #folder: string;
   #writer: PackWriter | undefined;
   /** For each pack, the number of calls that may still commit a row that refers to it. */
   readonly #pending = new Map<string, number>();
+  /** The paths of the copies that compaction is writing. */
+  readonly #copying = new Set<string>();
   readonly #closing = new Set<Promise<void>>();
 
   private constructor(folder: string) {
@@ -40,7 +39,6 @@ export class Packs {
   static async open(folder: string): Promise<Packs> {
     await mkdir(folder, { recursive: true, mode: FOLDER_MODE });
     await syncFolder(dirname(folder));
-    for (const name of await readdir(folder)) if (name.endsWith(NEW)) await rm(join(folder, name));
     return new Packs(folder);
   }
 
@@ -66,14 +64,20 @@ export class Packs {
     else this.#pending.delete(pack);
   }
 
-  /** Returns the sizes of all packs. Called before anything is added. */
-  async sizes(): Promise<PackSizes> {
-    const sizes = new Map<string, { readonly size: number; readonly allocated: number }>();
-    for (const pack of await this.closed()) {
-      const { size, blocks } = await stat(this.path({ pack }));
-      sizes.set(pack, { size, allocated: blocks * STAT_BLOCK_SIZE });
+  /** Returns the disk space of the closed packs. */
+  async allocatedBytes(): Promise<number> {
+    let bytes = 0;
+    for (const pack of await this.closed())
+      bytes += ((await stat(this.path({ pack })).catch(ignoreMissing))?.blocks ?? 0) * STAT_BLOCK_SIZE;
+    return bytes;
+  }
+
+  /** Removes the copies that a crash has left of a compaction. */
+  async removeUnfinished(): Promise<void> {
+    for (const name of await readdir(this.#folder)) {
+      const path = join(this.#folder, name);
+      if (name.endsWith(NEW) && !this.#copying.has(path)) await rm(path, { force: true });
     }
-    return sizes;
   }
 
   /** Returns the packs that are safe to compact, because no row will refer to a new location in them. */
@@ -87,13 +91,14 @@ export class Packs {
    * Keeps only the used parts of a closed pack, if that frees half of its space or more. If it rejects, the
    * whole pack is kept.
    */
-  async keepOnly(pack: string, used: readonly PackLocation[]): Promise<void> {
+  async keepOnly(pack: string, used: readonly Part[]): Promise<void> {
     const path = this.path({ pack });
     if (used.length === 0) return unlink(path);
     const { blocks, size } = await stat(path);
     const parts = partsOf(used);
     if (2 * allocatedSize(parts) > blocks * STAT_BLOCK_SIZE) return;
     const made = path + NEW;
+    this.#copying.add(made);
     try {
       await copyParts(path, made, parts, size);
       await rename(made, path);
@@ -101,6 +106,8 @@ export class Packs {
     } catch (error) {
       await rm(made, { force: true });
       throw error;
+    } finally {
+      this.#copying.delete(made);
     }
   }
 
@@ -136,7 +143,7 @@ export class Packs {
 type Part = Pick<PackLocation, 'at' | 'size'>;
 
 /** Merges adjacent locations into parts of up to about PART_BYTES. */
-function partsOf(places: readonly PackLocation[]): readonly Part[] {
+function partsOf(places: readonly Part[]): readonly Part[] {
   const parts: { at: number; size: number }[] = [];
   for (const { at, size } of places.toSorted((a, b) => a.at - b.at)) {
     const last = parts.at(-1);

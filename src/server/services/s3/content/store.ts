@@ -19,8 +19,8 @@ export interface ContentWriter extends Omit<BodyWriter, 'finish'> {
 
 /**
  * Content is written once under a new name, and has no effect until a row refers to it. The commit that first
- * refers to it MUST include `adopt`. The commit that drops it MUST include `release`, and be followed by
- * `remove`.
+ * refers to it MUST include `adopt`, and be followed by `confirm`. The commit that drops it MUST include
+ * `release`, and be followed by `remove`.
  */
 export interface ContentStore {
   /** Only a folder has packs. */
@@ -37,6 +37,10 @@ export interface ContentStore {
   isMissing(generation: string): boolean;
   /** Returns the change that keeps new content from being collected. */
   adopt(generation: string): RowsChange | Promise<RowsChange>;
+  /** Reports that a row refers to new content. Without that, a folder is swept at the next start. */
+  confirm(generation: string): void;
+  /** Reports that content may have lost its row without a call of `remove`. */
+  leaveToSweep(): void;
   /** Returns the change that lets content be collected. */
   release(generations: readonly string[]): RowsChange;
   /** Reports content that no row refers to. It is deleted in the background, once backups have it. */

@@ -5,7 +5,8 @@
 
 import type { CallRecord } from '../../../../base/aws/call.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
-import type { EarlierKey, ObjectRow, StoredBucket } from './rows.ts';
+import type { ObjectRow, StoredBucket } from './rows.ts';
+import type { EarlierKey, Protection } from './tallies.ts';
 
 /** Stands for a history that was too long. */
 export const UNKNOWN_MATERIAL = 'unknown';
@@ -15,7 +16,7 @@ const MAX_ENTRIES = 8;
  * Returns `kms <key ARN> <material id>`, `customer`, `s3-root <account>` for the account's first root, or
  * `s3-root <account> <root id>`.
  */
-export function materialOf(wrap: Wrap, account: string): string {
+export function materialOf(wrap: Protection, account: string): string {
   if (wrap.by === 'kms') return `kms ${wrap.keyArn} ${wrap.materialId}`;
   if (wrap.by === 'customer') return wrap.by;
   return wrap.root === undefined ? `s3-root ${account}` : `s3-root ${account} ${wrap.root}`;

@@ -3,7 +3,7 @@ import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-c
 import type { Table } from '../../../platform/database/table.ts';
 import { noSuchBucket } from '../errors.ts';
 import { uploadTable } from './multipart/upload-rows.ts';
-import { bucketTable, getBucket, type StoredBucket } from './rows.ts';
+import { bucketTable, getBucket, objectTable, type StoredBucket } from './rows.ts';
 import type { S3 } from './s3.ts';
 import { contentTables } from './versions/version-rows.ts';
 
@@ -56,6 +56,10 @@ export class PinnedRows implements Rows {
 
   count(table: Table<object>, prefix: string): Promise<number> {
     return this.#recheck(table, prefix, this.#rows.count(table, prefix));
+  }
+
+  tallies(bucket: string): ReturnType<Rows['tallies']> {
+    return this.#recheck(objectTable, `${bucket}/`, this.#rows.tallies(bucket));
   }
 
   commit(change: RowsChange): Promise<void> {

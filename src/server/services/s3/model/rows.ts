@@ -1,7 +1,7 @@
 /** The rows of buckets and objects (docs/internals/formats/stored-object.md, "Row"). */
 
 import type { AccountId, Region } from '../../../../base/ids.ts';
-import type { Charges, Rows, Stored } from '../../../platform/database/rows-contract.ts';
+import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import {
   defineIndex,
   defineRenewedTable,
@@ -9,6 +9,7 @@ import {
   type FileRef,
   indexSource,
 } from '../../../platform/database/table.ts';
+import { COMPLETE } from '../../../platform/database/tally-contract.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import { TAG_SIZE } from '../envelope/gcm.ts';
 import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
@@ -19,6 +20,7 @@ import type { CorsRule } from './buckets/cors.ts';
 import type { CostConfigurations } from './buckets/cost-configurations.ts';
 import type { Lifecycle } from './lifecycle/lifecycle.ts';
 import type { Tags } from './tags.ts';
+import { type EarlierKey, versionCharges } from './tallies.ts';
 
 export type BucketEncryption = (
   | { readonly algorithm: 'AES256' }
@@ -110,7 +112,10 @@ export const bucketTable = defineRenewedTable<BucketRow>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
-  charges: { of: ({ id, value: { account } }) => ({ account, bucket: id }) },
+  charges: {
+    of: ({ id, value: { account } }) => ({ account, bucket: id }),
+    tallies: ({ id }) => [{ bucket: id, name: COMPLETE, peak: 0 }],
+  },
 });
 
 export interface ObjectParts {
@@ -134,19 +139,6 @@ export interface ObjectLock {
   readonly retention?: Retention;
   /** A legal hold, which has no end; false once it was lifted. */
   readonly hold?: boolean;
-}
-
-export interface EarlierKey {
-  /** A result of `materialOf`, or `UNKNOWN_MATERIAL`. */
-  readonly material: string;
-  /** The bucket that had the content under it. Empty if the material is unknown. */
-  readonly bucket: string;
-  /** When the content was last taken from there, in milliseconds since the epoch. */
-  readonly time: number;
-  /** Whether that row may have outlived `time`, as an older version or as the source of a copy. */
-  readonly remains: boolean;
-  /** Whether the object still has the object key of that time. */
-  readonly isRewrapped: boolean;
 }
 
 export interface ObjectRow {
@@ -190,17 +182,6 @@ export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier'>> {
 export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
   [headId ?? generation, lock?.hold, lock?.retention?.mode, lock?.retention?.until].join();
 
-/**
- * Charges a row whose id begins with a bucket's name, and the content of its `size`, to the owner of that
- * bucket.
- */
-export const toBucketOfId: Charges<object> = {
-  of: ({ id, value }) => ({
-    bucket: id.slice(0, id.indexOf('/')),
-    contentBytes: 'size' in value ? Number(value.size) : 0,
-  }),
-};
-
 /** The current version of each object: `<bucket>/<key>`. */
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
@@ -215,7 +196,7 @@ export const objectTable = defineTable<ObjectRow>({
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => [contentFile(row)] },
-  charges: toBucketOfId,
+  charges: versionCharges,
 });
 
 export type StoredBucket = Stored<BucketRow>;

@@ -289,6 +289,7 @@ export async function contentsOf(
     if (error instanceof BucketError || (error instanceof EngineError && !s3.content.packs)) throw error;
     // A damaged part list must not prevent the deletion. In a folder, the next start removes the orphaned
     // files.
+    s3.content.leaveToSweep();
     return contents;
   }
 }

@@ -13,8 +13,9 @@ import {
 import { abortReply } from '../model/lifecycle/expiry.ts';
 import { checkLockable, lockActions, lockHeaders, requestedLock } from '../model/lock.ts';
 import { canCombine } from '../model/multipart/crc-combine.ts';
+import { newUploadId } from '../model/multipart/upload-ids.ts';
 import { type UploadChecksum, type UploadRow, uploadTable } from '../model/multipart/upload-rows.ts';
-import { newUploadId, uploadRowId } from '../model/multipart/uploads.ts';
+import { uploadRowId } from '../model/multipart/uploads.ts';
 import { bindingOf, bucketTable, getObject, type ObjectLock } from '../model/rows.ts';
 import { createObjectKey } from '../model/storage/write.ts';
 import { bucketKeyOf } from '../model/stored-object.ts';

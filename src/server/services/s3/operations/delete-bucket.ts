@@ -1,5 +1,4 @@
 import { assertDefined } from '../../../../base/ids.ts';
-import { scanAll } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { bucketNotEmpty } from '../errors.ts';
 import { uploadTable } from '../model/multipart/upload-rows.ts';
@@ -7,6 +6,9 @@ import { dropParts } from '../model/multipart/uploads.ts';
 import { bucketByAccountRowId, bucketsByAccount, bucketTable } from '../model/rows.ts';
 import { contentTables, versionTable } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
+
+/** A bucket with more uploads loses them in several commits, so that none holds up other changes. */
+const UPLOADS_PER_COMMIT = 500;
 
 /** S3 API reference, "DeleteBucket". Incomplete uploads are deleted with the bucket. */
 export const deleteBucket = operation('DeleteBucket', {
@@ -21,7 +23,13 @@ export const deleteBucket = operation('DeleteBucket', {
       const [object] = await rows.scan(table, prefix, { limit: 1 });
       if (object !== undefined) throw bucketNotEmpty(name, table === versionTable);
     }
-    const uploads = await Array.fromAsync(scanAll(rows, uploadTable, prefix));
+    const stillEmpty = contentTables.map((table) => table.expectEmpty({ prefix }));
+    const nextUploads = () => rows.scan(uploadTable, prefix, { limit: UPLOADS_PER_COMMIT });
+    let uploads = await nextUploads();
+    for (; uploads.length === UPLOADS_PER_COMMIT; uploads = await nextUploads()) {
+      await rows.commit(joinChanges(bucketTable.expect(bucket), stillEmpty, uploads.map(uploadTable.delete)));
+      for (const { id } of uploads) await dropParts(id, { rows, content });
+    }
     const deletion = call.commit(
       joinChanges(
         bucketsByAccount.deleteWith(
@@ -29,7 +37,8 @@ export const deleteBucket = operation('DeleteBucket', {
           bucketByAccountRowId(bucket.value.account, name),
         ),
         uploads.map(uploadTable.delete),
-        [...contentTables, uploadTable].map((table) => table.expectEmpty({ prefix })),
+        stillEmpty,
+        uploadTable.expectEmpty({ prefix }),
       ),
     );
     void reclaimer.retainBucket(bucket, deletion).then(() => keys.release(bucket.value.key));

@@ -90,6 +90,8 @@ export function bucketStore(
     },
     release: (generations) =>
       joinChanges(inGroups(generations, GENERATIONS_PER_ROW).map((group) => unused(randomUUID(), group))),
+    confirm: () => undefined,
+    leaveToSweep: () => undefined,
     remove: () => undefined,
     finishRemovals: async () => undefined,
   };

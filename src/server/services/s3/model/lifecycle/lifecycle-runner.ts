@@ -41,6 +41,7 @@ import {
 } from '../versions/version-rows.ts';
 import { applies, type Expirable, expiryOf, midnightAfter, rulePrefix } from './expiry.ts';
 import type { LifecycleRule } from './lifecycle.ts';
+import { LONG_RUN_ROWS, readLongRuns, recordLongRun } from './long-runs.ts';
 
 /** The objects that one commit expires, or the upload that it aborts, for the journal. */
 export interface Ended {
@@ -78,17 +79,23 @@ export function startLifecycleRunner(parts: LifecycleParts): () => void {
 export async function runLifecycles(parts: LifecycleParts, done = new Map<string, string>()): Promise<void> {
   const now = parts.clock.now();
   if (!(await parts.mayDestroy(now))) return;
+  const { rows } = parts.s3;
+  const day = Math.floor(now / DAY_MS);
+  // Neither a damaged record nor a full disk may keep objects from expiring.
+  for (const [bucket, state] of await readLongRuns(rows, day).catch(() => []))
+    done.getOrInsert(bucket, state);
   let failure: Error | undefined;
-  for await (const bucket of scanAll(parts.s3.rows, bucketTable, '')) {
+  for await (const bucket of scanAll(rows, bucketTable, '')) {
     const rules = bucket.value.lifecycle?.rules.filter(({ isEnabled }) => isEnabled) ?? [];
-    const state = `${bucket.mac}/${Math.floor(now / DAY_MS)}`;
+    const state = `${bucket.mac}/${day}`;
     if (rules.length === 0 || done.get(bucket.id) === state || parts.isSuspended(bucket.value.account))
       continue;
     if (parts.signal?.aborted) return;
     parts.s3.reclaimer.checkOpen();
     try {
-      await new BucketRun(parts, bucket, rules, now).run();
+      const read = await new BucketRun(parts, bucket, rules, now).run();
       done.set(bucket.id, state);
+      if (read >= LONG_RUN_ROWS) await recordLongRun(rows, bucket.id, day, state);
     } catch (cause) {
       failure ??= new Error(`the lifecycle rules of bucket ${bucket.id} failed`, { cause });
     }
@@ -114,6 +121,7 @@ class BucketRun {
   readonly #rules: readonly LifecycleRule[];
   readonly #now: number;
   #due: Due[] = [];
+  #read = 0;
 
   constructor(parts: LifecycleParts, bucket: StoredBucket, rules: readonly LifecycleRule[], now: number) {
     this.#parts = parts;
@@ -122,10 +130,12 @@ class BucketRun {
     this.#now = now;
   }
 
-  async run(): Promise<void> {
+  /** Returns the number of rows that it has scanned. */
+  async run(): Promise<number> {
     await this.#expireCurrent();
     if (this.#bucket.value.versioning !== undefined) await this.#expireOlder();
     await this.#abortUploads();
+    return this.#read;
   }
 
   async #expireCurrent(): Promise<void> {
@@ -241,6 +251,7 @@ class BucketRun {
     for await (const row of scanAll(rows, table, prefix)) {
       await yieldIfDue();
       reclaimer.checkOpen();
+      this.#read += 1;
       yield row;
     }
   }

@@ -12,7 +12,7 @@ import type { BackupView } from '../../../../platform/service/platform.ts';
 import { getBucket, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { type StoredUpload, uploadTable } from './upload-rows.ts';
-import { type DropParts, dropParts } from './uploads.ts';
+import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
 
 export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
   readonly clock: Clock;
@@ -27,9 +27,14 @@ export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<Dro
 
 const EVERY_MS = 3_600_000;
 
-/** Calls `removeAbandoned` now and every hour. Returns a function that stops the timer. */
+/** Removes abandoned uploads and leftover parts, now and every hour. Returns a function that stops that. */
 export function startUploadExpiry(parts: AbandonedParts): () => void {
-  const checkNow = (): void => parts.reclaimer.runInBackground(() => removeAbandoned(parts));
+  const { reclaimer } = parts;
+  const checkNow = (): void =>
+    reclaimer.runInBackground(async () => {
+      await removeAbandoned(parts);
+      await dropEndedParts(parts, () => reclaimer.checkOpen());
+    });
   return repeat(EVERY_MS, checkNow, { startsNow: true });
 }
 

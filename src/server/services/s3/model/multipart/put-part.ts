@@ -63,6 +63,7 @@ export async function putPart(
   reservation[Symbol.dispose]();
   try {
     await replacePart(value, upload, number, { name, key }, call, s3);
+    s3.content.confirm(generation);
   } catch (error) {
     // After any other error the commit may have succeeded, so the file is left to the sweep at the next
     // start.

@@ -5,7 +5,8 @@ import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
 import type { Algorithm } from '../../content/digests.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
-import { type CopiedFrom, contentFile, type ObjectLock, toBucketOfId } from '../rows.ts';
+import { type CopiedFrom, contentFile, type ObjectLock } from '../rows.ts';
+import { partCharges, uploadCharges } from '../tallies.ts';
 
 export interface UploadChecksum {
   readonly algorithm: Algorithm;
@@ -43,7 +44,7 @@ export const uploadTable = defineTable<UploadRow>({
   onReset: 'clear',
   token: 'none',
   files: 'none',
-  charges: toBucketOfId,
+  charges: uploadCharges,
 });
 
 export type StoredUpload = Stored<UploadRow>;
@@ -77,7 +78,7 @@ export const partTable = defineTable<PartRow>({
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => [contentFile(row)] },
-  charges: toBucketOfId,
+  charges: partCharges,
 });
 
 export type StoredPart = Stored<PartRow>;

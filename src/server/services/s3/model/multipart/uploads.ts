@@ -2,8 +2,7 @@
  * Multipart uploads that are neither completed nor aborted (docs/internals/formats/stored-object.md, "Row").
  */
 
-import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
-import { retryConflicts } from '../../../../platform/database/conflict.ts';
+import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -22,17 +21,8 @@ import { partTable, type StoredPart, type StoredUpload, uploadTable } from './up
 const SEPARATOR = '\u0001';
 const ID = /^[0-9a-f]{32}$/;
 const ID_SIZE = 32;
-const TIME_DIGITS = 12;
-const RANDOM_SIZE = 10;
 const PART_DIGITS = 5;
 export const PARTS_MAX = 10_000;
-
-/** The id starts with the time, because S3 lists the uploads of a key in the order in which they began. */
-export const newUploadId = (time: number): string =>
-  time.toString(16).padStart(TIME_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
-
-/** Returns when the upload began, in milliseconds since the epoch. */
-export const timeOfUploadId = (id: string): number => Number.parseInt(id.slice(0, TIME_DIGITS), 16);
 
 export const uploadRowId = (bucket: string, key: string, id: string): string =>
   `${bucket}/${key}${SEPARATOR}${id}`;
@@ -178,7 +168,7 @@ const PAGE = 500;
 
 export interface DropParts {
   readonly rows: Rows;
-  readonly content: Pick<ContentStore, 'release' | 'remove'>;
+  readonly content: Pick<ContentStore, 'release' | 'remove' | 'leaveToSweep'>;
 }
 
 /**
@@ -191,10 +181,29 @@ export async function dropParts(upload: string, { rows, content }: DropParts): P
     if (page.length === 0) return 0;
     const gone = page.map(({ value }) => value.generation);
     // The rows go first, so that no backup names a removed file.
-    await rows.commit(joinChanges(page.map(partTable.delete), content.release(gone)));
+    await rows.commit(joinChanges(page.map(partTable.delete), content.release(gone))).catch((error) => {
+      if (!isConflict(error)) content.leaveToSweep();
+      throw error;
+    });
     content.remove(gone);
     return page.length;
   };
-  // The startup sweep may be deleting the same rows.
+  // `dropEndedParts` may be deleting the same rows.
   for (let dropped = PAGE; dropped === PAGE; ) dropped = await retryConflicts(dropPage);
+}
+
+/**
+ * Deletes the parts that a stop, a crash or a failure has left of completed and aborted uploads. It reads one
+ * part of each upload.
+ */
+export async function dropEndedParts(parts: DropParts, checkOpen?: () => void): Promise<void> {
+  const { rows } = parts;
+  for (let after = ''; ; ) {
+    checkOpen?.();
+    const [part] = await rows.scan(partTable, '', { limit: 1, ...(after !== '' && { after }) });
+    if (part === undefined) return;
+    const upload = uploadOf(part);
+    if ((await rows.get(uploadTable, upload)) === undefined) await dropParts(upload, parts);
+    after = partRowId(upload, PARTS_MAX);
+  }
 }

@@ -48,7 +48,10 @@ export async function commitReplacements(
   } catch (error) {
     call.record.additionalEventData = before;
     // After any other error the commit may have succeeded. The sweep at the next start then decides.
-    if (!isRefusedCommit(error)) keep(replacements);
+    if (!isRefusedCommit(error)) {
+      keep(replacements);
+      s3.content.leaveToSweep();
+    }
     if (!isConflict(error)) throw error;
     await s3.catchUp?.();
     throw (await getBucket(s3.rows, bucket.id))?.mac === bucket.mac ? error : overtaken();

@@ -154,7 +154,8 @@ export class NewContent implements Disposable {
     this.#endReservations();
     for (const key of this.#objectKeys) key.erase();
     for (const written of this.#written.splice(0)) {
-      if (!this.#isKept) discard(written, s3);
+      if (this.#isKept) s3.content.confirm(written.generation);
+      else discard(written, s3);
       if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
     }
   }

@@ -10,9 +10,6 @@ import type { Platform } from '../../../../platform/service/platform.ts';
 import { collectUnused } from '../../content/bucket/bucket-store.ts';
 import type { ContentBucket } from '../../content/bucket/content-bucket.ts';
 import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
-import type { ContentStore } from '../../content/store.ts';
-import { dropParts } from '../multipart/uploads.ts';
-import { endedUploads } from './sweep.ts';
 
 const PROBE_EVERY_MS = 10_000;
 const COLLECT_EVERY_MS = 3_600_000;
@@ -28,7 +25,6 @@ export class BucketUpkeep {
   /** The URL, if the marker is missing or shows that a copy has used the prefix. */
   dispute: string | undefined;
   readonly #bucket: ContentBucket;
-  readonly #content: ContentStore;
   readonly #parts: UpkeepParts;
   readonly #ownership: Ownership;
   #timer: NodeJS.Timeout | undefined;
@@ -37,9 +33,8 @@ export class BucketUpkeep {
   #term: Term | undefined;
   #isStopped = false;
 
-  constructor(bucket: ContentBucket, content: ContentStore, ownership: Ownership, parts: UpkeepParts) {
+  constructor(bucket: ContentBucket, ownership: Ownership, parts: UpkeepParts) {
     this.#bucket = bucket;
-    this.#content = content;
     this.#parts = parts;
     this.#ownership = ownership;
   }
@@ -124,7 +119,6 @@ export class BucketUpkeep {
     const { rows, clock, guard, live } = this.#parts;
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(this.#ownership.renew(clock.now())))) return;
-    for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: this.#content });
     // A copy that was off for weeks must not find its grace period over, so the time stands still after a
     // jump.
     const now = await guard.trustedTime(clock.now());

@@ -14,11 +14,13 @@ import {
 } from '../../content/bucket/marker.ts';
 import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
 import { partTable } from '../multipart/upload-rows.ts';
-import { dropParts } from '../multipart/uploads.ts';
+import { dropEndedParts } from '../multipart/uploads.ts';
 import { contentTables } from '../versions/version-rows.ts';
-import { endedUploads, KEEP_CONTENT } from './sweep.ts';
 
 const HOW_TO_MOVE = 'To move objects, back up and restore: docs/operate/buckets.md.';
+
+/** Deletes only the rows of parts, because a restore has not copied their content. */
+const KEEP_CONTENT = { release: () => ({}), remove: () => undefined, leaveToSweep: () => undefined };
 
 const refusal = (message: string): BucketError => new BucketError('refused', message);
 
@@ -52,7 +54,7 @@ export async function claimBucket(
     const restored = await restoredMarker(data);
     if (restored === undefined) return claimUnused(bucket, ownership, rows, now);
     await checkOwner(bucket, restored);
-    for (const upload of await endedUploads(rows)) await dropParts(upload, { rows, content: KEEP_CONTENT });
+    await dropEndedParts({ rows, content: KEEP_CONTENT });
     return ownership.record(restored, restored.lease, now);
   }
   if (!ownership.isHere(claim)) {

@@ -6,13 +6,11 @@ import { messageOf } from '../../../../../base/errors.ts';
 import { retry } from '../../../../../base/scheduling/retry.ts';
 import { EngineError } from '../../../../../keys/engine/protocol/messages.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
-import { scanAll } from '../../../../platform/database/scan-all.ts';
+import type { Amounts } from '../../../../platform/database/contract.ts';
 import { getBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { contentTables, isObject } from '../versions/version-rows.ts';
 import { checkContent } from './check-content.ts';
-import type { NamedContent } from './content-rows.ts';
-import { isStillReferenced, nameOf } from './sweep.ts';
+import { isStillReferenced, type NamedContent, nameOf } from './content-rows.ts';
 
 interface Usage {
   readonly objects: number;
@@ -32,6 +30,7 @@ export interface CheckState {
   readonly ended?: number;
   /** Why it ended early. */
   readonly failure?: string;
+  /** While the check runs, this is the ledger's sum, which includes delete markers. */
   readonly total: Usage;
   readonly done: Usage;
   readonly damaged: number;
@@ -49,13 +48,21 @@ const PROBLEMS_MAX = 1000;
 /** Runs one check at a time in the background, and calls `ended` with its result. */
 export class StorageCheck {
   readonly #s3: S3;
+  readonly #measure: () => Promise<Amounts>;
   readonly #now: () => number;
   readonly #ended: (state: CheckState) => void;
   #state: Mutable<CheckState> | undefined;
   #lastPause = 0;
 
-  constructor(s3: S3, now: () => number, ended: (state: CheckState) => void) {
+  /** `measure` returns the ledger's sums of all versions. */
+  constructor(
+    s3: S3,
+    measure: () => Promise<Amounts>,
+    now: () => number,
+    ended: (state: CheckState) => void,
+  ) {
     this.#s3 = s3;
+    this.#measure = measure;
     this.#now = now;
     this.#ended = ended;
   }
@@ -88,15 +95,16 @@ export class StorageCheck {
   }
 
   async #run(state: Mutable<CheckState>, call: Pick<Call, 'caller' | 'region'>): Promise<void> {
-    const { rows, reclaimer } = this.#s3;
-    for (const table of contentTables)
-      for await (const row of scanAll(rows, table, '')) {
-        reclaimer.checkOpen();
-        if (isObject(row)) state.total = plus(state.total, { objects: 1, bytes: row.value.size });
-      }
-    // Skip newer objects, or the check might never catch up with steady writes.
-    for await (const content of reclaimer.content.all())
-      if (content.value.modified <= state.started) await this.#check(content, state, call);
+    const { rowCount, contentBytes } = await this.#measure();
+    state.total = { objects: rowCount, bytes: contentBytes };
+    let found: Usage = { objects: 0, bytes: 0 };
+    for await (const content of this.#s3.reclaimer.content.all()) {
+      // Skip newer objects, or the check might never catch up with steady writes.
+      if (content.value.modified > state.started) continue;
+      found = plus(found, { objects: 1, bytes: content.value.size });
+      await this.#check(content, state, call);
+    }
+    state.total = found;
   }
 
   async #check(

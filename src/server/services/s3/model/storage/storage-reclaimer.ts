@@ -2,9 +2,10 @@
 
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
+import type { PackGarbage } from '../../content/clean-stop.ts';
 import { PACK_BYTES, type Packs } from '../../content/packs.ts';
 import type { ContentStore } from '../../content/store.ts';
-import type { PackLocation } from '../../envelope/pack-location.ts';
+import { UsedBlocks } from '../../content/used-blocks.ts';
 import type { ObjectRow, StoredBucket } from '../rows.ts';
 import { ContentRows } from './content-rows.ts';
 
@@ -12,8 +13,10 @@ import { ContentRows } from './content-rows.ts';
 const MIN_THRESHOLD = 32 * 1024 * 1024;
 /** Compaction scans all rows, so its threshold grows by this many bytes per row scanned. */
 const THRESHOLD_PER_ROW = 256;
-/** The number of packs whose object locations are held in memory at a time. */
-const PACKS_PER_SCAN = 256;
+/**
+ * One scan of the rows serves this many packs. They have a TiB of small objects, and take 40 MiB of memory.
+ */
+const PACKS_PER_SCAN = 32_768;
 
 /** The location of an object's content. */
 export interface Contents extends Pick<ObjectRow, 'generation' | 'place'> {
@@ -31,7 +34,7 @@ export interface StorageReclaimerParts {
 }
 
 interface InUse {
-  readonly found: ReadonlyMap<string, readonly PackLocation[]>;
+  readonly found: ReadonlyMap<string, UsedBlocks>;
   /** The number of rows scanned. */
   readonly rows: number;
 }
@@ -104,7 +107,7 @@ export class StorageReclaimer {
   }
 
   /**
-   * Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished at the next
+   * Runs work that no response waits for. Cleanup that a stop or crash interrupts is finished after the next
    * start.
    */
   runInBackground(work: () => Promise<void>): void {
@@ -119,6 +122,21 @@ export class StorageReclaimer {
   /** Throws if the server is stopping. Long-running work MUST call it regularly. */
   checkOpen(): void {
     if (this.#closed) throw new Error('the server is stopping');
+  }
+
+  /** The state that the next start passes to `resume`. */
+  get packGarbage(): PackGarbage {
+    return { garbage: this.#garbage || Number(this.#hasOpenGarbage), threshold: this.#threshold };
+  }
+
+  /** Whether a reader still keeps the files of a deleted object. */
+  get isRetainingFiles(): boolean {
+    return this.#reading.values().some(({ gone }) => gone.length > 0);
+  }
+
+  resume({ garbage, threshold }: PackGarbage): void {
+    this.#threshold = Math.max(MIN_THRESHOLD, threshold);
+    this.addGarbage(garbage);
   }
 
   /** Counts unreferenced bytes in packs, and starts a compaction if they reach the threshold. */
@@ -175,39 +193,46 @@ export class StorageReclaimer {
 
   async #compactPacks(): Promise<void> {
     const { packs } = this.#parts;
+    const garbage = this.#garbage;
     this.#garbage = 0;
-    if (packs === undefined) return;
+    // The next start continues what a stop has interrupted.
+    if (packs !== undefined && !(await this.#compact(packs))) this.#garbage += garbage;
+  }
+
+  /** Returns false if it ended early, because the server is stopping. */
+  async #compact(packs: Packs): Promise<boolean> {
     const closed = await packs.closed();
     const failures: unknown[] = [];
     let threshold = 0;
-    for (let at = 0; at < closed.length && !this.#closed; at += PACKS_PER_SCAN) {
-      const { found, rows } = await this.#placesIn(closed.slice(at, at + PACKS_PER_SCAN));
-      threshold += rows * THRESHOLD_PER_ROW;
+    for (let at = 0; at < closed.length; at += PACKS_PER_SCAN) {
+      const inUse = await this.#blocksIn(closed.slice(at, at + PACKS_PER_SCAN));
       // This must follow the scan: only backups that were cut before its end can name what it did not find.
-      if ((await this.#parts.mayRemove?.()) === false) return;
+      if (inUse === undefined || (await this.#parts.mayRemove?.()) === false) return false;
+      threshold += inUse.rows * THRESHOLD_PER_ROW;
       // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the
       // others.
-      for (const [pack, places] of [...found].sort(([, a], [, b]) => a.length - b.length)) {
-        if (this.#closed) return;
-        await packs.keepOnly(pack, places).catch((error) => failures.push(error));
-        for (const { size } of places) threshold += size / 2;
+      for (const [pack, used] of [...inUse.found].sort(([, a], [, b]) => a.bytes - b.bytes)) {
+        if (this.#closed) return false;
+        await packs.keepOnly(pack, used.list()).catch((error) => failures.push(error));
+        threshold += used.bytes / 2;
       }
     }
     this.#threshold = Math.max(MIN_THRESHOLD, threshold);
     if (failures.length > 0) throw failures[0];
+    return true;
   }
 
   /**
-   * Returns the locations in use in each pack, or no packs if the server is stopping. Rejects if a row is
-   * unreadable.
+   * Returns the blocks in use in each pack, or undefined if the server is stopping. Rejects if a row is
+   * unreadable. It needs no temporary file, because the disk may be full.
    */
-  async #placesIn(packs: readonly string[]): Promise<InUse> {
-    const found = new Map(packs.map((pack): [string, PackLocation[]] => [pack, []]));
+  async #blocksIn(packs: readonly string[]): Promise<InUse | undefined> {
+    const found = new Map(packs.map((pack) => [pack, new UsedBlocks()]));
     let rows = 0;
     for await (const { value } of this.content.all()) {
-      if (this.#closed) return { found: new Map(), rows };
+      if (this.#closed) return undefined;
       rows += 1;
-      if (value.place !== undefined) found.get(value.place.pack)?.push(value.place);
+      if (value.place !== undefined) found.get(value.place.pack)?.add(value.place);
     }
     return { found, rows };
   }

@@ -63,10 +63,12 @@ export async function putRow(
   const { written } = put;
   try {
     // A multipart object may conflict on its parts, which only the caller can reread.
-    return await retryConflicts(
+    const row = await retryConflicts(
       () => replaceRow(put, target, call, s3),
       () => put.multipart === undefined,
     );
+    s3.content.confirm(written.generation);
+    return row;
   } catch (error) {
     // Remove a file only if the commit certainly failed; otherwise leave it to the sweep at the next start.
     // Packed content is always safe to discard, because compaction checks the rows first.

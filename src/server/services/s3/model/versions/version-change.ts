@@ -1,5 +1,6 @@
 /** Changes the versions of an object. Any two concurrent changes to the newest version of a key conflict. */
 
+import { isRefusedCommit } from '../../../../platform/api/errors.ts';
 import type { Rows, RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges, type Table } from '../../../../platform/database/table.ts';
 import { isLocked, lockedObject } from '../lock.ts';
@@ -245,7 +246,13 @@ export async function commitVersions(
     s3.content.release(contents.flatMap(({ generation, partFiles = [] }) => [generation, ...partFiles])),
   );
   s3.reclaimer.content.recordMoves(changes.flatMap(({ moved }) => moved));
-  await call.commit({ ...all, ...(more.after && { after: more.after }) });
+  try {
+    await call.commit({ ...all, ...(more.after && { after: more.after }) });
+  } catch (error) {
+    // The commit may have succeeded.
+    if (contents.length > 0 && !isRefusedCommit(error)) s3.content.leaveToSweep();
+    throw error;
+  }
   s3.reclaimer.reclaim(contents);
 }
 

@@ -6,7 +6,8 @@
 import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, type Table } from '../../../../platform/database/table.ts';
-import { contentFile, type ObjectRow, objectTable, toBucketOfId } from '../rows.ts';
+import { contentFile, type ObjectRow, objectTable } from '../rows.ts';
+import { versionCharges } from '../tallies.ts';
 
 /** A delete marker, which hides an object but keeps its older versions. */
 export interface MarkerRow {
@@ -32,7 +33,7 @@ export const versionTable = defineTable<VersionRow>({
   onReset: 'clear',
   token: 'none',
   files: { of: (row) => (isMarker(row) ? [] : [contentFile(row)]) },
-  charges: toBucketOfId,
+  charges: versionCharges,
 });
 export type StoredVersion = Stored<VersionRow>;
 /** Tables whose rows refer to object content. Current objects MUST come first (`ContentRows`). */

@@ -1,0 +1,153 @@
+/**
+ * Holds more lines than fit in memory, in 256 partitions that are read one at a time. Two large sets can so
+ * be compared partition by partition, as in a database's hash join. The file is only appended to, which is
+ * far cheaper than an index of random names.
+ */
+
+import { randomUUID } from 'node:crypto';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { writeWhole } from './durable-file.ts';
+
+export const PARTITIONS = 256;
+const BUFFERED_LINES = 65_536;
+/**
+ * If the file cannot be written, this many lines stay in memory. The job may be the one that frees the disk.
+ */
+const MAX_BUFFERED_LINES = 1_048_576;
+
+/** Returns the partition of a line that has no better one. */
+export const partitionOf = (line: string): number => crc32(line) % PARTITIONS;
+
+interface Partition {
+  readonly buffered: string[];
+  /** The offset and the size of each piece in the file, in turn. */
+  readonly pieces: number[];
+}
+
+/** Calls of `flushIfFull` and `read` MUST NOT overlap. `add` may be called at any time. */
+export class SpillFile implements AsyncDisposable {
+  /** The number of lines that were added. */
+  size = 0;
+  readonly #folder: string;
+  readonly #partitions = new Map<number, Partition>();
+  #file: FileHandle | undefined;
+  #end = 0;
+  #written = 0;
+  #flushAt = BUFFERED_LINES;
+
+  /** The file is made in `folder`, and has no name there, so a crash does not leave its content behind. */
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  /** Throws RangeError if the line contains a line feed. */
+  add(line: string, partition = partitionOf(line)): void {
+    if (line.includes('\n')) throw new RangeError('a line cannot contain a line feed');
+    this.#partitions.getOrInsertComputed(partition, () => ({ buffered: [], pieces: [] })).buffered.push(line);
+    this.size += 1;
+  }
+
+  /** A caller that adds many lines MUST await this after each. */
+  flushIfFull(): Promise<void> | undefined {
+    return this.size < this.#flushAt ? undefined : this.#flush();
+  }
+
+  /** Returns the distinct lines of a partition, including those that are added during the call. */
+  async read(partition: number): Promise<Set<string>> {
+    const lines = new Set<string>();
+    const pieces = this.#partitions.get(partition)?.pieces ?? [];
+    for (let i = 0; i < pieces.length; i += 2) {
+      const [at = 0, size = 0] = pieces.slice(i, i + 2);
+      const piece = await this.#file?.read(Buffer.allocUnsafe(size), 0, size, at);
+      // A missing line could make the caller delete a file that is in use.
+      if (piece?.bytesRead !== size) throw new Error('a temporary file was cut short');
+      for (const line of piece.buffer.toString().split('\n')) lines.add(line);
+    }
+    for (const line of this.#partitions.get(partition)?.buffered ?? []) lines.add(line);
+    return lines;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#file?.close();
+  }
+
+  async #flush(): Promise<void> {
+    this.#flushAt = this.size + BUFFERED_LINES;
+    try {
+      await this.#write();
+    } catch (error) {
+      if (this.size - this.#written >= MAX_BUFFERED_LINES) throw error;
+    }
+  }
+
+  async #write(): Promise<void> {
+    this.#file ??= await openWithoutName(this.#folder);
+    const all = [...this.#partitions.values()]
+      .filter(({ buffered }) => buffered.length > 0)
+      .map((partition) => ({
+        partition,
+        lines: partition.buffered.length,
+        bytes: Buffer.from(partition.buffered.join('\n')),
+      }));
+    await writeWhole(this.#file, Buffer.concat(all.map(({ bytes }) => bytes)), this.#end);
+    for (const { partition, lines, bytes } of all) {
+      partition.buffered.splice(0, lines);
+      partition.pieces.push(this.#end, bytes.length);
+      this.#end += bytes.length;
+      this.#written += lines;
+    }
+  }
+}
+
+/** Holds values under keys, for a comparison with the lines of a `SpillFile`. */
+export class SpilledPairs implements AsyncDisposable {
+  readonly #file: SpillFile;
+
+  constructor(folder: string) {
+    this.#file = new SpillFile(folder);
+  }
+
+  get size(): number {
+    return this.#file.size;
+  }
+
+  /** The key MUST NOT contain a space. The caller MUST await the result. */
+  add(key: string, value: string): Promise<void> | undefined {
+    this.#file.add(`${key} ${value}`, partitionOf(key));
+    return this.#file.flushIfFull();
+  }
+
+  /** Yields the distinct pairs of each partition, in the order in which they were first added. */
+  async *read(): AsyncGenerator<readonly (readonly [key: string, value: string])[]> {
+    for (let partition = 0; partition < PARTITIONS; partition++)
+      yield Array.from(await this.#file.read(partition), (line) => {
+        const space = line.indexOf(' ');
+        return [line.slice(0, space), line.slice(space + 1)] as const;
+      });
+  }
+
+  /** Yields the distinct pairs whose keys are among the lines of `keys`, or those whose keys are not. */
+  async *select(which: 'in' | 'not-in', keys: SpillFile): AsyncGenerator<readonly [string, string]> {
+    for await (const pairs of this.read()) {
+      if (pairs[0] === undefined) continue;
+      const known = await keys.read(partitionOf(pairs[0][0]));
+      yield* pairs.filter(([key]) => known.has(key) === (which === 'in'));
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#file[Symbol.asyncDispose]();
+  }
+}
+
+async function openWithoutName(folder: string): Promise<FileHandle> {
+  const path = join(folder, `spill-${randomUUID()}`);
+  const file = await open(path, 'wx+', 0o600);
+  await unlink(path).catch(async (error: unknown) => {
+    await file.close();
+    throw error;
+  });
+  return file;
+}

@@ -1,0 +1,44 @@
+/** Finds the copies that no index names, in memory that does not grow with their number. */
+
+import { SpilledPairs, SpillFile } from '../../../base/files/spill-file.ts';
+import { fingerprintOf } from '../repository/removals.ts';
+import { withoutAlias } from '../repository/repository.ts';
+
+/** The used names are subtracted no sooner than at this many. */
+const MIN_USED = 100_000;
+
+const keyOf = (name: string): string => fingerprintOf(name).toString(36);
+
+/**
+ * Yields those of the `stored` copies whose names are not among the `used` ones. It reads `stored` to its end
+ * first, and then `used`. Its temporary files are in `folder`.
+ *
+ * Each snapshot names nearly all copies again. So the used names are subtracted whenever they are as many as
+ * the remaining copies, and the files do not grow with the number of snapshots.
+ */
+export async function* unusedCopies(
+  stored: AsyncIterable<string>,
+  used: AsyncIterable<string>,
+  folder: string,
+): AsyncGenerator<string> {
+  let remaining = new SpilledPairs(folder);
+  let keys = new SpillFile(folder);
+  try {
+    // No writer makes a name with a line feed.
+    for await (const name of stored)
+      if (!name.includes('\n')) await remaining.add(keyOf(withoutAlias(name)), name);
+    for await (const name of used) {
+      keys.add(keyOf(name));
+      await keys.flushIfFull();
+      if (keys.size < Math.max(MIN_USED, remaining.size)) continue;
+      await using earlier = remaining;
+      await using subtracted = keys;
+      remaining = new SpilledPairs(folder);
+      keys = new SpillFile(folder);
+      for await (const [key, copy] of earlier.select('not-in', subtracted)) await remaining.add(key, copy);
+    }
+    for await (const [, name] of remaining.select('not-in', keys)) yield name;
+  } finally {
+    await Promise.all([remaining[Symbol.asyncDispose](), keys[Symbol.asyncDispose]()]);
+  }
+}

@@ -1,0 +1,63 @@
+/** Runs the recounts that no operator has asked for: after an upgrade or a restore, and after damage. */
+
+import type { Log } from '../../base/log.ts';
+import { countIfNew, type RecountParts, recount } from '../platform/database/recount.ts';
+import type { FrontRows } from '../platform/database/rows-contract.ts';
+import { bucketTable } from '../services/s3/index.ts';
+
+export interface CountingParts extends Pick<RecountParts, 'store' | 'tables'> {
+  readonly rows: FrontRows;
+  readonly log: Pick<Log, 'warn'>;
+  readonly closing: Pick<AsyncDisposableStack, 'defer'>;
+}
+
+/** A start waits for this many rows, so that a small server has its sums when it begins to serve. */
+const ROWS_BEFORE_SERVING = 20_000;
+/** After a recount has failed, questions start no other one for this long. */
+const RETRY_MS = 60_000;
+
+/**
+ * Counts the rows if that is due, and again whenever a reader finds the tallies of a bucket unusable. It
+ * resolves once the server need not wait any longer, and never rejects: a full disk must not stop the start.
+ */
+export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEFORE_SERVING): Promise<void> {
+  const { store, rows, tables, log, closing } = parts;
+  const stopping = new AbortController();
+  const mayServe = Promise.withResolvers<void>();
+  const progress = (counted: number): void => {
+    stopping.signal.throwIfAborted();
+    if (counted >= rowsBeforeServing) mayServe.resolve();
+  };
+  let running: Promise<void> | undefined;
+  let retryAt = 0;
+  const run = (count: (parts: RecountParts) => Promise<unknown>): void => {
+    if (running !== undefined || stopping.signal.aborted || performance.now() < retryAt) return;
+    const failed = (error: unknown): void => {
+      retryAt = performance.now() + RETRY_MS;
+      if (!stopping.signal.aborted) log.warn('the ledger could not be counted', { error });
+    };
+    running = count({ store, rows, tables, progress })
+      .then(() => undefined, failed)
+      .finally(() => {
+        running = undefined;
+        mayServe.resolve();
+      });
+  };
+  closing.defer(() => {
+    stopping.abort();
+    return running;
+  });
+  rows.onUnknownTallies((bucket) =>
+    run(async (recountParts) => {
+      // A bucket that was deleted during a question has no tallies either. If it has been created again, the
+      // second reading is good. A tenant could otherwise cause recounts at will.
+      const before = await rows.get(bucketTable, bucket);
+      if (before === undefined || (await rows.tallies(bucket)) !== undefined) return;
+      if ((await rows.get(bucketTable, bucket))?.mac !== before.mac) return;
+      log.warn('the counts of a bucket are missing or damaged, so all rows are counted again', { bucket });
+      await recount(recountParts);
+    }),
+  );
+  run(countIfNew);
+  return mayServe.promise;
+}

@@ -1,0 +1,25 @@
+import type { DatabaseSync } from 'node:sqlite';
+import { COMPLETE, type TallyEntry } from '../tally-contract.ts';
+
+const IS_COMPLETE = `EXISTS (SELECT 1 FROM tally WHERE bucket = ?1 AND name = '${COMPLETE}' AND count > 0)`;
+const IS_EMPTY = 'NOT EXISTS (SELECT 1 FROM tally WHERE bucket = ?1 AND count <> 0)';
+
+/** Returns a function that adds the entries of one commit to the tallies, in the caller's transaction. */
+export function prepareTallyWrites(db: DatabaseSync): (entries: readonly TallyEntry[]) => void {
+  const add = db.prepare(
+    `INSERT INTO tally VALUES (?1, ?2, ?3, ?4, -1 - ?4) ON CONFLICT DO UPDATE SET count = count + excluded.count,
+       peak = max(peak, excluded.peak), peak_check = min(peak_check, excluded.peak_check)
+     RETURNING count`,
+  );
+  const drop = db.prepare(`DELETE FROM tally WHERE bucket = ?1 AND name = ?2 AND ${IS_COMPLETE}`);
+  const dropAll = db.prepare(
+    `DELETE FROM tally WHERE bucket = ?1 AND count = 0 AND (${IS_COMPLETE} OR ${IS_EMPTY})`,
+  );
+  return (entries) => {
+    const emptied: TallyEntry[] = [];
+    for (const entry of entries)
+      if (add.get(entry.bucket, entry.name, entry.count, entry.peak)?.count === 0) emptied.push(entry);
+    for (const { bucket, name } of emptied) drop.run(bucket, name);
+    for (const { bucket, name } of entries) if (name === COMPLETE) dropAll.run(bucket);
+  };
+}

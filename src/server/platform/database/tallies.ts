@@ -1,0 +1,94 @@
+/**
+ * Counts the rows of each bucket by names that their tables choose, so that a question about a bucket need
+ * not read its objects (docs/internals/decisions/tallies.md). Like the ledger, the tallies change in the
+ * transaction of their rows, and a recount corrects them.
+ *
+ * Two tallies of each bucket show whether the others can be believed. `COMPLETE` counts the bucket's own row,
+ * so it is 1 only if the bucket was created or recounted in this table. `CHECKSUM` is the sum of all other
+ * counts, each multiplied by a hash of its name, so a count that was changed, renamed or removed shows.
+ */
+
+import { crc32 } from 'node:zlib';
+import type { Charges, RowsChange, Stored } from './rows-contract.ts';
+import { COMPLETE, type StoredTally, type Tally, type TallyEntry } from './tally-contract.ts';
+
+const CHECKSUM = 'checksum';
+/** With weights up to this, the checksum of eight billion rows is still an exact double. */
+const MAX_WEIGHT = 2 ** 20;
+
+const weightOf = (name: string): number => (crc32(name) % MAX_WEIGHT) + 1;
+
+interface Sum {
+  readonly bucket: string;
+  readonly name: string;
+  count: number;
+  peak: number;
+  /** The highest peak that the store is known to have already. */
+  storedPeak: number;
+}
+
+/** Sums what rows add to the tallies and take from them. */
+export class TallySums {
+  readonly #sums = new Map<string, Sum>();
+
+  /** Adds a row that is written, or subtracts one that is replaced if `sign` is -1. */
+  addRow(charges: Charges<object> | 'none', row: Pick<Stored<object>, 'id' | 'value'>, sign = 1): void {
+    if (charges === 'none' || charges.tallies === undefined) return;
+    for (const { bucket, name, peak } of charges.tallies(row)) {
+      this.#add(bucket, name, sign, peak, sign < 0 ? peak : -Infinity);
+      this.#add(bucket, CHECKSUM, sign * weightOf(name), 0, 0);
+    }
+  }
+
+  /** Subtracts what the store has. If its peak is damaged, the result has an entry that repairs it. */
+  subtractStored(tally: StoredTally): void {
+    const { bucket, name, count, peak, peakCheck } = tally;
+    const highest = Math.max(peak, complementOf(peakCheck));
+    // An entry for a count of zero makes the store drop the tally.
+    this.#add(bucket, name, -count, highest, hasIntactPeak(tally) && count !== 0 ? peak : -Infinity);
+  }
+
+  /** The sums that change a count or may raise a peak. */
+  get entries(): readonly TallyEntry[] {
+    const entries: TallyEntry[] = [];
+    for (const { bucket, name, count, peak, storedPeak } of this.#sums.values())
+      if (count !== 0 || peak > storedPeak) entries.push({ bucket, name, count, peak });
+    return entries;
+  }
+
+  #add(bucket: string, name: string, count: number, peak: number, storedPeak: number): void {
+    const sum = this.#sums.getOrInsert(`${bucket}/${name}`, { bucket, name, count: 0, peak, storedPeak });
+    sum.count += count;
+    sum.peak = Math.max(sum.peak, peak);
+    sum.storedPeak = Math.max(sum.storedPeak, storedPeak);
+  }
+}
+
+/** Returns what a change adds to the tallies. */
+export function talliesOf({ put = [], delete: deleted = [] }: RowsChange): readonly TallyEntry[] {
+  const sums = new TallySums();
+  for (const { charges, id, value, read } of put) {
+    sums.addRow(charges, { id, value });
+    if (read !== undefined) sums.addRow(charges, read, -1);
+  }
+  for (const { charges, read } of deleted) if (read !== 'index-entry') sums.addRow(charges, read, -1);
+  return sums.entries;
+}
+
+const complementOf = (peak: number): number => -1 - peak;
+const hasIntactPeak = ({ peak, peakCheck }: StoredTally): boolean => peakCheck === complementOf(peak);
+
+/** Returns the tallies of one bucket, or undefined if they are incomplete or damaged. */
+export function checkTallies(stored: readonly StoredTally[]): readonly Tally[] | undefined {
+  const countOf = (wanted: string) => stored.find(({ name }) => name === wanted)?.count;
+  const counted = stored.filter(({ name }) => name !== CHECKSUM);
+  const checksum = counted.reduce((sum, { name, count }) => sum + count * weightOf(name), 0);
+  const isIntact =
+    countOf(COMPLETE) === 1 &&
+    countOf(CHECKSUM) === checksum &&
+    counted.every((tally) => Number.isSafeInteger(tally.count) && tally.count >= 0 && hasIntactPeak(tally));
+  if (!isIntact) return undefined;
+  return counted
+    .filter(({ name, count }) => name !== COMPLETE && count > 0)
+    .map(({ name, count, peak }) => ({ name, count, peak }));
+}

@@ -1,0 +1,26 @@
+/** The types of the tallies, which tallies.ts computes and each store keeps. */
+
+/** The number of a bucket's rows that count under one name: docs/internals/decisions/tallies.md. */
+export interface Tally {
+  readonly name: string;
+  readonly count: number;
+  /** The highest value that any of these rows has had since the count was last zero. */
+  readonly peak: number;
+}
+
+/** A change of a tally. The store adds `count`, and keeps the higher `peak`. */
+export interface TallyEntry extends Tally {
+  readonly bucket: string;
+}
+
+export interface StoredTally extends TallyEntry {
+  /** It is `-1 - peak`, unless one of the two is damaged. */
+  readonly peakCheck: number;
+}
+
+/**
+ * The name of the tally that is 1 while all rows of its bucket are counted. A store MUST drop the tallies
+ * that are zero while this one is positive, and all of them if a commit changes this one and leaves all at
+ * zero. It MUST NOT drop others: in a bucket that is not complete, zero does not mean that no row is left.
+ */
+export const COMPLETE = 'complete';

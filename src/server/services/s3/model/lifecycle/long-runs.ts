@@ -1,0 +1,33 @@
+/**
+ * Remembers the lifecycle runs that read many rows, so that a restart does not repeat them on the same day.
+ */
+
+import { ignoreConflict } from '../../../../platform/database/conflict.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import { scanAll } from '../../../../platform/database/scan-all.ts';
+import { defineTable, untypedTable } from '../../../../platform/database/table.ts';
+
+/** A run that reads fewer rows is as cheap to repeat as to record. */
+export const LONG_RUN_ROWS = 1000;
+
+/** The last long run of a bucket, by its name. `state` names the bucket's row and the day. */
+export const longRunTable = defineTable<{ readonly day: number; readonly state: string }>({
+  ...untypedTable('lifecycle-run'),
+  sinceSchema: 15,
+  backup: 'never',
+  onReset: 'clear',
+});
+
+/** Returns the states of the runs of `day`, by bucket, and deletes the other records. */
+export async function readLongRuns(rows: Rows, day: number): Promise<ReadonlyMap<string, string>> {
+  const states = new Map<string, string>();
+  for await (const row of scanAll(rows, longRunTable, ''))
+    if (row.value.day === day) states.set(row.id, row.value.state);
+    else await rows.commit(longRunTable.delete(row)).catch(ignoreConflict);
+  return states;
+}
+
+export async function recordLongRun(rows: Rows, bucket: string, day: number, state: string): Promise<void> {
+  const earlier = await rows.get(longRunTable, bucket);
+  await rows.commit(longRunTable.upsert(bucket, earlier, { day, state })).catch(ignoreConflict);
+}

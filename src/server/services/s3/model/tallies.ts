@@ -1,0 +1,148 @@
+/**
+ * Tallies the rows of a bucket by the key material that protects them, for custody answers
+ * (docs/internals/formats/store.md, "Tallies"). A peak is the worst time of the rows, so that of the oldest
+ * version is stored negated.
+ */
+
+import { DAY_MS } from '../../../../base/clock.ts';
+import type { Charges, RowTally, Stored } from '../../../platform/database/rows-contract.ts';
+import type { Tally } from '../../../platform/database/tally-contract.ts';
+import type { Wrap } from '../envelope/object-keys.ts';
+import { timeOfUploadId } from './multipart/upload-ids.ts';
+
+/** The part of a `Wrap` that names its key material. */
+export type Protection =
+  | Pick<Extract<Wrap, { by: 'kms' }>, 'by' | 'keyArn' | 'materialId'>
+  | Pick<Extract<Wrap, { by: 's3-root' }>, 'by' | 'root'>
+  | Pick<Extract<Wrap, { by: 'customer' }>, 'by'>;
+
+export interface EarlierKey {
+  /** A result of `materialOf`, or `UNKNOWN_MATERIAL`. */
+  readonly material: string;
+  /** The bucket that had the content under it. Empty if the material is unknown. */
+  readonly bucket: string;
+  /** When the content was last taken from there, in milliseconds since the epoch. */
+  readonly time: number;
+  /** Whether that row may have outlived `time`, as an older version or as the source of a copy. */
+  readonly remains: boolean;
+  /** Whether the object still has the object key of that time. */
+  readonly isRewrapped: boolean;
+}
+
+/** A summary of rows. Its counts are exact. Its times may be those of rows that have been deleted since. */
+export interface TalliedRows {
+  readonly versions: readonly { readonly wrap: Protection; readonly count: number }[];
+  /** The materials of unfinished uploads. */
+  readonly uploads: readonly Protection[];
+  /** The earlier keys of versions, and of the parts of unfinished uploads. */
+  readonly earlier: readonly EarlierKey[];
+  /** When the oldest version was written, in milliseconds since the epoch. Infinity if there is none. */
+  readonly oldest: number;
+}
+
+interface TalliedVersion {
+  readonly wrap: Protection;
+  readonly modified: number;
+  readonly earlier?: readonly EarlierKey[];
+  readonly parts?: { readonly upload: string };
+}
+
+type Counted = Omit<RowTally, 'bucket'>;
+
+/** Versions are tallied by period, so a deleted one keeps its bucket's time back by less than this. */
+const PERIOD_MS = 30 * DAY_MS;
+const UNREADABLE: Counted = { name: 'unreadable', peak: 0 };
+/** The longest real name has about 270 characters. A forged one must not make a recount's commit fail. */
+const NAME = /^[ -~]{1,512}$/;
+
+function nameOf(wrap: Protection): string {
+  if (wrap.by === 'kms') return `kms ${wrap.keyArn} ${wrap.materialId}`;
+  return wrap.by === 's3-root' && wrap.root !== undefined ? `s3-root ${wrap.root}` : wrap.by;
+}
+
+function protectionNamed([by, name, materialId = '']: readonly string[]): Protection | undefined {
+  if (by === 'kms') return { by, keyArn: name ?? '', materialId };
+  if (by === 's3-root') return { by, ...(name !== undefined && { root: name }) };
+  return by === 'customer' ? { by } : undefined;
+}
+
+const ofEarlier = (kind: 'earlier' | 'part', keys: readonly EarlierKey[] = []): readonly Counted[] =>
+  keys.map(({ remains, isRewrapped, bucket, material, time }) => ({
+    name: `${kind} ${Number(remains)} ${Number(isRewrapped)} ${bucket} ${material}`,
+    peak: time,
+  }));
+
+/** Charges a row whose id begins with a bucket's name, and the content of its `size`, to that bucket. */
+const toBucketOfId = <Row extends object>(count: (value: Row) => readonly Counted[]): Charges<Row> => ({
+  of: ({ id, value }) => ({ bucket: bucketOf(id), contentBytes: 'size' in value ? Number(value.size) : 0 }),
+  tallies({ id, value }) {
+    const bucket = bucketOf(id);
+    return countSafely(count, value).map(({ name, peak }) => ({ bucket, name, peak }));
+  },
+});
+
+const bucketOf = (id: string): string => id.slice(0, id.indexOf('/'));
+
+/** A recount also reads damaged rows. Each counts as unreadable, which makes its bucket's content unknown. */
+function countSafely<Row>(count: (value: Row) => readonly Counted[], value: Row): readonly Counted[] {
+  try {
+    const all = count(value);
+    return all.every(({ name, peak }) => NAME.test(name) && Number.isFinite(peak)) ? all : [UNREADABLE];
+  } catch {
+    return [UNREADABLE];
+  }
+}
+
+export const versionCharges = toBucketOfId<TalliedVersion | { readonly marker: true }>((value) => {
+  if ('marker' in value) return [];
+  const { wrap, modified, parts, earlier } = value;
+  // The key and the parts of a multipart object are older than its completion.
+  const written = parts ? Math.min(modified, timeOfUploadId(parts.upload)) : modified;
+  const name = `version ${Math.floor(written / PERIOD_MS)} ${nameOf(wrap)}`;
+  return [{ name, peak: -written }, ...ofEarlier('earlier', earlier)];
+});
+
+export const uploadCharges = toBucketOfId<{ readonly wrap: Protection }>(({ wrap }) => [
+  { name: `upload ${nameOf(wrap)}`, peak: 0 },
+]);
+
+export const partCharges = toBucketOfId<Pick<TalliedVersion, 'earlier'>>(({ earlier }) =>
+  ofEarlier('part', earlier),
+);
+
+/** Returns the tallies of one row, as if the bucket had no other. */
+export const talliesOfRow = <Row>(charges: Charges<Row> | 'none', row: Stored<Row>): readonly Tally[] =>
+  (charges === 'none' ? [] : (charges.tallies?.(row) ?? [])).map((tally) => ({ ...tally, count: 1 }));
+
+/** Decodes tallies, in which a name may repeat. Returns undefined if a row was unreadable. */
+export function readTallies(tallies: readonly Tally[]): TalliedRows | undefined {
+  const versions: { readonly wrap: Protection; readonly count: number }[] = [];
+  const uploads: Protection[] = [];
+  const earlier: EarlierKey[] = [];
+  const ofParts: EarlierKey[] = [];
+  let oldest = Infinity;
+  for (const { name, count, peak } of tallies) {
+    const [kind, ...words] = name.split(' ');
+    const wrap = protectionNamed(kind === 'version' ? words.slice(1) : words);
+    if (kind === 'version' && wrap) {
+      versions.push({ wrap, count });
+      oldest = Math.min(oldest, -peak);
+    } else if (kind === 'upload' && wrap) uploads.push(wrap);
+    else if (kind === 'earlier') earlier.push(earlierKeyNamed(words, peak));
+    else if (kind === 'part') ofParts.push(earlierKeyNamed(words, peak));
+    else return undefined;
+  }
+  // Parts outlive their upload for a moment, and even their bucket.
+  return { versions, uploads, earlier: uploads.length > 0 ? [...earlier, ...ofParts] : earlier, oldest };
+}
+
+const earlierKeyNamed = (
+  [remains, isRewrapped, bucket = '', ...material]: readonly string[],
+  time: number,
+): EarlierKey => ({
+  material: material.join(' '),
+  bucket,
+  time,
+  remains: remains === '1',
+  isRewrapped: isRewrapped === '1',
+});

@@ -1,0 +1,241 @@
+/** Counts the rows that calls and jobs read, at two sizes of a bucket. */
+import assert from 'node:assert/strict';
+import { hash, randomBytes } from 'node:crypto';
+import { existsSync, writeFileSync } from 'node:fs';
+import { type TestContext, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { DAY_MS } from '../../../../src/base/clock.ts';
+import { assertDefined } from '../../../../src/base/ids.ts';
+import { contentsOf, countObjects, materialsIn } from '../../../../src/server/custody/collect/objects.ts';
+import { UnknownContentError } from '../../../../src/server/custody/collect/tallied-rows.ts';
+import { eraseAndRecord, lastStored, listErasures } from '../../../../src/server/custody/records/erasures.ts';
+import { startCounting } from '../../../../src/server/front/counting.ts';
+import { recount } from '../../../../src/server/platform/database/recount.ts';
+import { joinChanges } from '../../../../src/server/platform/database/table.ts';
+import { kmsService } from '../../../../src/server/services/kms/index.ts';
+import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
+import { s3Service } from '../../../../src/server/services/s3/index.ts';
+import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
+import { partTable, uploadTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
+import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
+import { getBucket, getObject, objectTable } from '../../../../src/server/services/s3/model/rows.ts';
+import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { sweep } from '../../../../src/server/services/s3/model/storage/sweep.ts';
+import { element } from '../../../support/any-service.ts';
+import { pauseAt } from '../../../support/faults.ts';
+import { overwriteRow } from '../../../support/rows.ts';
+import { clock, files, keyArn, kms, LARGE, rekey, rows, send, shared } from './in-process.ts';
+import { temporaryFolder } from './object-file.ts';
+
+const tables = { allTables: [...kmsService.tables, ...s3Service.tables] };
+const UNDER_KEY = {
+  'x-amz-server-side-encryption': 'aws:kms',
+  'x-amz-server-side-encryption-aws-kms-key-id': keyArn,
+};
+
+/** Returns the number of rows that `work` scans, and of the tallies that it reads. */
+async function rowsRead(t: TestContext, work: () => Promise<unknown>): Promise<number> {
+  const spies = [t.mock.method(rows, 'scan'), t.mock.method(rows, 'tallies')];
+  await work();
+  const results = await Promise.all(spies.flatMap(({ mock }) => mock.calls.map(({ result }) => result)));
+  for (const { mock } of spies) mock.restore();
+  return results.reduce((sum, found) => sum + (found?.length ?? 0), 0);
+}
+
+/** Adds copies of the row of the object `first`. They share its content. */
+async function addObjects(bucket: string, count: number): Promise<void> {
+  const { value } = assertDefined(await getObject(rows, bucket, 'first'), 'object');
+  const names = Array.from({ length: count }, () => `${bucket}/${randomBytes(8).toString('hex')}`);
+  await rows.commit(joinChanges(names.map((id) => objectTable.insert(id, value))));
+}
+
+async function newBucket(name: string) {
+  await send('PUT', `/${name}`);
+  await send('PUT', `/${name}/first`, 'content', UNDER_KEY);
+  return assertDefined(await getBucket(rows, name), 'bucket');
+}
+
+test('custody reads as many rows for a thousand objects as for two hundred, and counts them exactly', async (t) => {
+  const bucket = await newBucket('counted');
+  const ask = async () => {
+    await contentsOf(rows, 'counted');
+    await materialsIn(rows, bucket, '', false);
+    await countObjects(rows);
+    await eraseAndRecord(rows, async () => undefined, clock.now);
+  };
+  await addObjects('counted', 199);
+  const few = await rowsRead(t, ask);
+  await addObjects('counted', 800);
+  assert.equal(await rowsRead(t, ask), few);
+  const [under] = (await contentsOf(rows, 'counted'))?.under ?? [];
+  assert.deepEqual([under?.objects, (await countObjects(rows))?.get(under?.material ?? '')], [1000, 1000]);
+});
+
+test('the counts of a bucket say what its rows say, after each kind of change', async () => {
+  await send('PUT', '/changed');
+  await send(
+    'PUT',
+    '/changed?versioning',
+    '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
+  );
+  for (const change of [
+    () => send('PUT', '/changed/a', 'one'),
+    () => send('PUT', '/changed/a', 'two', UNDER_KEY),
+    () => send('PUT', '/changed/a', '', { 'x-amz-copy-source': '/counted/first' }),
+    () => send('DELETE', '/changed/a'),
+    () => rekey('changed', {}),
+  ]) {
+    clock.time += 1000;
+    await change();
+    const [ofBucket, ofRows] = [await contentsOf(rows, 'changed'), await contentsOf(rows, 'changed', 'a')];
+    for (const name of ['under', 'earlier', 'earlierBuckets'] as const)
+      assert.deepEqual(new Set<object>(ofBucket?.[name]), new Set<object>(ofRows?.[name]));
+    assert.equal(ofBucket?.written, ofRows?.written);
+  }
+  assert.deepEqual(await recount({ ...kms, tables }), []);
+});
+
+test('a deleted version keeps the time of a large bucket back within its period, and of a small one not at all', async () => {
+  const writtenAfter = async (bucket: string, pause: number, more: number) => {
+    await send('PUT', `/${bucket}`);
+    await send('PUT', `/${bucket}/old`, 'content');
+    clock.time += pause;
+    await send('PUT', `/${bucket}/first`, 'content');
+    await addObjects(bucket, more);
+    await send('DELETE', `/${bucket}/old`);
+    return clock.time - ((await contentsOf(rows, bucket))?.written ?? 0);
+  };
+  clock.time += 30 * DAY_MS - (clock.time % (30 * DAY_MS));
+  assert.equal(await writtenAfter('small', 1000, 1), 0);
+  assert.equal(await writtenAfter('large', 1000, 100), 1000);
+  assert.equal(await writtenAfter('later', 30 * DAY_MS, 100), 0);
+});
+
+test('a damaged count is unknown and not zero, and is repaired without an operator', async () => {
+  await newBucket('damaged');
+  await using closing = new AsyncDisposableStack();
+  const repair = pauseAt(kms.store, 'cut');
+  await recount({ ...kms, tables });
+  await startCounting({ rows, store: repair.paused, tables, closing, log: { warn: () => undefined } });
+  const { name = '' } = (await rows.tallies('damaged'))?.[0] ?? {};
+  await rows.commit({ tallies: [{ bucket: 'damaged', name, count: -1, peak: 0 }] });
+  await assert.rejects(contentsOf(rows, 'damaged'), UnknownContentError);
+  assert.equal(await countObjects(rows), undefined);
+  await eraseAndRecord(rows, async () => undefined, clock.now);
+  const key = { bucket: 'damaged', material: 'customer', time: 0, remains: true, isRewrapped: false };
+  assert.equal(lastStored(key, (await listErasures(rows)).slice(-1)), undefined);
+  await repair.reached;
+  repair.resume();
+  while ((await rows.tallies('damaged')) === undefined) await turn();
+  assert.equal((await contentsOf(rows, 'damaged'))?.under[0]?.objects, 1);
+});
+
+test('a start does not wait for the count of many rows, which are unknown until it ends', async () => {
+  const { value } = await newBucket('model');
+  await overwriteRow(rows, 'bucket', 'older', value);
+  await overwriteRow(rows, 'object', 'older/a', (await getObject(rows, 'model', 'first'))?.value ?? {});
+  await overwriteRow(rows, 'ledger-count', 'last', { position: '1' });
+  await using closing = new AsyncDisposableStack();
+  const end = pauseAt(rows, 'commit');
+  await startCounting({ ...kms, rows: end.paused, tables, closing, log: { warn: assert.fail } }, 100);
+  await end.reached;
+  await assert.rejects(contentsOf(rows, 'older'), UnknownContentError);
+  end.resume();
+  while ((await rows.tallies('older')) === undefined) await turn();
+  assert.equal((await contentsOf(rows, 'older'))?.under[0]?.objects, 1);
+});
+
+test('a restart does not repeat a long lifecycle run on the same day', async (t) => {
+  const rule = '<Rule><Status>Enabled</Status><Filter/><Expiration><Days>900</Days></Expiration></Rule>';
+  const xml = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
+  await send('PUT', '/counted?lifecycle', xml, { 'content-md5': hash('md5', xml, 'base64') });
+  const parts = { s3: shared, clock, isSuspended: () => false, mayDestroy: async () => true };
+  const start = () => rowsRead(t, () => runLifecycles({ ...parts, commit: () => assert.fail() }));
+  assert.ok((await start()) > 1000);
+  assert.ok((await start()) < 20);
+  clock.time += DAY_MS;
+  assert.ok((await start()) > 1000);
+});
+
+test('a compaction reads each row once, however many packs there are', async (t) => {
+  await using folder = await temporaryFolder();
+  const packs = await Packs.open(folder.path('packs'));
+  const reclaimer = new StorageReclaimer({ rows, files, packs, failed: assert.ifError });
+  const compact = (count: number) => {
+    for (let i = 0; i < count; i++) writeFileSync(packs.path({ pack: files.newName() }), 'garbage');
+    reclaimer.addGarbage(1);
+    return rowsRead(t, () => reclaimer.freeDiskSpace());
+  };
+  assert.equal(await compact(600), await compact(1));
+  assert.deepEqual(await packs.closed(), []);
+});
+
+async function beginUpload(path: string, parts: number) {
+  const id = element((await send('POST', `${path}?uploads`)).xml, 'UploadId');
+  for (let number = 1; number <= parts; number++)
+    await send('PUT', `${path}?uploadId=${id}&partNumber=${number}`, 'part');
+  return assertDefined((await rows.scan(uploadTable, path.slice(1), { limit: 1 }))[0], 'upload');
+}
+
+test('the parts of an ended upload are removed, and one part of each open upload is read', async (t) => {
+  await send('PUT', '/parts');
+  await beginUpload('/parts/open', 5);
+  await rows.commit(uploadTable.delete(await beginUpload('/parts/ended', 2)));
+  await dropEndedParts(shared);
+  assert.equal(await rows.count(partTable, 'parts/'), 5);
+  assert.equal(await rowsRead(t, () => dropEndedParts(shared)), 1);
+});
+
+test('a bucket with many uploads is deleted in commits of bounded size', async (t) => {
+  await send('PUT', '/uploads');
+  const { id, value } = await beginUpload('/uploads/a', 0);
+  await rows.commit(
+    joinChanges(Array.from({ length: 600 }, (_, i) => uploadTable.insert(`${id}${i}`, value))),
+  );
+  const { mock } = t.mock.method(rows, 'commit');
+  await send('DELETE', '/uploads');
+  assert.equal(Math.max(...mock.calls.map(({ arguments: [change] }) => change?.delete?.length ?? 0)), 500);
+  assert.deepEqual(
+    [await rows.count(uploadTable, 'uploads/'), await getBucket(rows, 'uploads')],
+    [0, undefined],
+  );
+});
+
+test('a sweep removes only files that are older than it and have no row', async () => {
+  await using folder = await temporaryFolder();
+  await send('PUT', '/swept');
+  await send('PUT', '/swept/large', LARGE);
+  const [part] = await rows.scan(partTable, 'parts/', { limit: 1 });
+  const newFile = (name = files.newName()) => {
+    writeFileSync(files.path(name), 'sealed');
+    return name;
+  };
+  const orphan = newFile();
+  const sweeping = sweep({
+    rows,
+    files,
+    content: shared.reclaimer.content,
+    packs: await Packs.open(folder.path('packs')),
+    partFilesOf: () => assert.fail(),
+    scratch: folder.path(''),
+    checkOpen: () => undefined,
+  });
+  const uncommitted = newFile();
+  assert.equal((await sweeping).removed, 1);
+  const large = await getObject(rows, 'swept', 'large');
+  const names = [orphan, uncommitted, large?.value.generation, part?.value.generation];
+  assert.deepEqual(
+    names.map((name = '') => existsSync(files.path(name))),
+    [false, true, true, true],
+  );
+});
+
+test('a stop is clean unless the commit of a file has an unknown outcome', async () => {
+  await send('PUT', '/swept/large', LARGE);
+  await rekey('swept', {});
+  await files.finishRemovals();
+  assert.ok(files.isClean);
+  const commit = () => Promise.reject(new Error('the disk failed'));
+  await assert.rejects(send('PUT', '/swept/unknown', LARGE, {}, { commit }), /the disk failed/);
+  assert.ok(!files.isClean);
+});
