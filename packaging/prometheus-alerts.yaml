@@ -44,7 +44,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: PostgreSQL does not answer this node, so every call fails.
+          summary: PostgreSQL does not answer this node, so calls wait for `store-wait`, and then fail.
           description: "The server’s output has the cause. Check the database, the network and the password. Do not restart the
             node: it resumes automatically."
       - alert: LockholmClockOffset
@@ -310,6 +310,15 @@ groups:
           description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
             the reason. The server then catches up. While it cannot be written, new key material is refused and changes
             are in no backup.
+      - alert: LockholmBackupSlow
+        expr: lockholm_problem{kind="BackupSlow"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The backup repository is so slow that a change to a key or a right is in force, but in no backup yet.
+          description: Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. If
+            the server is lost before that, promote its successor without `--up-to-date`.
       - alert: LockholmBackupContentBehind
         expr: lockholm_problem{kind="BackupContentBehind"} == 1
         for: 5m
@@ -383,8 +392,17 @@ groups:
         annotations:
           summary: PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo
             revocations.
-          description: Give the nodes a repository with `backup`. Or set `synchronous_standby_names` on the primary, and fail over
-            only to a synchronous standby.
+          description: Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/operate/failover.md
+            describes.
+      - alert: LockholmLoneSynchronousStandby
+        expr: lockholm_problem{kind="LoneSynchronousStandby"} == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: PostgreSQL waits for a standby that has no substitute, so every call would fail while that standby is away.
+          description: Run PostgreSQL under Patroni with `synchronous_mode`, which stops waiting for a lost standby. Or add a
+            standby, and list it in `synchronous_standby_names` without raising the number that commits wait for.
       - alert: LockholmNodeLost
         expr: lockholm_problem{kind="NodeLost"} == 1
         for: 5m

@@ -13,7 +13,7 @@ export default defineConfig({
     html: false,
     attrs: false,
     anchor: { slugify },
-    languageAlias: { conf: 'ini', haproxy: 'ini' },
+    languageAlias: { conf: 'ini' },
   },
   // The search index is one large file, which is loaded at the first search.
   vite: { build: { chunkSizeWarningLimit: 2000 } },

@@ -45,6 +45,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'grafana-dashboard.json',
     'prometheus-alerts.yaml',
   ),
+  'test/system/platforms/failover.platform.test.ts': ['packaging/haproxy.cfg'],
   'test/system/clients/nginx.system.test.ts': ['packaging/nginx.conf'],
   'test/system/examples/ci.system.test.ts': under(
     'examples/ci',

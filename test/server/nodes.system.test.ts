@@ -11,7 +11,7 @@ import { AwsClient } from 'aws4fetch';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { until } from '../../tools/cluster/checker.ts';
 import { lockholm } from '../support/command-line.ts';
-import { startNodes } from '../support/nodes.ts';
+import { SHORT_WAIT, startNodes } from '../support/nodes.ts';
 import { POSTGRES_PASSWORD, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import type { TestServer } from '../support/server.ts';
@@ -22,7 +22,9 @@ const init = join(folder, 'init.yaml');
 writeFileSync(init, 'keys:\n  - aliases: [alias/first]\n  - aliases: [alias/second]\n');
 const postgres = await startPostgres();
 const url = await postgres.createDatabase();
-const cluster = await startNodes(url, 2, { args: ['--init', init, '--admin-listen', '127.0.0.1:0'] });
+const cluster = await startNodes(url, 2, {
+  args: [SHORT_WAIT, '--init', init, '--admin-listen', '127.0.0.1:0'],
+});
 after(async () => {
   await cluster.stop();
   await postgres.destroy();

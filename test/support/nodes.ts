@@ -10,6 +10,8 @@ import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { type ServerOptions, startProcess, type TestServer } from './server.ts';
 
 export const STORE_SIZE = '--store-size=1024GiB';
+/** For tests that wait until calls fail without the database. */
+export const SHORT_WAIT = '--store-wait=5';
 
 export interface TestNodes {
   /** The nodes in the order in which they were added. They have no files for AWS clients. */

@@ -98,6 +98,7 @@ const sources = {
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },
   nsenter: { command: 'apt-get install util-linux' },
   openssl: { command: 'apt-get install openssl', conda: 'openssl' },
+  patroni: { command: 'apt-get install patroni etcd-server python3-etcd', file: '/usr/bin/patroni' },
   pgbouncer: { command: 'apt-get install pgbouncer', file: '/usr/sbin/pgbouncer' },
   /**
    * Debian 12's 0.24 lacks mechanisms. It prints no version, so a command that came with 0.25 tells them

@@ -13,6 +13,12 @@ const soaks: NamedPrograms = {
     needsBuild: true,
     defaults: { FAILOVERS: '20' },
   },
+  pauses: {
+    file: 'test/system/platforms/failover.platform.test.ts',
+    about: 'measures the pauses of calls in each fault under Patroni, PAUSE_ROUNDS times',
+    needsBuild: true,
+    defaults: { PAUSE_ROUNDS: '5' },
+  },
   events: {
     file: 'test/system/events/events.system.test.ts',
     about: 'repeats each ordinary event EVENT_ROUNDS times',

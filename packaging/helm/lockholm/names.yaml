@@ -35,6 +35,7 @@ settings:
   - store
   - store-password-file
   - store-size
+  - store-wait
   - nodes
   - listen
   - public-url

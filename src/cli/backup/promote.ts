@@ -14,7 +14,7 @@ export function registerPromote(backup: Command): void {
     .description('make a restored server the real one: it starts its HSMs and writes to its repository')
     .option(
       '--up-to-date',
-      'declare that the old server stopped within a minute of the restored time, and resume all accounts',
+      'declare that no key or right was revoked after the restored time, and resume all accounts',
     );
   addServerOptions(withRequestOptions(command)).action(
     async ({ data, json, upToDate = false, ...options }) => {
@@ -50,6 +50,15 @@ export async function showPromoted(
   for (const { ClusterId, AccountId, Region } of waiting)
     print(`  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`);
 }
+
+/**
+ * Follows the condition that nothing was revoked after the restored time. A short time to the disaster does
+ * not show that, because a revocation does not wait for a repository that is slow or down.
+ */
+export const UP_TO_DATE_ADVICE = [
+  'That is certain if its output from then until its end has no line "acknowledged without a backup".',
+  'If you cannot tell, leave out --up-to-date: see "Going back in time" in docs/operate/backup.md.',
+];
 
 /**
  * Returns the lines for a shell that promote a restored server. With custodians they write the file

@@ -28,7 +28,7 @@ import {
   settingFlags,
 } from './bucket.ts';
 import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
-import { promotionCommands } from './promote.ts';
+import { promotionCommands, UP_TO_DATE_ADVICE } from './promote.ts';
 
 function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
@@ -201,9 +201,9 @@ function nextSteps(
           ...promote,
         ]
       : [
-          `To replace the old server, if that stopped within a minute of ${isoTime(time)}:`,
+          `To replace the old server, if no key or right was revoked on it after ${isoTime(time)}:`,
           ...replace,
-          'If it ran for longer, leave out --up-to-date: later revocations may be missing.',
+          ...UP_TO_DATE_ADVICE,
         ]),
   ];
 }

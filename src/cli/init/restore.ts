@@ -24,7 +24,7 @@ import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { contentBucketOf } from '../../server/services/s3/index.ts';
 import { backupBucket } from '../../server/settings/backup.ts';
 import type { FindShares } from '../backup/bucket.ts';
-import { promotionCommands } from '../backup/promote.ts';
+import { promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
 import { connectToRestore } from '../backup/restore.ts';
 import { DeclarationsFile } from '../custody/declarations-file.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
@@ -204,8 +204,10 @@ async function showNextSteps({ layout, settings }: RestorePlan): Promise<void> {
   if (pending === undefined) return;
   print(
     isNewest
-      ? `Use --up-to-date only if the old server stopped within a minute of ${isoTime(pending.time)}, and stays off.\n` +
-          'Otherwise revocations may be missing: see "Going back in time" in docs/operate/backup.md.'
+      ? [
+          `Use --up-to-date only if no key or right was revoked after ${isoTime(pending.time)}, and the old server stays off.`,
+          ...UP_TO_DATE_ADVICE,
+        ].join('\n')
       : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
   );
 }

@@ -56,9 +56,7 @@ export class ServerSeal {
   readonly #shares = new ShareCollector();
   readonly #problems = new Map<string, string>();
   #loaded: LoadedSeal;
-  /**
-   * The keys of a seal without a file slot. With one, they are read from the file whenever they are needed.
-   */
+  /** The keys of a seal without a file slot. With one, they are read from the file when they are needed. */
   #held: SealKeys | undefined;
   /** It is kept, because the front must be able to restart after the seal's file was taken away. */
   #backupKey: BackupKey | undefined;

@@ -87,6 +87,16 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'While it cannot be written, new key material is refused and changes are in no backup.',
       detect: ({ continuous }) => continuous?.state.problem,
     },
+    BackupSlow: {
+      level: 'critical',
+      minutes: 0,
+      summary:
+        'The backup repository is so slow that a change to a key or a right is in force, but in no backup yet.',
+      advice:
+        'Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. ' +
+        'If the server is lost before that, promote its successor without `--up-to-date`.',
+      detect: ({ continuous, path }) => (continuous?.hasLateChanges ? (path ?? undefined) : undefined),
+    },
     BackupContentBehind: {
       level: 'critical',
       minutes: 5,

@@ -47,7 +47,7 @@ import { Captures } from './volumes/captures.ts';
 import { fillReplacementHosts } from './volumes/replacement-host.ts';
 import type { Backup } from './write/backup.ts';
 import type { CommitTracker } from './write/commit-tracker.ts';
-import type { ContinuousParts } from './write/continuous.ts';
+import type { ContinuousParts } from './write/continuous-parts.ts';
 import { cutInstant } from './write/log-copy.ts';
 import { LoneSnapshots } from './write/lone-snapshots.ts';
 import type { SessionParts } from './write/session.ts';

@@ -42,11 +42,19 @@ export async function startAdminListener(
 }
 
 function createHandler(monitoring: MonitoredFront): RequestListener {
-  const { monitor, log } = monitoring;
+  const { monitor, health, log } = monitoring;
   const collect = startMetrics(monitoring);
   const answer = async ({ method, url = '' }: IncomingMessage): Promise<Reply> => {
     const path = method === 'GET' || method === 'HEAD' ? url.split('?')[0] : undefined;
     if (path === '/livez') return plain(200, 'ok');
+    // After a 404, HAProxy prefers other nodes, but keeps the calls on this one (packaging/haproxy.cfg).
+    if (
+      path !== undefined &&
+      url === '/readyz?waiting=404' &&
+      !monitor.unready() &&
+      health.isWaitingForDatabase()
+    )
+      return plain(404, 'Calls wait for the database.');
     if (path === '/readyz') return healthReply(monitor.unready(), monitor.degraded());
     if (path !== '/metrics') return plain(404, 'Served here: GET /metrics, /livez and /readyz.');
     const registry = await collect();

@@ -56,16 +56,18 @@ export class Front {
   readonly #listeners: readonly HttpListener[];
   readonly #cleanStop: CleanStop;
   readonly #closing: AsyncDisposableStack;
+  readonly #stopOutlastingOutages: () => void;
 
   private constructor(
     addresses: Addresses,
     listeners: readonly HttpListener[],
-    cleanStop: CleanStop,
+    { backups, databaseWatch }: ServingFront,
     closing: AsyncDisposableStack,
   ) {
     this.addresses = addresses;
     this.#listeners = listeners;
-    this.#cleanStop = cleanStop;
+    this.#cleanStop = backups.cleanStop;
+    this.#stopOutlastingOutages = databaseWatch.outlastOutages();
     this.#closing = closing;
   }
 
@@ -130,11 +132,12 @@ export class Front {
     }
     const { addresses, listeners } = await startListening(serving);
     watchRows(open);
-    return new Front(addresses, listeners, serving.backups.cleanStop, closing.move());
+    return new Front(addresses, listeners, serving, closing.move());
   }
 
   /** Stops listening, and answers pending requests for at most `graceMs`. */
   async drain(graceMs: number): Promise<void> {
+    this.#stopOutlastingOutages();
     await Promise.all(this.#listeners.map((listener) => listener.drain(graceMs)));
   }
 
@@ -146,6 +149,7 @@ export class Front {
 
   /** Like `close`, but completes the backup. Returns why the repository still lacks something, if it does. */
   async stop(graceMs: number): Promise<string | undefined> {
+    this.#stopOutlastingOutages();
     await this.#cleanStop.begin();
     await this.close(graceMs);
     return this.#cleanStop.problem;

@@ -26,7 +26,9 @@ import { OperatorJson, operatorCaller } from '../platform/api/operator-json.ts';
 import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { DevAuthenticator } from '../platform/auth/dev/authenticator.ts';
 import { SigV4Verifier } from '../platform/auth/sigv4/verifier.ts';
+import { DATABASE_SILENT } from '../platform/database/catch-up.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
+import { DATABASE_WAIT_MS } from '../platform/database/contract.ts';
 import { lockholmService } from '../services/lockholm/index.ts';
 import { xksService } from '../services/xks/index.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
@@ -121,7 +123,9 @@ export async function startListening(front: ServingFront): Promise<Listening> {
   const local = new HttpListener({
     ...common,
     protocols: [new OperatorJson(operator, caller, HOME_REGION)],
-    limits: { heartbeatMs: HEARTBEAT_MS },
+    // An operator who looks into an outage needs its reason at once.
+    unready: () => unready() ?? (monitoring.health.isWaitingForDatabase() ? DATABASE_SILENT : undefined),
+    limits: { heartbeatMs: HEARTBEAT_MS, databaseMs: DATABASE_WAIT_MS },
   });
 
   live.onChange = async () => {

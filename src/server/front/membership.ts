@@ -73,6 +73,11 @@ export interface HostLinks {
 export interface DatabaseWatch {
   /** Reads the commits of other nodes. A single server has no such step, so that its calls await nothing. */
   readonly catchUp: (() => Promise<void>) | undefined;
+  /**
+   * Makes calls wait for `store-wait` while the database is away, until the returned function is called. A
+   * start or a stop does better to give up soon.
+   */
+  outlastOutages(): () => void;
   /** The services' view of the other nodes. */
   readonly peers: Peers | undefined;
   readonly health: NodeHealth;

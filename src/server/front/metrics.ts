@@ -218,7 +218,7 @@ async function inspect({ monitor, host, store, health }: MonitoredFront) {
   return {
     problems: await monitor.inspect(),
     // An outage of the database is among the problems, which must be reported without a wait.
-    usage: health.databaseProblem() === undefined ? await store.usage().catch(() => []) : [],
+    usage: health.isWaitingForDatabase() ? [] : await store.usage().catch(() => []),
     kms: await host.use(kmsService),
     state: {
       seal: monitor.stateOf(sealProblems),

@@ -24,6 +24,7 @@ import type { NodeFacts } from '../platform/database/nodes.ts';
 import { isAlive } from '../platform/database/nodes.ts';
 import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
 import { DatabaseSpace } from '../platform/database/postgres/space.ts';
+import { findLoneStandby } from '../platform/database/postgres/standbys.ts';
 import type { PostgresStore } from '../platform/database/postgres/store.ts';
 import { withRowLock } from '../platform/database/row-lock.ts';
 import { Election } from '../platform/jobs/election.ts';
@@ -61,7 +62,7 @@ export async function joinNodes(
   const { settings, log, rows, commits, tables } = front;
   await ensureFirstAccount(rows, front.events);
   const { election, heartbeats, recordHost } = await announce(front, postgres);
-  const backedUp = async () => (await backup)?.save();
+  const backedUp = async () => (await backup)?.save('brief');
   const history = await watchGate({ ...front, election, backedUp }, postgres, gap);
   return {
     isNode: true,
@@ -74,7 +75,7 @@ export async function joinNodes(
     bundles: bundlesInDatabase(postgres.database),
     sealChanges: { effects: [ONLY_WRITTEN], announce: recordHost },
     refusedServices: refusedServices(settings),
-    backedUp,
+    backedUp: async () => (await backup)?.save('long'),
     countAlive() {
       const { nodes, time } = election.roster;
       return nodes.filter(({ value }) => isAlive(value, time)).length;
@@ -115,7 +116,8 @@ export async function joinNodes(
     beforeAnswer(call) {
       const saving = commits.beforeAnswer(call);
       if (!history.isUndecided || !mayHaveChanged(call, tables)) return saving;
-      return Promise.resolve(saving).then(history.decide);
+      // Both wait for the repository, and their deadlines must not add up.
+      return Promise.all([saving, history.decide()]).then(() => undefined);
     },
   };
 }
@@ -172,18 +174,27 @@ async function watchPostgres(
   const space = closing.use(new DatabaseSpace(database, () => live.current.storeSize));
   await space.measure();
   const free = () => space.free;
-  const catchUp = closing.adopt(new CatchUp(rows, log), (open) => open.stop());
+  const catchUp = closing.adopt(new CatchUp(rows, log, () => database.waitMs), (open) => open.stop());
   return {
     catchUp: catchUp.run,
+    outlastOutages() {
+      const before = database.waitMs;
+      database.waitMs = front.settings.storeWait * 1000;
+      return () => {
+        database.waitMs = before;
+      };
+    },
     peers: { catchUp: catchUp.run, databaseSpace: free },
     health: {
       databaseProblem: () => catchUp.problem,
+      isWaitingForDatabase: () => catchUp.isWaiting,
       clockProblem: () => election.clockProblem,
       leaderProblem: () => election.leaderProblem,
       lostNodes: () => election.lostNodes.map(({ host, folder }) => [host, folder ?? []].flat().join(':')),
       databaseOfUnknownSize: () => (space.free.total === Infinity ? database.name : undefined),
       asynchronousDatabase: async () =>
         (await postgres.isReplicationAsynchronous()) ? database.name : undefined,
+      loneStandby: () => findLoneStandby(database),
     },
     facts: { node: { name: front.node, election }, database: { name: database.name, space } },
     archives: archivesInDatabase(database, free),

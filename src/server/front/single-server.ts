@@ -146,14 +146,17 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
 function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteStore): DatabaseWatch {
   return {
     catchUp: undefined,
+    outlastOutages: () => nothing,
     peers: undefined,
     health: {
       databaseProblem: nothing,
+      isWaitingForDatabase: () => false,
       clockProblem: nothing,
       leaderProblem: nothing,
       lostNodes: () => [],
       databaseOfUnknownSize: nothing,
       asynchronousDatabase: done,
+      loneStandby: done,
     },
     facts: {},
     archives: archivesInFolder(data),

@@ -41,6 +41,8 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
 /** What can go wrong among nodes, and between a node and PostgreSQL. A single server has none of it. */
 export interface NodeHealth {
   databaseProblem(): string | undefined;
+  /** Whether calls are waiting for the database, although they may not fail yet. */
+  isWaitingForDatabase(): boolean;
   clockProblem(): string | undefined;
   leaderProblem(): string | undefined;
   /** Returns the host and folder of each node that fell silent. */
@@ -49,11 +51,14 @@ export interface NodeHealth {
   databaseOfUnknownSize(): string | undefined;
   /** Resolves with the database's name if it replicates asynchronously. */
   asynchronousDatabase(): Promise<string | undefined>;
+  /** Resolves with the name of a standby without which the database would commit nothing. */
+  loneStandby(): Promise<string | undefined>;
 }
 
 interface ServerState {
   readonly overdueReviews: number;
   readonly asynchronousDatabase: string | undefined;
+  readonly loneStandby: string | undefined;
   readonly hasOtherBackup: boolean;
 }
 
@@ -66,6 +71,7 @@ export const serverProblems = {
     return {
       overdueReviews: (await listActions(rows)).filter((one) => isReviewOverdue(one, clock.now())).length,
       asynchronousDatabase: await health.asynchronousDatabase(),
+      loneStandby: await health.loneStandby(),
       hasOtherBackup: await backups.differsFromLeader(),
     };
   },
@@ -81,7 +87,7 @@ export const serverProblems = {
     DatabaseUnavailable: {
       level: 'unready',
       minutes: 1,
-      summary: 'PostgreSQL does not answer this node, so every call fails.',
+      summary: 'PostgreSQL does not answer this node, so calls wait for `store-wait`, and then fail.',
       advice:
         'The server’s output has the cause. Check the database, the network and the password. Do not restart the node: ' +
         'it resumes automatically.',
@@ -166,8 +172,18 @@ export const serverProblems = {
       summary:
         'PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo revocations.',
       advice:
-        'Give the nodes a repository with `backup`. Or set `synchronous_standby_names` on the primary, and fail over only to a synchronous standby.',
+        'Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/operate/failover.md describes.',
       detect: ({ live }, state) => (live.current.backup === null ? state?.asynchronousDatabase : undefined),
+    },
+    LoneSynchronousStandby: {
+      level: 'warning',
+      minutes: 30,
+      summary:
+        'PostgreSQL waits for a standby that has no substitute, so every call would fail while that standby is away.',
+      advice:
+        'Run PostgreSQL under Patroni with `synchronous_mode`, which stops waiting for a lost standby. ' +
+        'Or add a standby, and list it in `synchronous_standby_names` without raising the number that commits wait for.',
+      detect: (_, state) => state?.loneStandby,
     },
     NodeLost: {
       level: 'warning',

@@ -80,6 +80,7 @@ export async function lockRotation(
 ): Promise<void> {
   if (!(await seal({ call: 'describe' })).Rotating) return;
   const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
+  // This lock must not expire, because a node that thaws would continue its rotation beside the next one.
   await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
   const name = `lockholm process ${process.pid} on ${hostname()}`;
   await transaction.query("SELECT set_config('application_name', $1, true)", [name]);

@@ -1,6 +1,4 @@
-/**
- * Environment variables of `lockholm hsm`. The server needs this list because it refuses unknown variables.
- */
+/** Environment variables of `lockholm hsm`. The server needs them because it refuses unknown variables. */
 export const HSM_ADDRESSES = 'LOCKHOLM_HSM';
 export const HSM_CLUSTER_ID = 'LOCKHOLM_HSM_CLUSTER_ID';
 export const HSM_TRUST_ANCHOR = 'LOCKHOLM_HSM_TRUST_ANCHOR';

@@ -56,6 +56,14 @@ export const storeRows: readonly SettingRow[] = [
     isShared: true,
     reloads: true,
   }),
+  row('storeWait', {
+    takes: '<seconds>',
+    description: 'how long a call waits while the database of --store is away, as in a failover',
+    default: '45',
+    parse: integer(5, 55),
+    needsApproval: false,
+    isShared: false,
+  }),
   row('nodes', {
     takes: '<number>',
     description: 'run so many nodes on one port, to use more cores; needs --store and Linux',

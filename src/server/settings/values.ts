@@ -12,6 +12,8 @@ export interface Settings extends ServiceSettings {
   readonly storePasswordFile: string | null;
   /** The bytes that the database has room for; 0 if that is not known. */
   readonly storeSize: number;
+  /** In seconds. */
+  readonly storeWait: number;
   /** The number of nodes that this `lockholm serve` runs. */
   readonly nodes: number;
   readonly listen: ListenAddress;

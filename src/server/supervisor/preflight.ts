@@ -97,9 +97,7 @@ export async function checkRepository({ backup }: Settings): Promise<void> {
   });
 }
 
-/**
- * Throws unless the certificates and keys can be read. Only the front opens them, and checks their content.
- */
+/** Throws unless the certificates and keys can be read. Only the front opens them and checks them. */
 export function requireTlsFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
   const files = {
     'tls-cert': tlsCert,

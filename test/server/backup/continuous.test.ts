@@ -14,6 +14,7 @@ import type { UnguardedAccess } from '../../../src/server/backup/repository/remo
 import { IDENTITY_FILE } from '../../../src/server/backup/repository/repository.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
 import { LoneSnapshots } from '../../../src/server/backup/write/lone-snapshots.ts';
+import { DatabaseDownError } from '../../../src/server/platform/database/contract.ts';
 import type { EventParts } from '../../../src/server/platform/service/server-event.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { failWith, hang, ignore, memoryServer, orWaiting } from './in-memory.ts';
@@ -71,6 +72,13 @@ test('after a failure, calls do not wait for the repository', async (t) => {
   assert.equal(await orWaiting(backup.save()), false);
 });
 
+test('a failover of the database is not an outage of the repository, so calls wait for the next point', async (t) => {
+  const { backup, source } = setUp(t);
+  await backup.start();
+  t.mock.method(source, 'cut', failWith(new DatabaseDownError('unavailable', 'it restarts')), { times: 1 });
+  assert.deepEqual([await backup.save('brief'), backup.isDown], [true, false]);
+});
+
 test('until the repository has been compared, only local files may be removed', async (t) => {
   const { backup, start, files, source } = setUp(t);
   files.clear();
@@ -117,6 +125,35 @@ test('while the repository hangs, waits end and no more work begins', async (t) 
     [await orWaiting(probing), backup.problem, cut.mock.callCount()],
     [false, 'it does not respond', 0],
   );
+});
+
+test('a repository that is slow but never silent delays a change briefly, and a new key for longer', async (t) => {
+  const { backup, unguarded } = setUp(t);
+  await backup.start();
+  let now = 0;
+  t.mock.method(performance, 'now', () => now);
+  t.mock.getter(CallProcess.prototype, 'lastProgress', () => now);
+  const pass = async (ms: number) => {
+    now += ms;
+    t.mock.timers.tick(250);
+    await setImmediate();
+  };
+  const { publish } = unguarded;
+  const slow = Promise.withResolvers<void>();
+  unguarded.publish = (...args) => slow.promise.then(() => publish(...args));
+  const [change, key] = [backup.save('brief'), backup.save('long')];
+  await pass(9000);
+  assert.deepEqual([await orWaiting(change), backup.hasLateChanges], ['waiting', false]);
+  await pass(1000);
+  assert.deepEqual([await change, await orWaiting(key), backup.hasLateChanges], [false, 'waiting', true]);
+  // The next change does not wait behind the late one.
+  const next = backup.save('brief');
+  await pass(0);
+  assert.equal(await orWaiting(next), false);
+  await pass(35_000);
+  assert.equal(await orWaiting(key), false);
+  slow.resolve();
+  assert.deepEqual([await backup.save(), backup.hasLateChanges], [true, false]);
 });
 
 test('a server that is handed over captures nothing, and writes only its last point', async (t) => {

@@ -12,7 +12,7 @@ import { folderRepository, initRepository } from '../../../src/server/backup/rep
 import { guardRemovals, type UnguardedAccess } from '../../../src/server/backup/repository/removals.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
-import type { ContinuousParts } from '../../../src/server/backup/write/continuous.ts';
+import type { ContinuousParts } from '../../../src/server/backup/write/continuous-parts.ts';
 import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { PointWriter } from '../../../src/server/backup/write/point-writer.ts';
 import { Pruner } from '../../../src/server/backup/write/prune.ts';

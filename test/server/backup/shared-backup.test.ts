@@ -18,6 +18,7 @@ import { storeHold } from '../../../src/server/backup/recover/stored-hold.ts';
 import { bindBackup } from '../../../src/server/backup/start.ts';
 import { ContinuousBackup } from '../../../src/server/backup/write/continuous.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
+import { nodeTable } from '../../../src/server/platform/database/nodes.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { withFaults } from '../../support/faults.ts';
 import { overwriteRow } from '../../support/rows.ts';
@@ -104,6 +105,44 @@ test('a commit does not count as saved before the start, in an outage, or becaus
   assert.equal(await saveAtOnce(t, node), false);
   await publish();
   assert.equal(await saveAtOnce(t, node), true);
+});
+
+test('a change stops waiting for a leader that publishes but does not save it, until it is saved', async (t) => {
+  const node = await setUpNode(t);
+  const { shared, rows } = node;
+  await shared.start();
+  const position = await store.position();
+  await asLeader(backupTable.name, 'late', {});
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  const refresh = rows.refresh.bind(rows);
+  const { mock } = t.mock.method(rows, 'refresh', async () => {
+    now += 4000;
+    await publish({ position, time: now });
+    return refresh();
+  });
+  assert.deepEqual([await shared.save('brief'), shared.hasLateChanges], [false, true]);
+  mock.restore();
+  await publish();
+  assert.deepEqual([await shared.save('brief'), shared.hasLateChanges], [true, false]);
+});
+
+test('a leader counts as silent only while the database is there', async (t) => {
+  const { shared, rows } = await setUpNode(t);
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => now);
+  await shared.start();
+  const beatAfter = async (ms: number) => {
+    now += ms;
+    await asLeader(nodeTable.name, 'other', { now });
+    await rows.refresh();
+  };
+  now += 40_000;
+  assert.equal(await shared.probe(), true);
+  await beatAfter(0);
+  assert.equal(await shared.probe(), true);
+  for (let beats = 0; beats < 11; beats++) await beatAfter(2000);
+  assert.equal(await shared.probe(), false);
 });
 
 test('an outage of the database fails the start, and a pruned feed counts as unsaved', async (t) => {

@@ -1,13 +1,12 @@
 /** The events on nodes. */
 import assert from 'node:assert/strict';
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { type S3Call, s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { startHaproxy } from '../../support/haproxy.ts';
 import { assertLinearizable } from '../../support/linearizability.ts';
 import {
   alias,
@@ -183,47 +182,32 @@ export async function assertLinearizableCalls(site: Site, rounds: number): Promi
 }
 
 /**
- * Restarts each node in turn, behind HAProxy with the configuration of the documents. No call of a stock SDK
+ * Restarts each node in turn, behind HAProxy with the shipped configuration. No call of a stock SDK
  * may fail.
  */
 export async function restartBehindHaproxy(site: Site) {
-  const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/several-nodes.md'), 'utf8');
-  const config = site.nodes.reduce(
-    (text, { port, adminPort }, i) =>
-      text.replace(`10.0.0.${i + 1}:4566 check port 9566`, `127.0.0.1:${port} check port ${adminPort}`),
-    (page.split('```haproxy\n')[1]?.split('```')[0] ?? '').replace(
-      'bind :4566',
-      `bind 127.0.0.1:${site.sparePort}`,
+  await using haproxy = startHaproxy({ ...site, port: site.sparePort, databases: [] });
+  const endpoint = `http://127.0.0.1:${site.sparePort}`;
+  await until('HAProxy listens', () =>
+    fetch(`${endpoint}/healthz`).then(
+      ({ ok }) => ok,
+      () => false,
     ),
   );
-  const file = join(site.folder, 'haproxy.cfg');
-  writeFileSync(file, `global\n  maxconn 500\n  nbthread 1\n${config.replace(/^.*10\.0\.0\.3.*\n/m, '')}`);
-  const haproxy = spawn('/usr/sbin/haproxy', ['-db', '-f', file], { stdio: ['ignore', 'ignore', 'pipe'] });
-  let log = '';
-  haproxy.stderr.on('data', (chunk) => {
-    log += chunk;
+  const clients = [1, 2].map(() => new Client(endpoint, site.credentials, 3));
+  const result = await site.checker.run(clients, async () => {
+    for (const [i, node] of site.nodes.entries()) {
+      const from = haproxy.logged().length;
+      await node.stop();
+      await until('HAProxy marks the node down', () =>
+        haproxy.logged().includes(`answering/node${i + 1} is DOWN`, from),
+      );
+      await node.start();
+      await until('HAProxy marks the node up', () =>
+        haproxy.logged().includes(`answering/node${i + 1} is UP`, from),
+      );
+    }
   });
-  try {
-    const endpoint = `http://127.0.0.1:${site.sparePort}`;
-    await until('HAProxy listens', () =>
-      fetch(`${endpoint}/healthz`).then(
-        ({ ok }) => ok,
-        () => false,
-      ),
-    );
-    const clients = [1, 2].map(() => new Client(endpoint, site.credentials, 3));
-    const result = await site.checker.run(clients, async () => {
-      for (const [i, node] of site.nodes.entries()) {
-        const from = log.length;
-        await node.stop();
-        await until('HAProxy marks the node down', () => log.includes(`node${i + 1} is DOWN`, from));
-        await node.start();
-        await until('HAProxy marks the node up', () => log.includes(`node${i + 1} is UP`, from));
-      }
-    });
-    assert.deepEqual(result.failed, []);
-    return result;
-  } finally {
-    if (haproxy.kill()) await once(haproxy, 'exit');
-  }
+  assert.deepEqual(result.failed, []);
+  return result;
 }

@@ -11,7 +11,7 @@ import { Checker, findLeader, until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { reservePorts } from '../../support/free-address.ts';
-import { createRootKey, STORE_SIZE } from '../../support/nodes.ts';
+import { createRootKey, SHORT_WAIT, STORE_SIZE } from '../../support/nodes.ts';
 import { startPostgres, type TestPostgres, unprivileged } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
@@ -92,7 +92,15 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
   const objects = store.newPrefix();
   const port = await reservePorts();
   createSealFile(seal);
-  const common = [STORE_SIZE, '--seal', seal, '--objects', objects.url, ...bucketFlags('objects', objects)];
+  const common = [
+    STORE_SIZE,
+    SHORT_WAIT,
+    '--seal',
+    seal,
+    '--objects',
+    objects.url,
+    ...bucketFlags('objects', objects),
+  ];
   if (hasRepository) {
     await initRepository(join(folder, 'repository'), 'repo');
     common.push('--backup', join(folder, 'repository'));
@@ -113,7 +121,7 @@ export async function startSite(started: AsyncDisposableStack, diskSize: string,
     disk,
     nodes,
     credentials,
-    /** A free port for a load balancer. */
+    /** The first of two free ports for a load balancer. */
     sparePort: port + 3,
     /** One for each node. They do not retry. */
     clients: nodes.map((node) => new Client(node.endpoint, credentials, 1)),

@@ -80,6 +80,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 18
+          # A pod stays ready while its calls wait for the database, so a failover does not empty the Service.
           readinessProbe:
             httpGet: {path: /readyz, port: admin}
             periodSeconds: 2

@@ -49,9 +49,7 @@ export class ShareCollector {
     return shares.filter(({ sha256 }) => this.#shares.has(sha256)).map(({ name }) => name);
   }
 
-  /**
-   * Checks and keeps a decrypted share, and returns its slot. Throws SealError, which names a wrong share.
-   */
+  /** Checks and keeps a decrypted share, and returns its slot. Throws SealError naming a wrong share. */
   add(line: string, slots: readonly Slot[]): QuorumSlot {
     const [, id, name, encoded = ''] = SHARE_LINE.exec(line.trim()) ?? [];
     if (name === undefined) throw new SealError('refused', NOT_A_SHARE);

@@ -76,6 +76,8 @@ export class LeaderBackup {
       let pause = POLL_MS;
       try {
         this.#seen = await rows.refresh();
+        // After an outage of the database, the state of an ended term would tell calls not to wait.
+        if (signal.aborted) break;
         if (!isSaved()) this.#saving ??= this.#save();
         if (this.#hasPruneRequest) this.#pruning ??= this.#prune();
         await this.#publish();

@@ -9,6 +9,7 @@ import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { type ChangeEntry, StoreError } from '../../platform/database/contract.ts';
+import { LEASE_MS, nodeTable } from '../../platform/database/nodes.ts';
 import type { Stored } from '../../platform/database/rows-contract.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
@@ -16,7 +17,7 @@ import type { Archive } from '../repository/archive.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Backup, BackupState, BackupWriter } from '../write/backup.ts';
-import { LEADER_WAIT_MS } from '../write/continuous.ts';
+import { LateChanges, LEADER_WAIT_MS, LONG_WAIT_MS, limitOf, type SaveWait } from '../write/deadlines.ts';
 import { readHead, readOwnHead } from '../write/session.ts';
 import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
@@ -25,13 +26,17 @@ import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } fro
 /** A hung repository delays the start of a node by this much. */
 const CHECK_MS = 10_000;
 const FEED = 1000;
+/** If no node sends a heartbeat for this long, the database is away. */
+const OUTAGE_MS = LEASE_MS / 2;
 const NO_STATE: BackupState = { incomplete: 0 };
 
 export class SharedBackup implements Backup {
   readonly #parts: SharedBackupParts;
+  readonly #late = new LateChanges();
   #progress: Stored<Progress> | undefined;
   /** When the leader last published, by `performance.now`. */
   #lastPublishedAt = 0;
+  #lastHeartbeatAt = 0;
   /** The position of the last commit to a `sync` table that this node has seen. */
   #lastSync = 0n;
   #started: Promise<void> | undefined;
@@ -53,8 +58,20 @@ export class SharedBackup implements Backup {
     return this.#writer?.continuous.writer;
   }
 
+  get hasLateChanges(): boolean {
+    return this.#late.exist || this.#writer?.continuous.hasLateChanges === true;
+  }
+
+  /** An outage of the database does not count, or the calls that have outlasted it would find no backup. */
   get #isSilent(): boolean {
-    return performance.now() - this.#lastPublishedAt > LEADER_WAIT_MS;
+    const now = Math.min(performance.now(), this.#lastHeartbeatAt + OUTAGE_MS);
+    return now - this.#lastPublishedAt > LEADER_WAIT_MS;
+  }
+
+  #noteHeartbeat(): void {
+    const now = performance.now();
+    if (now - this.#lastHeartbeatAt > OUTAGE_MS) this.#lastPublishedAt = now;
+    this.#lastHeartbeatAt = now;
   }
 
   get #isAvailable(): boolean {
@@ -84,14 +101,23 @@ export class SharedBackup implements Backup {
     return (await this.read((repository) => readHead(repository, this.#parts.source))).head;
   }
 
-  async save(): Promise<boolean> {
+  async save(wait: SaveWait = 'long'): Promise<boolean> {
     if (this.#started === undefined) return false;
     await this.#started;
     await this.#parts.rows.refresh();
     const wanted = this.#lastSync;
+    const began = performance.now();
+    let limitMs = limitOf(wait, true);
     while (BigInt(this.#progress?.value.position ?? 0) < wanted) {
       if (!this.#isAvailable) return false;
+      if (performance.now() - began >= limitMs || (wait === 'brief' && this.#late.isOverdue)) {
+        this.#late.add(wanted);
+        return false;
+      }
+      const polled = performance.now();
       await this.#poll();
+      // A failover of the database does not show that the repository is slow.
+      if (performance.now() - polled > OUTAGE_MS) limitMs = LONG_WAIT_MS;
     }
     return true;
   }
@@ -139,6 +165,7 @@ export class SharedBackup implements Backup {
     ])
       rows.watch(table, (changes) => this.#noteSync(changes));
     rows.watch(progressTable, () => this.#load());
+    rows.watch(nodeTable, () => this.#noteHeartbeat());
     await this.#load();
     await this.#noteSync(await this.#unsavedChanges());
     if (await this.#isBehind()) return;
@@ -176,6 +203,7 @@ export class SharedBackup implements Backup {
     // The row may be outdated, so this node checks the repository itself.
     if (stored.value.isBehind && this.#progress !== undefined) void this.#isBehind();
     [this.#progress, this.#lastPublishedAt] = [stored, performance.now()];
+    this.#late.savedUpTo(BigInt(stored.value.position));
   });
 
   /**
@@ -202,11 +230,9 @@ export class SharedBackup implements Backup {
     return read(accessThrough(child, new AbortController().signal)).finally(() => child.kill());
   }
 
-  /**
-   * All waiting calls share one poll. If the database is down, they wait until the leader counts as silent.
-   */
+  /** All waiting calls share one poll. It rejects if the database stays away. */
   readonly #poll = coalesceRuns(async () => {
     await delay(POLL_MS);
-    await this.#parts.rows.refresh().catch(() => undefined);
+    await this.#parts.rows.refresh();
   });
 }

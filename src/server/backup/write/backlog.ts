@@ -12,7 +12,7 @@ import type { Leader } from '../../platform/database/leader.ts';
 import type { FrontRows } from '../../platform/database/rows-contract.ts';
 import { keyTable, materialTable } from '../../services/kms/index.ts';
 import type { Backup } from './backup.ts';
-import type { ContinuousParts } from './continuous.ts';
+import type { ContinuousParts } from './continuous-parts.ts';
 
 export const isKeyRow = ({ table }: RowRef): boolean =>
   table === keyTable.name || table === materialTable.name;

@@ -6,6 +6,7 @@ import type { Archive } from '../repository/archive.ts';
 import type { Point, Shortfall } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
+import type { SaveWait } from './deadlines.ts';
 
 /** The `problem` of a backup whose repository works, but whose next point is slow. */
 export const POINT_IS_WAITING = 'a point is waiting for the database, an engine or an HSM';
@@ -50,6 +51,8 @@ export interface BackupWriter {
 
 export interface Backup {
   readonly state: BackupState;
+  /** Whether the repository still lacks a change whose wait has reached its deadline. */
+  readonly hasLateChanges: boolean;
   /** Undefined unless this process writes the repository now. */
   readonly writer: BackupWriter | undefined;
   /**
@@ -64,8 +67,11 @@ export interface Backup {
   read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T>;
   /** Starts a point soon, if this process writes the repository. */
   wake(): void;
-  /** Returns whether all commits to `sync` tables so far have become durable in the repository. */
-  save(): Promise<boolean>;
+  /**
+   * Returns whether all commits to `sync` tables so far have become durable in the repository before the
+   * deadline. The default is the long wait.
+   */
+  save(wait?: SaveWait): Promise<boolean>;
   /** Returns whether the repository accepts writes. */
   probe(): Promise<boolean>;
   /** See `BackupView.isCompared`. */

@@ -5,6 +5,7 @@
  */
 
 import { ServiceError } from '../../../base/errors.ts';
+import type { Log } from '../../../base/log.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
 import type { CommitResult, RowRef, Store, StoreChange } from '../../platform/database/contract.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
@@ -65,6 +66,7 @@ export class CommitTracker {
   readonly #refusesInOutage: () => boolean;
   /** Undefined if the server has no repository. */
   #backup: Backup | undefined;
+  #log: Log | undefined;
 
   constructor(backlog: Backlog, tables: Tables, refusesInOutage: () => boolean) {
     const { store } = backlog;
@@ -78,6 +80,7 @@ export class CommitTracker {
 
   /** Creates the backup, and makes calls wait for it. It MUST resolve before the first call. */
   async createBackup(parts: BackupWriterParts): Promise<Backup> {
+    this.#log = parts.log;
     this.#backup = await this.#backlog.createBackup(parts);
     return this.#backup;
   }
@@ -107,10 +110,20 @@ export class CommitTracker {
   };
 
   async #save(backup: Backup, call: PipelineCall): Promise<void> {
+    const isSaved = await backup.save(this.#needsUnsaved(call) && this.#refusesInOutage() ? 'long' : 'brief');
     // A point can lack a key although it was written: the image of an HSM may be stale. Before refusing the
     // call, make sure that the list of keys is as new as that point.
-    if ((await backup.save()) && this.#needsUnsaved(call)) await this.#backlog.catchUp();
+    if (isSaved && this.#needsUnsaved(call)) await this.#backlog.catchUp();
     if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
+    if (!isSaved) this.#logUnsaved(backup, call);
+  }
+
+  /** After a disaster, these lines tell the operator whether `--up-to-date` is safe, and what to repeat. */
+  #logUnsaved({ state }: Backup, { change, service, operation, requestId }: PipelineCall): void {
+    // A restored server has no backup to miss until it is promoted.
+    const hasStarted = state.newest !== undefined || state.problem !== undefined;
+    if (hasStarted && change !== undefined && writesSync(change, this.#tables))
+      this.#log?.warn('a change is acknowledged without a backup', { service, operation, requestId });
   }
 
   #needsUnsaved(call: PipelineCall): boolean {

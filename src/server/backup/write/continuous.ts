@@ -5,20 +5,19 @@
  * answered starts a point at once with `save`, and concurrent calls share that point.
  *
  * A repository can fail or hang, and that must not stop the server. So a wait ends after a few seconds
- * without progress, and no call waits while the repository is down. A failure ends the session (session.ts).
- * The timer then opens a new one, which catches up.
+ * without progress, or at its deadline (deadlines.ts). No call waits while the repository is down. A failure
+ * ends the session (session.ts). The timer then opens a new one, which catches up.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
-import type { Log } from '../../../base/log.ts';
 import type { CallProcess } from '../../../base/processes/call-process.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
+import { retry } from '../../../base/scheduling/retry.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
-import type { Term } from '../../../base/scheduling/term.ts';
-import { LEASE_MS } from '../../platform/database/nodes.ts';
+import { isDatabaseDown } from '../../platform/database/contract.ts';
 import { BackupError } from '../errors.ts';
 import { accessThrough, repositoryProcess } from '../repository/access.ts';
 import type { Archive } from '../repository/archive.ts';
@@ -26,8 +25,10 @@ import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite } from '../repository/reserve.ts';
 import { type Backup, type BackupState, type BackupWriter, POINT_IS_WAITING } from './backup.ts';
+import type { ContinuousParts } from './continuous-parts.ts';
+import { LateChanges, LEADER_WAIT_MS, LONG_WAIT_MS, limitOf, type SaveWait } from './deadlines.ts';
 import { drainingWriter } from './drain.ts';
-import type { BackupSession, SessionParts } from './session.ts';
+import type { BackupSession } from './session.ts';
 import { freeFullRepository, openSession, readHead } from './session.ts';
 
 const POINT_EVERY_MS = 5000;
@@ -35,34 +36,17 @@ const MAINTAIN_EVERY_MS = 600_000;
 const RETRY_MS = 1000;
 /** Calls and removals stop waiting after this long without progress. */
 const STALL_MS = 5000;
-/**
- * On several nodes, calls wait this long for a leader that is silent or slow. It must outlast a change of
- * leader, which is not an outage. The new leader can be slow at first: in a rollout it also serves its
- * predecessor's calls.
- */
-export const LEADER_WAIT_MS = 2 * LEASE_MS;
+/** A start that gives up serves a state that may be outdated, so it waits longer than a call. */
+const START_WAIT_MS = 300_000;
 const POLL_MS = 250;
-
-export interface ContinuousParts extends SessionParts {
-  readonly log: Log;
-  /** Called before each cut. The function that it returns is called once the point is durable. */
-  readonly beforeCut: () => (point: Point) => Promise<void>;
-  readonly isDiskNearlyFull: () => boolean;
-  /** Called if the server is behind its repository. It MUST stop the server. */
-  readonly behind: (error: BackupError) => void;
-  /** How often volumes are captured, in milliseconds. */
-  readonly captureEveryMs: () => number;
-  /** Whether the server is handed over, so that only `writeLastPoint` may write a point. */
-  readonly isClosed: () => boolean;
-  /** On several nodes, the term in which this node writes. */
-  readonly term?: Term;
-}
 
 export class ContinuousBackup implements Backup {
   readonly #parts: ContinuousParts;
   readonly #child: CallProcess;
   readonly #maintenance = new TaskQueue();
   readonly #writePoint = coalesceRuns(() => this.#write());
+  readonly #late = new LateChanges();
+  #pointsBegun = 0n;
   #abort = new AbortController();
   #opening: Promise<BackupSession> | undefined;
   #session: BackupSession | undefined;
@@ -127,6 +111,10 @@ export class ContinuousBackup implements Backup {
     });
   }
 
+  get hasLateChanges(): boolean {
+    return this.#late.exist;
+  }
+
   /** Whether calls do not wait, because the repository has failed. */
   get isDown(): boolean {
     return this.#isDown || this.#isStalled;
@@ -147,7 +135,7 @@ export class ContinuousBackup implements Backup {
   /** Starts writing. Resolves when the repository was compared with the server, or proved unavailable. */
   async start(): Promise<void> {
     this.#stopPolling ??= repeat(POLL_MS, () => this.#tick());
-    await this.#wait(() => this.#open());
+    await this.#wait(() => this.#open(), { limitMs: START_WAIT_MS });
   }
 
   /**
@@ -172,12 +160,17 @@ export class ContinuousBackup implements Backup {
     return work(accessThrough(this.#child, new AbortController().signal));
   }
 
-  /** Returns whether all commits so far have become durable in the repository. */
-  async save(): Promise<boolean> {
-    const idleMs = this.#parts.source.isNode ? LEADER_WAIT_MS : STALL_MS;
-    const isSaved = await this.#wait(this.#writePoint, { idleMs });
-    if (!isSaved && this.#isAvailable) this.#report(POINT_IS_WAITING);
-    return isSaved;
+  async save(wait: SaveWait = 'long'): Promise<boolean> {
+    const { isNode } = this.#parts.source;
+    const [began, point] = [performance.now(), this.#pointsBegun + 1n];
+    const limitMs = wait === 'brief' && this.#late.isOverdue ? 0 : limitOf(wait, isNode);
+    const idleMs = isNode ? LEADER_WAIT_MS : STALL_MS;
+    const write = () =>
+      retry(this.#writePoint, { isTransient: isDatabaseDown, attempts: 5, pauseMs: POLL_MS });
+    if (await this.#wait(write, { idleMs, limitMs })) return true;
+    if (performance.now() - began >= limitMs) this.#late.add(point);
+    else if (this.#isAvailable) this.#report(POINT_IS_WAITING);
+    return false;
   }
 
   /** Starts a point soon. */
@@ -198,7 +191,9 @@ export class ContinuousBackup implements Backup {
 
   /** See `BackupView.mayRemove`. */
   async mayRemove(): Promise<boolean> {
-    await this.#wait(async () => (await this.#open()).writer.copied(), { needsSpace: true });
+    // No call waits for this, and a deadline could only remove content that the backup still needs.
+    const copied = async () => (await this.#open()).writer.copied();
+    await this.#wait(copied, { needsSpace: true, limitMs: Number.POSITIVE_INFINITY });
     // If the repository has not been compared yet, this server may be outdated, and a later state may need
     // the content in a bucket or on a host. Local files may still be removed, so that a full disk can be
     // freed.
@@ -299,8 +294,9 @@ export class ContinuousBackup implements Backup {
       const withSnapshot = this.#wantsSnapshot;
       this.#wantsSnapshot = false;
       this.#nextPoint = performance.now() + POINT_EVERY_MS;
-      const saved = this.#parts.beforeCut();
+      const [saved, point] = [this.#parts.beforeCut(), ++this.#pointsBegun];
       await saved(await writer.write(withSnapshot, isClosed && last?.isFinal));
+      this.#late.savedUpTo(point);
       if (signal.aborted) return;
       this.#isDown = false;
       if (this.#failure !== undefined)
@@ -349,7 +345,8 @@ export class ContinuousBackup implements Backup {
     abort.abort(error);
     this.#abort = new AbortController();
     this.#opening = undefined;
-    this.#isDown = true;
+    // A failover of the database ends the session's transaction, but calls should wait for the next point.
+    this.#isDown ||= !isDatabaseDown(error);
     this.#isFull = isRefusedWrite(error);
     this.#lastCapture = Number.NEGATIVE_INFINITY;
     this.#nextPoint = performance.now() + RETRY_MS;
@@ -370,19 +367,20 @@ export class ContinuousBackup implements Backup {
   }
 
   /**
-   * Waits for the work, and returns whether it succeeded. Returns false early if the repository fails, or if
-   * there is no progress in it for `idleMs`. With `needsSpace`, a nearly full data disk also ends the wait.
+   * Waits for the work, and returns whether it succeeded. Returns false if the repository fails, makes no
+   * progress for `idleMs`, or needs more than `limitMs`. With `needsSpace`, so does a nearly full data disk.
    */
   async #wait(
     work: () => Promise<unknown>,
-    { needsSpace = false, idleMs = STALL_MS } = {},
+    { needsSpace = false, idleMs = STALL_MS, limitMs = LONG_WAIT_MS } = {},
   ): Promise<boolean> {
     if (!this.#isAvailable) return false;
     const began = performance.now();
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const check = (isFull: boolean): void => {
       const idle = performance.now() - Math.max(began, this.#child.lastProgress);
-      if (!this.#isAvailable || idle > idleMs || (needsSpace && isFull)) resolve(false);
+      const isLate = idle > idleMs || performance.now() - began >= limitMs;
+      if (!this.#isAvailable || isLate || (needsSpace && isFull)) resolve(false);
     };
     this.#waits.add(check);
     work().then(

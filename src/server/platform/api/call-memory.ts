@@ -12,7 +12,7 @@ import type { AnsweredRequest, Reply } from './protocol.ts';
 /** Each of the two budgets is for all parties together. */
 const BUDGET_BYTES = 128 * MIB;
 /** The estimated memory of a call without its body. */
-const CALL_BYTES = 8 * 1024;
+export const CALL_BYTES = 8 * 1024;
 /**
  * Smaller answers are not counted, so a party with unread ones can still call Encrypt. A connection holds
  * only one.

@@ -31,6 +31,7 @@ import type { Fields } from './services.ts';
 import { discard, ExternalSource, type Request, type Source } from './source.ts';
 import { authorise, authoriseAgain, recordOwners } from './targets.ts';
 import { ThrottledCalls } from './throttled-calls.ts';
+import { type Waiter, WaitingRequests } from './waiting-requests.ts';
 
 export type { CallObserver, InternalRequest, PipelineParts, Request };
 
@@ -42,7 +43,7 @@ const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
 const UNWRITABLE = 'the audit log cannot be written';
 
-interface Arrival {
+interface Arrival extends Waiter {
   readonly request: Request;
   readonly authenticated: (account: string) => void;
   readonly answer: (reply: Reply) => void;
@@ -65,9 +66,11 @@ export class Pipeline {
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
   readonly #memory = new CallMemory();
+  readonly #waiting = new WaitingRequests<Arrival>((...outcome) => void this.#answer(...outcome));
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
     const caughtUp = this.catchUp();
-    for (const arrival of arrivals) void this.#answer(arrival, caughtUp);
+    if (caughtUp !== undefined) this.#waiting.add(arrivals, caughtUp);
+    else for (const arrival of arrivals) void this.#answer(arrival, 0);
   });
   readonly #committer: Committer = {
     commit: (call, change) => this.#commit(call, change),
@@ -99,8 +102,8 @@ export class Pipeline {
   /**
    * Handles a request, and never throws. Calls `authenticated` if the sender is verified, then `answer` once.
    */
-  serve(request: Request, authenticated: (account: string) => void, answer: (reply: Reply) => void): void {
-    this.#turn.add({ request, authenticated, answer });
+  serve(arrival: Arrival): void {
+    this.#turn.add(arrival);
   }
 
   /**
@@ -126,13 +129,14 @@ export class Pipeline {
   /** Authenticates a request before its input is decoded or anything is journalled. */
   async #answer(
     { request, authenticated, answer }: Arrival,
-    caughtUp: Promise<void> | undefined,
+    waitedMs: number,
+    waitFailure?: unknown,
   ): Promise<void> {
     const { head, protocol, route, requestId } = request;
-    const began = performance.now();
+    const began = performance.now() - waitedMs;
     let sender: Authenticated;
     try {
-      if (caughtUp !== undefined) await caughtUp;
+      if (waitFailure !== undefined) throw waitFailure;
       sender = await authenticate(request);
     } catch (thrown) {
       const error = toServiceError(thrown, route.bound.faults);

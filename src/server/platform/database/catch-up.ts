@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
+import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { DATABASE_WAIT_MS, StoreError } from './contract.ts';
 import type { FrontRows } from './rows-contract.ts';
@@ -9,18 +10,33 @@ import type { FrontRows } from './rows-contract.ts';
 export const DATABASE_SILENT = 'the database does not answer';
 const IDLE_MS = 1000;
 const RETRY_MS = 250;
+/** After this long without an answer, other nodes should get the calls if they can serve them. */
+const WAITING_MS = 2000;
+/** Callers of the same read share a deadline if they come within this time, which bounds the timers. */
+const SHARED_MS = 500;
+
+interface Wait {
+  readonly reading: Promise<void>;
+  readonly began: number;
+  readonly result: Promise<void>;
+}
 
 export class CatchUp {
-  readonly #rows: Pick<FrontRows, 'refresh'>;
+  readonly #read: () => Promise<void>;
   readonly #log: Pick<Log, 'error' | 'info'>;
+  readonly #waitMs: () => number;
   readonly #stopIdleRuns = repeat(IDLE_MS, () => this.run().catch(() => undefined));
+  #lastWait: Wait | undefined;
+  /** When the first wait since the last answer began, by `performance.now`. */
+  #unansweredSince: number | undefined;
   #isFailing = false;
   #isStopped = false;
 
   /** Also catches up every second until `stop`, so that an idle node reports an outage and its end. */
-  constructor(rows: Pick<FrontRows, 'refresh'>, log: Pick<Log, 'error' | 'info'>) {
-    this.#rows = rows;
+  constructor(rows: Pick<FrontRows, 'refresh'>, log: Pick<Log, 'error' | 'info'>, waitMs: () => number) {
+    this.#read = coalesceRuns(() => rows.refresh());
     this.#log = log;
+    this.#waitMs = waitMs;
   }
 
   /** Why calls fail, or undefined. Any client may read it, so the cause is only logged. */
@@ -28,37 +44,57 @@ export class CatchUp {
     return this.#isFailing ? DATABASE_SILENT : undefined;
   }
 
+  /** Whether calls are waiting for the database. They may still succeed. */
+  get isWaiting(): boolean {
+    return this.#unansweredSince !== undefined && performance.now() - this.#unansweredSince >= WAITING_MS;
+  }
+
   /**
    * Resolves when the cache reflects every commit that was acknowledged before this call. Rejects with
-   * StoreError `unavailable` after five seconds.
+   * StoreError `unavailable` after `waitMs`, or after five seconds if the reads are refused.
    */
-  readonly run = (): Promise<void> =>
-    new Promise((resolve, reject) => {
-      let cause: unknown = 'no answer';
-      let isLate = false;
-      const timer = setTimeout(() => {
-        isLate = true;
-        const error = new StoreError('unavailable', `the change feed cannot be read: ${messageOf(cause)}`);
-        this.#report(error);
-        reject(error);
-      }, DATABASE_WAIT_MS).unref();
-      const succeed = (): void => {
-        clearTimeout(timer);
-        this.#report(undefined);
-        resolve();
-      };
-      const attempt = (): Promise<void> =>
-        this.#rows.refresh().then(succeed, async (error: unknown) => {
-          cause = error;
-          await delay(RETRY_MS);
-          if (!isLate && !this.#isStopped) void attempt();
-        });
-      void attempt();
-    });
+  readonly run = (): Promise<void> => {
+    const reading = this.#read();
+    const began = performance.now();
+    this.#unansweredSince ??= began;
+    if (this.#lastWait?.reading !== reading || began - this.#lastWait.began >= SHARED_MS)
+      this.#lastWait = { reading, began, result: this.#wait(reading, began) };
+    return this.#lastWait.result;
+  };
 
   stop(): void {
     this.#isStopped = true;
     this.#stopIdleRuns();
+  }
+
+  #wait(first: Promise<void>, began: number): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    let cause: unknown = 'no answer';
+    let hasFailed = false;
+    const fail = (): void => {
+      clearTimeout(timer);
+      hasFailed = true;
+      const error = new StoreError('unavailable', `the change feed cannot be read: ${messageOf(cause)}`);
+      this.#report(error);
+      reject(error);
+    };
+    const succeed = (): void => {
+      clearTimeout(timer);
+      this.#unansweredSince = undefined;
+      this.#report(undefined);
+      resolve();
+    };
+    // The pool already retries an outage, so a read that fails has been refused, or has waited in full.
+    const retry = async (error: unknown): Promise<void> => {
+      cause = error;
+      await delay(RETRY_MS);
+      if (hasFailed) return;
+      if (this.#isStopped || performance.now() - began >= DATABASE_WAIT_MS) fail();
+      else this.#read().then(succeed, retry);
+    };
+    const timer = setTimeout(fail, this.#waitMs()).unref();
+    first.then(succeed, retry);
+    return promise;
   }
 
   #report(error: StoreError | undefined): void {

@@ -12,7 +12,7 @@ import type { StoredTally, TallyEntry } from './tally-contract.ts';
 
 /** The number of commits that the change feed retains. */
 export const KEEP_CHANGES = 100_000;
-/** How long a call waits for a database that does not answer. */
+/** How long a command, a start or a stop waits for a database. A serving node waits for `store-wait`. */
 export const DATABASE_WAIT_MS = 5000;
 
 /** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */

@@ -133,10 +133,9 @@ export class Election {
   /** Sends one heartbeat, then begins or ends this node's term as the rows demand. */
   readonly beat: () => Promise<void> = coalesceRuns(async () => {
     if (this.#isStopped) return;
-    const began = performance.now();
-    const time = await this.#readTime();
-    await retryConflicts(() => this.#renew(time));
-    this.#renewed = began;
+    let time = await this.#sendHeartbeat();
+    // One that has waited through a failover is outdated, and a term that began on it would end at once.
+    if (performance.now() - this.#renewed >= LEASE_MS / 2) time = await this.#sendHeartbeat();
     let term = await this.#updateRoster(time);
     if (this.#term?.mac !== term?.mac) this.#endTerm('another node has taken over');
     if (this.#isClockOff) return this.#endTerm('its clock is wrong');
@@ -167,6 +166,15 @@ export class Election {
         this.#isFailing = true;
       },
     );
+  }
+
+  /** Resolves with the time of the heartbeat, on the database's clock. */
+  async #sendHeartbeat(): Promise<number> {
+    const began = performance.now();
+    const time = await this.#readTime();
+    await retryConflicts(() => this.#renew(time));
+    this.#renewed = began;
+    return time;
   }
 
   /** The time that the query takes does not count as an offset. */

@@ -166,6 +166,8 @@ export class Ledger {
     for (const [KeyId, { state, blob }] of this.#keys) {
       const found = (await kms.describeKey({ KeyId })).KeyMetadata?.KeyState;
       if (state !== 'unknown') assert.equal(found, state, KeyId);
+      if (state === 'Disabled')
+        await assert.rejects(kms.decrypt({ CiphertextBlob: blob }), { name: 'DisabledException' });
       if (found === 'Enabled' && blob)
         assert.deepEqual(
           Buffer.from((await kms.decrypt({ CiphertextBlob: blob })).Plaintext ?? []),

@@ -42,7 +42,9 @@ async function openListing(t: TestContext, catchUp?: () => Promise<void>) {
     payloadHash: hash('sha256', body),
     read: () => input,
   };
-  const first = await new Promise<Reply>((answer) => pipeline.serve(request, () => undefined, answer));
+  const first = await new Promise<Reply>((answer) =>
+    pipeline.serve({ request, authenticated: () => undefined, isWanted: () => true, answer }),
+  );
   assert.equal(first.status, 200);
   const next = async () => (await listing.promise).nextPage(input);
   assert.deepEqual(await next(), { Text: 'x' });

@@ -30,17 +30,18 @@ test('a refresh never joins a read of the feed that began before it', async (t) 
   assert.equal(await late, '1');
 });
 
-test('a call waits five seconds for a silent database, and the problem ends with the next answer', async (t) => {
+test('a call waits for `store-wait` for a silent database, and the problem ends with the next answer', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const answer = Promise.withResolvers<string>();
   const logged: string[] = [];
   const catchUp = new CatchUp(
     { refresh: () => answer.promise },
     { error: () => logged.push('outage'), info: () => logged.push('end') },
+    () => 45_000,
   );
   t.after(() => catchUp.stop());
   const call = catchUp.run();
-  t.mock.timers.tick(4999);
+  t.mock.timers.tick(44_999);
   assert.equal(catchUp.problem, undefined);
   t.mock.timers.tick(1);
   await assert.rejects(call, isCode('unavailable'));

@@ -51,9 +51,10 @@ function script(t: TestContext, changed: Answers = {}) {
   t.mock.method(performance, 'now', () => 0);
   const connections = t.mock.method(pg.Pool.prototype, 'connect', async () => ({
     release: () => undefined,
-    query({ text }: { text: string }, done: (error: unknown, result: object) => void) {
-      sent.push(text);
-      done(failures.shift(), { rows: answers.find(([part]) => text.includes(part))?.[1] ?? [] });
+    query(query: pg.Query & { text: string }) {
+      sent.push(query.text);
+      if (failures.length > 0) query.emit('error', failures.shift());
+      else query.emit('end', { rows: answers.find(([part]) => query.text.includes(part))?.[1] ?? [] });
     },
   })).mock;
   return { database: new Database(address), sent, failures, connections };

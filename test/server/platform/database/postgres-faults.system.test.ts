@@ -100,6 +100,13 @@ auth_type = scram-sha-256\nauth_file = ${postgres.writeFile('users', `"lockholm"
   const url = withPort(await postgres.createDatabase(), port);
   await waitForDatabase(url, bouncer);
   await assertNodesAgree(t, url);
+  const limits =
+    "SELECT current_setting('statement_timeout') AS statement, current_setting('lock_timeout') AS lock";
+  const { database } = await open(t, url);
+  assert.deepEqual(await database.query(limits), [{ statement: '5s', lock: '3s' }]);
+  assert.deepEqual(await database.transaction(({ query }) => query(limits)), [
+    { statement: '1min', lock: '14s' },
+  ]);
 });
 
 test('a commit whose answer is lost succeeds, and is applied once', async (t) => {

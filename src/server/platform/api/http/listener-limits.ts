@@ -1,4 +1,5 @@
 /** A listener's limits on memory, time and connections. */
+import type { Socket } from 'node:net';
 
 /** Bytes and milliseconds. */
 export interface ListenerLimits {
@@ -28,6 +29,8 @@ export interface ListenerLimits {
    * follows.
    */
   readonly earlyAnswerMs: number;
+  /** How long a request waits for a node's database, if that is less than `store-wait`. */
+  readonly databaseMs: number;
 }
 
 /** Longer than the idle timeouts of AWS SDKs and load balancers, so that they close the connection first. */
@@ -46,4 +49,12 @@ export const standardLimits: ListenerLimits = {
   heartbeatMs: 0,
   // The AWS SDK for C++ times out after 3 seconds.
   earlyAnswerMs: 2000,
+  databaseMs: Number.POSITIVE_INFINITY,
 };
+
+/** A client that has left looks like one that has only closed its half, which is served for this long. */
+const HALF_CLOSED_MS = 2000;
+
+/** Whether a request that has waited so long for the database should still run. */
+export const isAnswerWanted = (socket: Socket, waitedMs: number, { databaseMs }: ListenerLimits): boolean =>
+  !socket.destroyed && waitedMs < (socket.readableEnded ? HALF_CLOSED_MS : databaseMs);

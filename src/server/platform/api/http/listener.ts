@@ -56,7 +56,7 @@ import {
   listening,
   tlsVersionOf,
 } from './http-server.ts';
-import { type ListenerLimits, standardLimits } from './listener-limits.ts';
+import { isAnswerWanted, type ListenerLimits, standardLimits } from './listener-limits.ts';
 import type { ListenerOptions } from './listener-options.ts';
 import { LongOperation } from './long-operation.ts';
 import { PipeliningLimit } from './pipelining-limit.ts';
@@ -344,7 +344,8 @@ export class HttpListener {
         write(protocol.errorReply(toServiceError(error, route.bound.faults)));
       }
     };
-    pipeline.serve(request, authenticated, withCorsHeaders(protocol, head, answer));
+    const isWanted = (waitedMs: number) => isAnswerWanted(socket, waitedMs, this.#limits);
+    pipeline.serve({ request, authenticated, isWanted, answer: withCorsHeaders(protocol, head, answer) });
   }
 
   #refuse(exchange: Exchange, protocol: Protocol, error: ServiceError): void {

@@ -2,6 +2,7 @@
  * The journal's store in PostgreSQL, which all nodes of a database share:
  * docs/internals/formats/journal-postgres.md.
  */
+import { randomInt } from 'node:crypto';
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
 import { prepare, type Queryable } from '../../database/postgres/database.ts';
@@ -36,7 +37,12 @@ const bounded = (column: string, bytes: number): string =>
   `CASE WHEN octet_length(${column}) <= ${bytes} THEN ${column} ELSE '' END AS ${column}`;
 const MAC_COLUMN = bounded('mac', 64);
 
-const APPEND = prepare('SELECT lockholm.log_append($1, $2, $3, $4) WHERE lockholm.require_opening($5)');
+/**
+ * No timeout ends a commit's wait for a synchronous standby, so each retry would leave another session
+ * behind. With the node's own lock, a retry waits for its predecessor instead, and that wait has a limit.
+ */
+const APPEND = prepare(`SELECT lockholm.log_append($1, $2, $3, $4)
+  FROM pg_advisory_xact_lock($6::bigint) WHERE lockholm.require_opening($5)`);
 const HEAD = `SELECT ${bounded('content', HEAD_MAX)}, ${MAC_COLUMN},
   (SELECT min(id) FROM lockholm.log_batch) AS oldest, (SELECT max(id) FROM lockholm.log_batch) AS newest
   FROM lockholm.log_head WHERE lockholm.require_primary()`;
@@ -175,6 +181,7 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   readonly isSegmentFull = false;
   readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
   readonly #sent = new SentBatches();
+  readonly #lock = randomInt(2 ** 32, 2 ** 48);
 
   /** With `transaction`, it reads and extends the journal there. */
   constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {
@@ -198,7 +205,14 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   async append(batch: NewBatch, fence?: RowRef) {
     const { database, gate } = this.#rows;
     this.#sent.add(batch);
-    await database.query(APPEND, () => [batch.data, batch.mac, fence?.table, fence?.id, gate.opening]);
+    await database.query(APPEND, () => [
+      batch.data,
+      batch.mac,
+      fence?.table,
+      fence?.id,
+      gate.opening,
+      this.#lock,
+    ]);
   }
 
   commit<T>(batch: NewBatch, send: (batch: LogBatch) => Promise<T>): Promise<T> {

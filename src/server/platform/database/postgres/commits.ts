@@ -2,7 +2,13 @@
  * Group commit: a node has one statement in progress, and the changes that arrive meanwhile share the next
  * one.
  */
-import { type CommitResult, expectedStates, type StoreChange, StoreError } from '../contract.ts';
+import {
+  type CommitResult,
+  expectedStates,
+  isDatabaseDown,
+  type StoreChange,
+  StoreError,
+} from '../contract.ts';
 import { prefixEnd } from '../prefix.ts';
 
 /** A group ends at this many changes or characters, which bounds the time for which other nodes wait. */
@@ -24,6 +30,7 @@ export class CommitQueue {
   #last: Promise<unknown> = Promise.resolve();
   /** The last group in the queue, until it is sent. */
   #open: Group | undefined;
+  readonly #unsent = new Set<Group>();
 
   /** `send` commits a JSON array of changes, and returns an outcome for each. */
   constructor(send: (changes: string) => Promise<readonly Outcome[]>) {
@@ -53,12 +60,15 @@ export class CommitQueue {
       for (const { reject } of group.changes) reject(error);
     });
     this.#open = group;
+    this.#unsent.add(group);
     return group;
   }
 
   async #commitGroup(group: Group): Promise<void> {
     if (this.#open === group) this.#open = undefined;
-    const outcomes = await this.#send(`[${group.changes.map(({ json }) => json).join()}]`);
+    if (!this.#unsent.delete(group)) return;
+    const changes = `[${group.changes.map(({ json }) => json).join()}]`;
+    const outcomes = await this.#send(changes).catch(this.#failUnsent);
     for (const [i, { resolve, reject }] of group.changes.entries()) {
       const outcome = outcomes[i];
       if (outcome === undefined) reject(new StoreError('unavailable', 'the database returned no outcome'));
@@ -66,6 +76,15 @@ export class CommitQueue {
       else reject(new StoreError('conflict', `row ${outcome.conflict} was changed by a concurrent commit`));
     }
   }
+
+  /** In an outage, each group would otherwise wait in full after the one before it. */
+  readonly #failUnsent = (error: unknown): never => {
+    if (!isDatabaseDown(error)) throw error;
+    for (const { changes } of this.#unsent) for (const { reject } of changes) reject(error);
+    this.#unsent.clear();
+    this.#open = undefined;
+    throw error;
+  };
 }
 
 const base64 = (bytes: Uint8Array): string =>

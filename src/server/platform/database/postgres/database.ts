@@ -6,18 +6,32 @@
  * prepared statements makes the database refuse one as unknown or as a duplicate, before it runs. The pool
  * then sends it again as text, and prepares no more. A name is derived from its text, so another client's
  * statement of that name is the same.
+ *
+ * Two times are kept apart. An attempt ends after a few seconds, so that a dead connection is noticed. A
+ * statement makes attempts for `waitMs`, which on a serving node outlasts a failover.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { TrustMaterial } from '../../../../base/files/trust/material.ts';
-import { DATABASE_WAIT_MS, StoreError } from '../contract.ts';
+import { repeat } from '../../../../base/scheduling/repeat.ts';
+import { DATABASE_WAIT_MS, DatabaseDownError, StoreError } from '../contract.ts';
 import { describeAddress, type PostgresAddress, tlsOptions, trustSourcesOf } from './address.ts';
-import { diagnose } from './failures.ts';
+import { diagnose, SilenceError } from './failures.ts';
+import {
+  beginSql,
+  END_SILENT_BLOCKERS,
+  STATEMENT_MS,
+  TRANSACTION_STATEMENT_MS,
+  type TransactionMode,
+  withLimits,
+} from './limits.ts';
 
 const CONNECTIONS = 10;
 const RETRY_MS = 100;
-const TRANSACTION_STATEMENT_MS = 60_000;
+const CONNECT_MS = 4000;
+/** A statement that has run for this long may be blocked by a silent session. */
+const BLOCKED_MS = 1000;
 
 export interface Prepared {
   readonly name: string;
@@ -53,11 +67,19 @@ export class Database implements Queryable {
   readonly failed: Promise<StoreError>;
   /** Called when the gate refuses a statement. Statements wait until it resolves. It MUST NOT reject. */
   onGated: (() => Promise<void>) | undefined;
+  /** For how many milliseconds a statement is retried. A change also applies to those in progress. */
+  waitMs = DATABASE_WAIT_MS;
   #checking: Promise<void> | undefined;
   readonly #fail: (error: StoreError) => void;
   readonly #pool: pg.Pool;
   readonly #trust: readonly TrustMaterial<unknown>[];
   readonly #busy = new Set<pg.PoolClient>();
+  /** When each connection last answered, by `performance.now`. Those in a transaction are left out. */
+  readonly #answeredAt = new Map<pg.PoolClient, number>();
+  /** When each statement in progress was sent. */
+  readonly #sentAt = new Map<pg.PoolClient, number>();
+  readonly #stopUnblocking: () => void;
+  #isUnblocking = false;
   #failure: StoreError | undefined;
   #closing: Promise<void> | undefined;
   #mayPrepare = true;
@@ -84,7 +106,7 @@ export class Database implements Queryable {
       ssl: ssl(),
       application_name: 'lockholm',
       max: CONNECTIONS,
-      connectionTimeoutMillis: DATABASE_WAIT_MS,
+      connectionTimeoutMillis: CONNECT_MS,
       keepAlive: true,
       keepAliveInitialDelayMillis: 10_000,
     });
@@ -92,7 +114,11 @@ export class Database implements Queryable {
     for (const each of this.#trust) each.follow(() => Object.assign(this.#pool.options, { ssl: ssl() }));
     // A broken connection fails its statement and leaves the pool. Without listeners it would also end the
     // process.
-    this.#pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
+    this.#pool.on('error', ignore).on('connect', (client) => {
+      this.#answeredAt.set(client, performance.now());
+      client.on('error', ignore).on('end', () => this.#answeredAt.delete(client));
+    });
+    this.#stopUnblocking = repeat(BLOCKED_MS, () => this.#unblock());
   }
 
   /**
@@ -103,16 +129,12 @@ export class Database implements Queryable {
   query<T>(
     sql: string | Prepared,
     values: readonly unknown[] | (() => readonly unknown[]) = [],
-    waitMs = DATABASE_WAIT_MS,
+    waitMs?: number,
   ): Promise<T[]> {
-    return this.#retry(waitMs, async (client, remainingMs) => {
-      const statement = typeof sql === 'string' || this.#mayPrepare ? sql : sql.text;
-      const rows = await send<T>(
-        client,
-        statement,
-        typeof values === 'function' ? values() : values,
-        remainingMs,
-      );
+    return this.#retry(waitMs, async (client, ms) => {
+      const statement = typeof sql === 'string' ? { text: sql } : this.#mayPrepare ? sql : { text: sql.text };
+      const config = { ...statement, values: [...(typeof values === 'function' ? values() : values)] };
+      const rows = await this.#send<T>(client, withLimits(config, this.#mayPrepare), ms);
       this.#release(client, false);
       return rows;
     });
@@ -120,11 +142,12 @@ export class Database implements Queryable {
 
   /**
    * Begins a transaction, which the caller MUST end. Its statements are not retried. A node can freeze
-   * between them, so do not take locks that calls need.
+   * between them and keep its locks for ten seconds, so take none that calls need.
    */
-  begin(mode: 'READ COMMITTED' | 'REPEATABLE READ READ ONLY' = 'READ COMMITTED'): Promise<Transaction> {
-    return this.#retry(DATABASE_WAIT_MS, async (client, remainingMs) => {
-      await send(client, `BEGIN ISOLATION LEVEL ${mode}`, [], remainingMs);
+  begin(mode: TransactionMode = 'READ COMMITTED'): Promise<Transaction> {
+    return this.#retry(undefined, async (client, ms) => {
+      await this.#send(client, new pg.Query(beginSql(mode)), ms);
+      this.#answeredAt.delete(client);
       return this.#transactionOn(client);
     });
   }
@@ -144,6 +167,7 @@ export class Database implements Queryable {
   /** Fails the statements in progress. */
   close(): Promise<void> {
     this.#failure ??= new StoreError('unavailable', 'the store is closed');
+    this.#stopUnblocking();
     for (const client of this.#busy) this.#release(client, true);
     for (const each of this.#trust) each.close();
     this.#closing ??= this.#pool.end();
@@ -159,7 +183,8 @@ export class Database implements Queryable {
     const query = async <T>(sql: string, values: readonly unknown[] = []) => {
       if (!isOpen) throw new StoreError('unavailable', 'the transaction has ended');
       try {
-        return await send<T>(client, sql, values, TRANSACTION_STATEMENT_MS);
+        const statement = new pg.Query({ text: sql, values: [...values] });
+        return await this.#send<T>(client, statement, TRANSACTION_STATEMENT_MS);
       } catch (cause) {
         end(true);
         throw this.#diagnose(cause).error;
@@ -170,9 +195,12 @@ export class Database implements Queryable {
   }
 
   /** `attempt` keeps the connection if it succeeds. After a failure the connection is closed. */
-  async #retry<T>(waitMs: number, attempt: (client: pg.PoolClient, ms: number) => Promise<T>): Promise<T> {
-    const deadline = performance.now() + waitMs;
-    const remaining = () => Math.ceil(deadline - performance.now());
+  async #retry<T>(
+    waitMs: number | undefined,
+    attempt: (client: pg.PoolClient, ms: number) => Promise<T>,
+  ): Promise<T> {
+    const began = performance.now();
+    const remaining = () => Math.ceil(began + (waitMs ?? this.waitMs) - performance.now());
     for (let isInDoubt = false; ; ) {
       if (this.#checking) await this.#waitForCheck(this.#checking, remaining());
       if (this.#failure) throw this.#failure;
@@ -181,9 +209,10 @@ export class Database implements Queryable {
         client = await this.#pool.connect();
         this.#busy.add(client);
         if (this.#failure) throw this.#failure;
-        return await attempt(client, Math.max(remaining(), RETRY_MS));
+        return await attempt(client, Math.min(Math.max(remaining(), RETRY_MS), STATEMENT_MS));
       } catch (cause) {
         if (client) this.#release(client, true);
+        if (cause instanceof SilenceError) this.#dropSilentConnections();
         const { error, kind } = this.#diagnose(cause);
         // An earlier attempt may have been applied, so `full` would promise too much.
         if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
@@ -199,8 +228,40 @@ export class Database implements Queryable {
   async #waitForCheck(checking: Promise<void>, ms: number): Promise<void> {
     const late = Promise.withResolvers<never>();
     const message = `database ${this.name}: this node is checking that it has lost nothing`;
-    using _ = setTimeout(() => late.reject(new StoreError('unavailable', message)), Math.max(ms, 1));
+    using _ = setTimeout(() => late.reject(new DatabaseDownError('unavailable', message)), Math.max(ms, 1));
     await Promise.race([checking, late.promise]);
+  }
+
+  /** If the database's machine has vanished, each of the other connections would cost another attempt. */
+  #dropSilentConnections(): void {
+    const since = performance.now() - STATEMENT_MS;
+    for (const [client, at] of this.#answeredAt) if (at <= since) client.connection.stream.destroy();
+  }
+
+  async #unblock(): Promise<void> {
+    const since = performance.now() - BLOCKED_MS;
+    if (this.#isUnblocking || !this.#sentAt.values().some((at) => at <= since)) return;
+    this.#isUnblocking = true;
+    await this.query(END_SILENT_BLOCKERS, [], STATEMENT_MS).catch(ignore);
+    this.#isUnblocking = false;
+  }
+
+  #send<T>(client: pg.PoolClient, query: pg.Query, ms: number): Promise<T[]> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => reject(new SilenceError('it did not answer in time')), ms);
+      this.#sentAt.set(client, performance.now());
+      query.on('error', (error) => {
+        clearTimeout(timer);
+        reject(error);
+      });
+      query.on('end', (results) => {
+        clearTimeout(timer);
+        this.#sentAt.delete(client);
+        // The driver returns a list if several statements have run.
+        resolve(([results].flat().at(-1)?.rows ?? []) as T[]);
+      });
+      client.query(query);
+    });
   }
 
   #diagnose(cause: unknown): ReturnType<typeof diagnose> {
@@ -219,25 +280,12 @@ export class Database implements Queryable {
   }
 
   #release(client: pg.PoolClient, destroy: boolean): void {
-    if (this.#busy.delete(client)) client.release(destroy);
+    if (!this.#busy.delete(client)) return;
+    this.#sentAt.delete(client);
+    if (destroy) this.#answeredAt.delete(client);
+    else this.#answeredAt.set(client, performance.now());
+    client.release(destroy);
   }
-}
-
-function send<T>(
-  client: pg.PoolClient,
-  sql: string | Prepared,
-  values: readonly unknown[],
-  ms: number,
-): Promise<T[]> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('it did not answer in time')), ms);
-    const statement = typeof sql === 'string' ? { text: sql } : sql;
-    client.query({ ...statement, values: values as unknown[] }, (error, result) => {
-      clearTimeout(timer);
-      if (error) reject(error);
-      else resolve(result.rows as T[]);
-    });
-  });
 }
 
 const ignore = (): void => undefined;

@@ -6,6 +6,9 @@ import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.
 /** A statement named a table that does not exist. */
 export class MissingTableError extends StoreError {}
 
+/** The database has not answered within the limit that it has itself, so the connection may be dead. */
+export class SilenceError extends Error {}
+
 interface Rule {
   readonly code: StoreErrorCode;
   /**
@@ -45,6 +48,8 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ['42P05', unprepared],
   ['53', transient],
   ['53100', { code: 'full', kind: 'refused', advice: 'Give the database more disk space' }],
+  // The wait for a lock has timed out.
+  ['55P03', transient],
   ['57', transient],
   ['XX001', damaged],
   ['XX002', damaged],

@@ -159,8 +159,6 @@ export async function inspectIfOpen<T>(database: Database, work: (inside: Inside
 /** Runs `work` inside the gate, which is open afterwards unless `work` rejects or calls `closeGate`. */
 export const enterGate = <T>(database: Database, work: (inside: InsideGate) => Promise<T>): Promise<T> =>
   database.transaction(async ({ query }) => {
-    // A node that freezes here must not keep the lock.
-    await query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
     await query('SELECT lockholm.require_durability()');
     const head = await readGateHead({ query }, 'FOR UPDATE');
     await query(OPEN);

@@ -41,7 +41,6 @@ async function readSupportedSchema(database: Database): Promise<number> {
  */
 export function migrate(database: Database): Promise<void> {
   return database.transaction(async (transaction) => {
-    await transaction.query("SET LOCAL idle_in_transaction_session_timeout = '10s'");
     await transaction.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
     const current = await readSchema(transaction);
     if (current >= newestSchema()) return;

@@ -1,0 +1,96 @@
+/**
+ * Holds the requests of a node until it has read the change feed. That takes a millisecond, except in a
+ * failover of the database, when all requests of that time collect here. They are not authenticated yet, so
+ * one limit on memory covers all senders. A request whose client has left is dropped: the client has probably
+ * sent it again, and a late change could undo a newer one.
+ */
+import { MIB } from '../../../base/lru-cache.ts';
+import { repeat } from '../../../base/scheduling/repeat.ts';
+import { StoreError } from '../database/contract.ts';
+import { CALL_BYTES } from './call-memory.ts';
+
+const BUDGET_BYTES = 128 * MIB;
+const SWEEP_MS = 500;
+
+export interface Waiter {
+  readonly request: { readonly bodyBytes?: number };
+  /** Whether the answer is still wanted after so many milliseconds. */
+  isWanted(waitedMs: number): boolean;
+}
+
+interface Batch<T> {
+  readonly began: number;
+  waiters: readonly T[];
+}
+
+const bytesOf = ({ request }: Waiter): number => CALL_BYTES + (request.bodyBytes ?? 0);
+
+export class WaitingRequests<T extends Waiter> {
+  readonly #proceed: (waiter: T, waitedMs: number, failure?: unknown) => void;
+  /** The batches that wait for each read of the feed. */
+  readonly #waits = new Map<Promise<void>, Set<Batch<T>>>();
+  #bytes = 0;
+  #stopSweeping: (() => void) | undefined;
+
+  /** `proceed` is called once for each waiter, with a `failure` if it must not run. It MUST NOT throw. */
+  constructor(proceed: (waiter: T, waitedMs: number, failure?: unknown) => void) {
+    this.#proceed = proceed;
+  }
+
+  add(waiters: readonly T[], caughtUp: Promise<void>): void {
+    const admitted = waiters.filter((waiter) => this.#admit(waiter));
+    if (admitted.length === 0) return;
+    this.#batchesOf(caughtUp).add({ began: performance.now(), waiters: admitted });
+    this.#stopSweeping ??= repeat(SWEEP_MS, () => this.#sweep());
+  }
+
+  #admit(waiter: T): boolean {
+    const isAdmitted = this.#bytes < BUDGET_BYTES;
+    if (isAdmitted) this.#bytes += bytesOf(waiter);
+    else this.#proceed(waiter, 0, new StoreError('unavailable', 'too many requests wait for the database'));
+    return isAdmitted;
+  }
+
+  #batchesOf(caughtUp: Promise<void>): Set<Batch<T>> {
+    return this.#waits.getOrInsertComputed(caughtUp, () => {
+      const batches = new Set<Batch<T>>();
+      const end = (failure?: unknown): void => {
+        this.#waits.delete(caughtUp);
+        for (const batch of batches) {
+          const waitedMs = this.#dropUnwanted(batch);
+          for (const waiter of batch.waiters) this.#release(waiter, waitedMs, failure);
+        }
+      };
+      caughtUp.then(() => end(), end);
+      return batches;
+    });
+  }
+
+  #sweep(): void {
+    for (const batches of this.#waits.values())
+      for (const batch of batches) {
+        this.#dropUnwanted(batch);
+        if (batch.waiters.length === 0) batches.delete(batch);
+      }
+    if (this.#waits.size > 0) return;
+    this.#stopSweeping?.();
+    this.#stopSweeping = undefined;
+  }
+
+  /** Returns for how many milliseconds the batch has waited. */
+  #dropUnwanted(batch: Batch<T>): number {
+    const waitedMs = performance.now() - batch.began;
+    if (waitedMs < SWEEP_MS) return waitedMs;
+    batch.waiters = batch.waiters.filter((waiter) => {
+      if (waiter.isWanted(waitedMs)) return true;
+      this.#release(waiter, waitedMs, new StoreError('unavailable', 'the client no longer waits'));
+      return false;
+    });
+    return waitedMs;
+  }
+
+  #release(waiter: T, waitedMs: number, failure: unknown): void {
+    this.#bytes -= bytesOf(waiter);
+    this.#proceed(waiter, waitedMs, failure);
+  }
+}

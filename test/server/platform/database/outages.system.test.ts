@@ -1,0 +1,128 @@
+/** A database that is away, stalled or blocked. These tests mostly wait, so they run at the same time. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { describe, type TestContext, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { KMS } from '@aws-sdk/client-kms';
+import pg from 'pg';
+import { callOperator } from '../../../../src/cli/operator-client.ts';
+import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
+import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
+import { findLoneStandby } from '../../../../src/server/platform/database/postgres/standbys.ts';
+import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
+import { until } from '../../../../tools/cluster/checker.ts';
+import { startNodes } from '../../../support/nodes.ts';
+import { sql, startPostgres } from '../../../support/postgres.ts';
+import { requirePrograms } from '../../../support/programs.ts';
+import { row } from './fixtures.ts';
+
+await requirePrograms('postgres');
+
+/** Opens a store that waits like that of a serving node. */
+async function open(closing: AsyncDisposableStack, url: string) {
+  const store = closing.adopt(await openPostgresStore(parsePostgresUrl(url)), (open) => open.close());
+  store.database.waitMs = 120_000;
+  return store;
+}
+
+async function start(t: TestContext) {
+  const closing = new AsyncDisposableStack();
+  t.after(() => closing.disposeAsync());
+  return { closing, postgres: closing.adopt(await startPostgres(), (open) => open.destroy()) };
+}
+
+const sessionsThat = async (url: string, condition: string) =>
+  (await sql(url, `SELECT FROM pg_stat_activity WHERE application_name = 'lockholm' AND ${condition}`))
+    .length;
+
+describe('outages', { concurrency: true }, () => {
+  test('a call outlasts an outage on a node that stays ready, unless its client has left', async (t) => {
+    const { closing, postgres } = await start(t);
+    const cluster = await startNodes(postgres.url, 1, { args: ['--admin-listen', '127.0.0.1:0'] });
+    closing.defer(() => cluster.stop());
+    const { endpoint, data } = cluster.nodes[0] ?? assert.fail();
+    const { AdminEndpoint } = await callOperator(data, 'GetStatus', {});
+    const probe = async (query = '') => (await fetch(`${AdminEndpoint}/readyz${query}`)).status;
+    const kms = new KMS({ endpoint, region: 'us-east-1', credentials: cluster.credentials, maxAttempts: 1 });
+    const KeyId = (await kms.createKey({})).KeyMetadata?.KeyId;
+    const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('a') });
+
+    await postgres.stop('immediate');
+    const calls = Promise.all([
+      kms.decrypt({ CiphertextBlob }),
+      kms.createAlias({ AliasName: 'alias/a', TargetKeyId: KeyId }),
+    ]);
+    const leaving = kms.disableKey({ KeyId }, { abortSignal: AbortSignal.timeout(1000) });
+    await assert.rejects(leaving, { name: 'AbortError' });
+    // The operator's call is refused after five seconds, which is as long as every call once waited.
+    await assert.rejects(callOperator(data, 'GetStatus', {}), /database is not available/);
+    assert.deepEqual([await probe(), await probe('?waiting=404')], [200, 404]);
+    await postgres.start();
+    await calls;
+    assert.equal((await kms.describeKey({ KeyId })).KeyMetadata?.KeyState, 'Enabled');
+    await until('the node is preferred again', async () => (await probe('?waiting=404')) === 200);
+  });
+
+  test('a silent session loses its lock, and the retries behind it do not pile up', async (t) => {
+    const { closing, postgres } = await start(t);
+    const store = await open(closing, postgres.url);
+    const silent = new pg.Client(postgres.url).on('error', () => undefined);
+    await silent.connect();
+    closing.defer(() => silent.end());
+    await silent.query('BEGIN; SELECT FROM lockholm.head FOR UPDATE');
+    const committing = store.commit({ put: [row('a')] });
+    let most = 0;
+    while ((await Promise.race([committing, delay(500, 'waiting')])) === 'waiting')
+      most = Math.max(most, await sessionsThat(postgres.url, "wait_event_type = 'Lock'"));
+    assert.equal(most, 1);
+    await assert.rejects(silent.query('COMMIT'), /not queryable|terminat/i);
+  });
+
+  test('while the only synchronous standby is away, one session of a node waits for it', async (t) => {
+    const { closing, postgres } = await start(t);
+    const store = await open(closing, postgres.url);
+    const waitFor = async (names: string) => {
+      await sql(postgres.url, `ALTER SYSTEM SET synchronous_standby_names = '${names}'`);
+      await sql(postgres.url, 'SELECT pg_reload_conf()');
+    };
+    assert.equal(await findLoneStandby(store.database), undefined);
+    await postgres.stop();
+    postgres.writeFile('data/postgresql.auto.conf', "synchronous_standby_names = 'away'\n");
+    await postgres.start();
+    await sql(
+      postgres.url,
+      'SET synchronous_commit = local; UPDATE lockholm.head SET opened_on = pg_postmaster_start_time()',
+    );
+    assert.equal(await findLoneStandby(store.database), 'away');
+    const appending = new PostgresJournalStore(store).append({ data: Buffer.alloc(1), mac: Buffer.alloc(1) });
+    await until('a retry waits for its predecessor', () =>
+      sessionsThat(postgres.url, "wait_event = 'advisory'"),
+    );
+    assert.equal(await sessionsThat(postgres.url, "wait_event = 'SyncRep'"), 1);
+    await waitFor('');
+    await appending;
+  });
+
+  test('one attempt finds out that all connections are dead', async (t) => {
+    const { closing, postgres } = await start(t);
+    const sockets: Socket[] = [];
+    const proxy = createServer((client) => {
+      const server = connect(postgres.port, '127.0.0.1').on('error', () => undefined);
+      client.on('error', () => undefined).on('close', () => server.destroy());
+      sockets.push(client.pipe(server).pipe(client));
+    });
+    await once(proxy.listen(0, '127.0.0.1').unref(), 'listening');
+    const { port } = proxy.address() as AddressInfo;
+    const { database } = await open(closing, postgres.url.replace(`:${postgres.port}/`, `:${port}/`));
+    await Promise.all([1, 2, 3, 4].map(() => database.query('SELECT pg_sleep(0.1)')));
+    let swallowed = 0;
+    for (const socket of sockets)
+      socket
+        .unpipe()
+        .on('data', (sent: Buffer) => (swallowed += Number(sent.includes('wanted'))))
+        .resume();
+    assert.deepEqual(await database.query('SELECT 1 AS wanted'), [{ wanted: 1 }]);
+    assert.equal(swallowed, 1);
+  });
+});
