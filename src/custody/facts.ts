@@ -112,6 +112,11 @@ export const vocabulary = {
   strong: { secret: 'text' },
   /** The programs that yield the secret need another machine, which refuses a stolen one. */
   remote: { secret: 'text' },
+  /**
+   * The device `place` on the host is hardware, and its PIN cannot copy a key. The party holds its maker's
+   * backups, or can make one.
+   */
+  hardware: { place: 'text', host: 'text', party: 'text' },
   /** Calls are encrypted all the way to the process. */
   tls: { process: 'text' },
 } as const satisfies Readonly<Record<string, Readonly<Record<string, Field>>>>;

@@ -119,7 +119,7 @@ export const assumptions: readonly string[] = [
 
 /** Explains why HSMs on the server get the same answer as an exported key, unlike in the usual teaching. */
 export const WHY_HSMS_DO_NOT_HELP =
-  'AWS states that it cannot take keys out of CloudHSM’s hardware, which makes a key store better than an exported key there. Lockholm’s HSMs are software, so the administrator of their machine can take the keys, and that of the server can use any connected key store.';
+  'AWS states that it cannot take keys out of CloudHSM’s hardware, which makes a key store better than an exported key there. Lockholm’s HSMs are software, so the administrator of their machine can take the keys, and that of the server can use any connected key store. If the keys are in a device that is declared to be hardware, they can only use them.';
 
 /**
  * Returns the column of a comparison whose next step is shown first. It is a party that may read data under

@@ -108,7 +108,9 @@ export const SECRETS_COPY = 'secrets-copy';
 export const clusterKeysName = (cluster: string): string => `hsm-keys:${cluster}`;
 export const hsmKeyName = (lineage: string): string => `hsm-key:${lineage}`;
 export const cryptoUserName = (cluster: string): string => `crypto-user:${cluster}`;
-/** The token of a device, as a place, and its PIN. */
+/** The role of a device that is declared to be hardware, as a process. */
+export const DEVICE_ROLE = 'device';
+/** The token of a device, as a place or a process, and its PIN. */
 export const deviceName = (device: string): string => `device:${device}`;
 export const devicePinName = (device: string): string => `device-pin:${device}`;
 export const kmsUserName = (store: string): string => `kmsuser:${store}`;

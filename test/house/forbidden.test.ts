@@ -41,6 +41,7 @@ const rules: readonly Rule[] = [
       'keys/seal/file/',
       'keys/hsm/',
       'server/platform/auth/sigv4/',
+      'keys/pkcs11/xaes.ts',
       'keys/volume-host/store/cipher.ts',
       'server/backup/repository/cipher.ts',
       'server/platform/database/engine-authenticator.ts',

@@ -50,6 +50,8 @@ export function postgresFolder(): string {
 const sources = {
   age: { command: 'apt-get install age' },
   bash: { command: 'apt-get install bash', conda: 'bash' },
+  cc: { command: 'apt-get install gcc libc6-dev' },
+  'dbus-daemon': { command: 'apt-get install dbus-daemon' },
   certutil: { command: 'apt-get install libnss3-tools' },
   chromium: { command: 'apt-get install chromium' },
   'cni-plugins': { command: 'apt-get install containernetworking-plugins', file: '/usr/lib/cni/bridge' },
@@ -150,6 +152,8 @@ const sources = {
     command: 'apt-get install python3 python3-venv, then npm run test:platforms',
     requirements: 'test/system/platforms/containers/requirements.txt',
   },
+  'tpm2-abrmd': { command: 'apt-get install tpm2-abrmd libtss2-tcti-tabrmd0' },
+  tpm2_ptool: { command: 'apt-get install libtpm2-pkcs11-tools libtpm2-pkcs11-1' },
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
   vault: { command: 'install micromamba, then npm run test:platforms', conda: 'vault=2.0.1' },

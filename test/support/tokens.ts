@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import type { TokenSettings } from '../../src/keys/pkcs11/token.ts';
 
 export const tokenPrograms = ['softhsm2-util', 'certutil', 'pkcs11-tool', 'unshare'] as const;
-export const tokenKinds = ['softhsm', 'nss'] as const;
+/** `softhsm-cbc` has no AES-GCM, like most affordable devices. */
+export const tokenKinds = ['softhsm', 'softhsm-cbc', 'nss'] as const;
 export type TokenKind = (typeof tokenKinds)[number];
 
 export interface TestToken extends Disposable {
@@ -34,17 +35,21 @@ export function findModule(name: string): string {
 const run = (program: string, args: readonly string[], environment: object = {}): string =>
   execFileSync(program, args, { env: { ...process.env, ...environment }, encoding: 'utf8', stdio: 'pipe' });
 
+function initializeSoftHsm(files: string, pinFile: string, more = ''): TokenSettings {
+  const environment = { SOFTHSM2_CONF: `${pinFile}.conf` };
+  writeFileSync(environment.SOFTHSM2_CONF, `directories.tokendir = ${files}\nlog.level = ERROR\n${more}`);
+  run(
+    'softhsm2-util',
+    ['--init-token', '--free', '--label', LABEL, '--pin', PIN, '--so-pin', PIN],
+    environment,
+  );
+  return { module: findModule('softhsm/libsofthsm2.so'), token: LABEL, environment };
+}
+
 const initializers = {
-  softhsm(files: string, pinFile: string): TokenSettings {
-    const environment = { SOFTHSM2_CONF: `${pinFile}.conf` };
-    writeFileSync(environment.SOFTHSM2_CONF, `directories.tokendir = ${files}\nlog.level = ERROR\n`);
-    run(
-      'softhsm2-util',
-      ['--init-token', '--free', '--label', LABEL, '--pin', PIN, '--so-pin', PIN],
-      environment,
-    );
-    return { module: findModule('softhsm/libsofthsm2.so'), token: LABEL, environment };
-  },
+  softhsm: initializeSoftHsm,
+  'softhsm-cbc': (files: string, pinFile: string) =>
+    initializeSoftHsm(files, pinFile, 'slots.mechanisms = CKM_AES_KEY_GEN,CKM_AES_CBC\n'),
   nss(files: string, pinFile: string): TokenSettings {
     run('certutil', ['-N', '-d', `sql:${files}`, '-f', pinFile]);
     const parameters = `configdir='sql:${files}' dbTokenDescription='${LABEL}'`;

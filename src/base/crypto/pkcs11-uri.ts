@@ -11,6 +11,9 @@ export interface KeyUri {
   readonly generatesIv: boolean;
 }
 
+/** The label of the seal's key, unless the URI names another. */
+export const SEAL_KEY_LABEL = 'lockholm-seal';
+
 const ATTRIBUTES = ['token', 'object', 'module-path', 'pin-source', 'x-parameters', 'x-generates-iv'];
 
 /**
@@ -29,7 +32,7 @@ export function parseKeyUri(uri: string): KeyUri | undefined {
       return undefined;
     }
   }
-  const [token, object = 'lockholm-seal', module, source, parameters, iv] = ATTRIBUTES.map((name) =>
+  const [token, object = SEAL_KEY_LABEL, module, source, parameters, iv] = ATTRIBUTES.map((name) =>
     found.get(name),
   );
   const pinFile = source?.replace(/^file:/, '');

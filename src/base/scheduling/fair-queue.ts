@@ -37,6 +37,15 @@ export class RoundRobin<Item, Party = string> {
     }
     return undefined;
   }
+
+  /** Removes the oldest item of a party, which keeps its place in the turns. */
+  dropOldest(party: Party): void {
+    const items = this.#waiting.get(party);
+    if (items === undefined) return;
+    items.shift();
+    this.#size -= 1;
+    if (items.length === 0) this.#waiting.delete(party);
+  }
 }
 
 export interface PartyLimits {

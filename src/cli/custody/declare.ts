@@ -67,6 +67,11 @@ const defineCommand = (custody: Command) =>
         .option('--tls-proxy <yes|no>', 'whether a proxy on the machine encrypts all calls from outside')
         .option('--only-copy <key=name>', 'who has the only copy of a key outside the server', repeated)
         .option('--strong <secret>', 'a PIN or passphrase that cannot be guessed', repeated)
+        .option(
+          '--hardware <device=names>',
+          'a device is hardware whose PIN cannot make a backup, and who holds or can make its backups; or no',
+          repeated,
+        )
         .option('--database-days <days>', 'how long PostgreSQL and its backups keep a deleted row')
         .addOption(new Option('--by <name>', 'who declares it').default(processUser(), 'your user name'))
         .optionsGroup('Options:')

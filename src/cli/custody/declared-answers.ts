@@ -10,7 +10,7 @@ import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
 import { type Law, OWN_HARDWARE, parseLaw, unknownLaw } from '../../custody/laws.ts';
-import { DATABASE, ENGINE, FRONT, OWNER, SEAL, SEAL_FILE } from '../../custody/names.ts';
+import { DATABASE, deviceName, ENGINE, FRONT, OWNER, SEAL, SEAL_FILE } from '../../custody/names.ts';
 import { THIS } from '../../server/custody/collect/declared.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { DeclarationsFile, DeclaredBy, DeclaredItem, Replacement } from './declarations-file.ts';
@@ -266,6 +266,20 @@ const onlyCopy: Topic = (answer) => {
 
 const strong: Topic = (secret) => ({ instead: [], facts: [{ fact: 'strong', secret }] });
 
+const hardware: Topic = (answer, { host, known, facts }) => {
+  const [device, names] = pairOf(answer, 'DEVICE=NAMES');
+  if (names === OWN_HARDWARE)
+    throw usage('--hardware needs whoever could make a backup of the device, such as its security officer.');
+  const place = deviceName(device);
+  return {
+    instead: onHost('hardware', host).map((fact) => ({ ...fact, place })),
+    facts: listOf(names === 'no' ? '' : names).flatMap((name) => [
+      ...(known.isTenant(name, facts) ? [party(name, TENANT, TENANT)] : []),
+      { fact: 'hardware', place, host, party: name },
+    ]),
+  };
+};
+
 const databaseDays: Topic = (days) => {
   if (!/^[1-9][0-9]{0,3}$/.test(days)) throw usage('--database-days takes a number from 1 to 9999.');
   const fact = { fact: 'retention', place: DATABASE };
@@ -287,6 +301,7 @@ const topics = {
   tlsProxy,
   onlyCopy,
   strong,
+  hardware,
   databaseDays,
   law,
 };

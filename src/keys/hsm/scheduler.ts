@@ -86,8 +86,8 @@ export class Scheduler {
   }
 }
 
-/** The bytes of a request alias the receive buffer, which is reused. */
-function copyOf(value: unknown, copies: Uint8Array[]): unknown {
+/** Copies a request, whose bytes alias the receive buffer. Adds the copied bytes to `copies`. */
+export function copyOf(value: unknown, copies: Uint8Array[]): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (Array.isArray(value)) {
     if (value.length > MAX_LIST) throw new HsmError('refused', 'a list has at most 1,024 items');

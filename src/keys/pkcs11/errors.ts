@@ -7,7 +7,7 @@ import type { Result } from './constants.ts';
  * - `wrong-pin`: the token refused the PIN. The caller MUST NOT try it again: devices lock or erase
  *   themselves.
  * - `pin-locked`: the token accepts no PIN, or would lock after one more wrong one. The PIN was not tried.
- * - `key`: a key is ambiguous, or could leave the device.
+ * - `key`: a key is ambiguous, could leave the device, or cannot be generated. The session stays usable.
  * - `failed`: any other failure. The session may be unusable afterwards.
  */
 export type Pkcs11ErrorCode = 'module' | 'no-token' | 'wrong-pin' | 'pin-locked' | 'key' | 'failed';

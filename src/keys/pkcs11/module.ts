@@ -65,12 +65,17 @@ export const wordAt = (buffer: Buffer, index = 0): bigint => buffer.readBigUInt6
 export function loadModule(path: string, parameters?: string): Module {
   try {
     const module = bind(path);
-    const reserved = parameters === undefined ? null : Buffer.from(`${parameters}\0`);
-    module.C_Initialize(words(null, null, null, null, CKF.OS_LOCKING_OK, reserved, null));
+    initialize(module, parameters);
     return module;
   } catch (error) {
     throw new Pkcs11Error('module', `the PKCS#11 module ${path} cannot be used: ${messageOf(error)}`);
   }
+}
+
+/** Calls C_Initialize, which is needed again after C_Finalize. */
+export function initialize(module: Module, parameters?: string): void {
+  const reserved = parameters === undefined ? null : Buffer.from(`${parameters}\0`);
+  module.C_Initialize(words(null, null, null, null, CKF.OS_LOCKING_OK, reserved, null));
 }
 
 /** Some modules export only C_GetFunctionList, so all other functions are taken from its result. */

@@ -1,176 +1,215 @@
-/** AES-256 keys that never leave a token, and AES-GCM with them. */
-import { GCM_NONCE_SIZE, GCM_TAG_SIZE } from '../../base/crypto/gcm.ts';
+/** AES-256 keys that never leave a token, named by their labels, and encryption with them. */
 import { CKA, CKK, CKM, CKO, type Result } from './constants.ts';
+import type { Cipher, Construction, TokenKey } from './construction.ts';
 import { Pkcs11Error } from './errors.ts';
-import { type Module, WORD, wordAt, words } from './module.ts';
+import { type Module, wordAt, words } from './module.ts';
+import { type RunCipher, TokenGcm } from './token-gcm.ts';
+import { BLOCK_SIZE, type EncryptBlock, Xaes } from './xaes.ts';
 
-/** The handle of a key. It is valid only in the process that found or generated the key. */
-export type KeyHandle = bigint;
+/** The handle of a key. It is valid only in the session that found or generated the key. */
+type KeyHandle = bigint;
 type Attributes = { readonly [N in keyof typeof CKA]?: boolean | number | Buffer };
 
-const aesKey = { CLASS: CKO.SECRET_KEY, KEY_TYPE: CKK.AES, TOKEN: true } as const;
+/** The token of a session. */
+export interface SessionToken {
+  readonly module: Module;
+  readonly generatesIv: boolean;
+  /** Whether keys need a CKA_ID. NSS replaces a key that has the same id, even an empty one. */
+  readonly needsId: boolean;
+  offers(mechanism: keyof typeof CKM): boolean;
+  /** Initializes the module again and logs in, as a new process would. Returns the new session. */
+  restart(): bigint;
+}
+
+/** NetHSM reports its AES keys as generic secrets, so a search does not name the type. */
+const secretKey = { CLASS: CKO.SECRET_KEY, TOKEN: true } as const;
 const AES_KEY_SIZE = 32;
-const ID_SIZE = 16;
-/** The index of `ulAADLen` in CK_GCM_PARAMS. */
-const AAD_LENGTH = 4;
-const IV_VALUES = 1n << BigInt(8 * GCM_NONCE_SIZE);
+const newKey = {
+  ...secretKey,
+  KEY_TYPE: CKK.AES,
+  VALUE_LEN: AES_KEY_SIZE,
+  PRIVATE: true,
+  SENSITIVE: true,
+  EXTRACTABLE: false,
+  ENCRYPT: true,
+  DECRYPT: true,
+  WRAP: false,
+  UNWRAP: false,
+  DERIVE: false,
+  SIGN: false,
+  VERIFY: false,
+} as const;
+/** The size tells the keys of earlier versions from new ones. */
+const ID_SIZE = 20;
+const EARLIER_ID_SIZE = 16;
+const SHORTER_KEY_SIZES = [16n, 24n];
 const PROBE = Buffer.from('lockholm/probe');
-const notAuthentic: readonly (Result | undefined)[] = [
-  'CKR_ENCRYPTED_DATA_INVALID',
-  'CKR_ENCRYPTED_DATA_LEN_RANGE',
-  'CKR_AEAD_DECRYPT_FAILED',
-];
+
+export const CANNOT_GENERATE =
+  'the token cannot generate AES keys, so it serves only a seal, with a key from the tools of its maker';
+const generationProblems: Partial<Record<Result, string>> = {
+  CKR_FUNCTION_NOT_SUPPORTED: CANNOT_GENERATE,
+  CKR_MECHANISM_INVALID: CANNOT_GENERATE,
+  CKR_DEVICE_MEMORY: 'the token is full: delete keys that are no longer needed',
+};
 
 /** A session that is logged in. All methods throw Pkcs11Error. */
 export class TokenSession {
-  readonly #module: Module;
-  readonly #session: bigint;
-  readonly #generatesIv: boolean;
-  readonly #iv = Buffer.alloc(GCM_NONCE_SIZE);
-  #memory: ReturnType<typeof gcmMemory> | undefined;
-  #lastIv: bigint | undefined;
+  readonly #token: SessionToken;
+  /** Searching a token takes milliseconds, so the keys that were found are kept. */
+  readonly #ciphers = new Map<string, Cipher>();
+  #session: bigint;
 
-  constructor(module: Module, session: bigint, generatesIv: boolean) {
-    this.#module = module;
+  constructor(token: SessionToken, session: bigint) {
+    this.#token = token;
     this.#session = session;
-    this.#generatesIv = generatesIv;
   }
 
   /**
-   * Finds the AES key with this label. Throws `key` if there are several, or if the key was ever extractable.
+   * Returns undefined if no key has the label. Throws `key` if there are several, if the key was ever
+   * extractable, or if the token cannot run its construction.
    */
-  findKey(label: string): KeyHandle | undefined {
-    const { C_FindObjectsInit, C_FindObjects, C_FindObjectsFinal } = this.#module;
-    const found = words(0, 0);
-    const count = words(0);
-    C_FindObjectsInit(this.#session, ...template({ ...aesKey, LABEL: Buffer.from(label) }));
-    C_FindObjects(this.#session, found, 2n, count);
-    C_FindObjectsFinal(this.#session);
-    if (wordAt(count) === 0n) return undefined;
-    if (wordAt(count) > 1n) throw new Pkcs11Error('key', `several keys have the label ${label}`);
-    if (!this.#staysInside(wordAt(found)))
-      throw new Pkcs11Error('key', `the key ${label} is or was extractable, or is not sensitive`);
-    return wordAt(found);
+  findKey({ label, construction }: TokenKey): Cipher | undefined {
+    const name = `${construction} ${label}`;
+    const known = this.#ciphers.get(name);
+    if (known !== undefined) return known;
+    const key = this.#find(label);
+    if (key === undefined) return undefined;
+    const cipher = this.#cipherOf(key, construction);
+    this.#ciphers.set(name, cipher);
+    return cipher;
+  }
+
+  hasKey(label: string): boolean {
+    return this.#find(label) !== undefined;
+  }
+
+  /** Whether the key looks as if 0.4.0 or an earlier version generated it, and so has used AES-GCM. */
+  isEarlierKey(label: string): boolean {
+    const key = this.#find(label);
+    return (
+      key !== undefined && this.#token.offers('AES_GCM') && this.#read(key, 'ID')?.length === EARLIER_ID_SIZE
+    );
   }
 
   /**
-   * Generates and stores an AES-256 key that can only encrypt and decrypt. Throws `key` if it could leave the
-   * token.
+   * Generates and stores a key for XAES-256-GCM. Some modules show a new key differently once they have read
+   * it back from the device, and data under a key that the next start cannot find would be lost. So the
+   * module is restarted, and the key is found by its label and tried. If that fails, it is destroyed.
    */
-  generateKey(label: string): KeyHandle {
-    const uses = {
-      ENCRYPT: true,
-      DECRYPT: true,
-      WRAP: false,
-      UNWRAP: false,
-      DERIVE: false,
-      SIGN: false,
-      VERIFY: false,
-    };
-    const protection = { PRIVATE: true, SENSITIVE: true, EXTRACTABLE: false };
-    // NSS replaces a key that has the same id.
-    const names = { LABEL: Buffer.from(label), ID: this.random(ID_SIZE) };
-    const attributes = { ...aesKey, ...uses, ...protection, VALUE_LEN: AES_KEY_SIZE, ...names };
-    const key = words(0);
-    this.#module.C_GenerateKey(this.#session, words(CKM.AES_KEY_GEN, null, 0), ...template(attributes), key);
-    if (this.#staysInside(wordAt(key))) return wordAt(key);
-    this.destroyKey(wordAt(key));
-    throw new Pkcs11Error('key', 'the token does not mark the keys that it generates as never extractable');
+  generateKey(label: string): Cipher {
+    const generated = this.#generate(label);
+    try {
+      this.tryKey(label);
+    } catch (error) {
+      this.#destroy(generated);
+      throw error;
+    }
+    this.restart();
+    try {
+      return this.tryKey(label);
+    } catch (error) {
+      this.destroyKey(label);
+      throw error;
+    }
   }
 
-  destroyKey(key: KeyHandle): void {
-    this.#module.C_DestroyObject(this.#session, key);
+  /** Finds a key for XAES-256-GCM, and proves that it decrypts what it encrypts. */
+  tryKey(label: string): Cipher {
+    const cipher = this.findKey({ label, construction: 'xaes-256-gcm' });
+    if (cipher === undefined)
+      throw new Pkcs11Error(
+        'key',
+        `the token does not find the key ${label} by its label: update its module`,
+      );
+    if (cipher.decrypt(cipher.encrypt(PROBE, PROBE), PROBE)?.equals(PROBE) !== true)
+      throw new Pkcs11Error('failed', 'the token does not decrypt what it encrypted');
+    return cipher;
+  }
+
+  /** Does nothing if no key has the label. Throws `key` if there are several. */
+  destroyKey(label: string): void {
+    const key = this.#search(label);
+    if (key !== undefined) this.#destroy(key);
+  }
+
+  /** Forgets all that the module has cached. Ciphers that were returned before MUST NOT be used again. */
+  restart(): void {
+    this.#ciphers.clear();
+    this.#session = this.#token.restart();
   }
 
   /** Returns `size` bytes from the token's generator. */
   random(size: number): Buffer {
     const out = Buffer.alloc(size);
-    this.#module.C_GenerateRandom(this.#session, out, BigInt(size));
+    this.#token.module.C_GenerateRandom(this.#session, out, BigInt(size));
     return out;
   }
 
-  /**
-   * Returns IV (12 bytes) || ciphertext || tag (16 bytes). Neither input may be empty: SoftHSM 2.6 fails on
-   * that.
-   */
-  encrypt(key: KeyHandle, plaintext: Uint8Array, aad: Uint8Array): Buffer {
-    if (this.#generatesIv) this.#iv.fill(0);
-    else this.#iv.write(this.#nextIv(), 'hex');
-    const sealed = this.#gcm('Encrypt', key, plaintext, aad);
-    if (sealed.length !== plaintext.length + GCM_TAG_SIZE)
-      throw new Pkcs11Error('failed', 'the token returned a ciphertext of the wrong length');
-    if (this.#generatesIv && this.#iv.every((byte) => byte === 0))
-      throw new Pkcs11Error('failed', 'the token does not generate IVs, although its settings say so');
-    return Buffer.concat([this.#iv, sealed]);
-  }
-
-  /**
-   * Decrypts the result of `encrypt`. Returns undefined if it does not authenticate. The caller erases the
-   * result.
-   */
-  decrypt(key: KeyHandle, sealed: Uint8Array, aad: Uint8Array): Buffer | undefined {
-    if (sealed.length <= GCM_NONCE_SIZE + GCM_TAG_SIZE) return undefined;
+  #generate(label: string): KeyHandle {
+    this.#requireMechanism('AES_CBC');
+    if (!this.#token.offers('AES_KEY_GEN')) throw new Pkcs11Error('key', CANNOT_GENERATE);
+    // Other makers give an id a meaning. On a SmartCard-HSM, its first byte selects the slot of the key.
+    const id = this.#token.needsId ? { ID: this.random(ID_SIZE) } : {};
+    const attributes = template({ ...newKey, LABEL: Buffer.from(label), ...id });
+    const key = words(0);
     try {
-      return this.#decrypt(key, sealed, aad);
+      this.#token.module.C_GenerateKey(this.#session, words(CKM.AES_KEY_GEN, null, 0), ...attributes, key);
     } catch (error) {
-      if (!(error instanceof Pkcs11Error)) throw error;
-      // SoftHSM 2.6 reports a wrong tag as a general error. If the key still works, the ciphertext was at
-      // fault.
-      if (!notAuthentic.includes(error.result)) this.probe(key);
-      return undefined;
+      const problem = error instanceof Pkcs11Error && error.result && generationProblems[error.result];
+      throw problem ? new Pkcs11Error('key', problem) : error;
     }
+    return wordAt(key);
   }
 
-  /** Encrypts and decrypts a fixed text. Throws unless it comes back. */
-  probe(key: KeyHandle): void {
-    if (!this.#decrypt(key, this.encrypt(key, PROBE, PROBE), PROBE).equals(PROBE))
-      throw new Pkcs11Error('failed', 'the token does not decrypt what it encrypted');
+  #destroy(key: KeyHandle): void {
+    this.#ciphers.clear();
+    this.#token.module.C_DestroyObject(this.#session, key);
   }
 
-  #decrypt(key: KeyHandle, message: Uint8Array, aad: Uint8Array): Buffer {
-    this.#iv.set(message.subarray(0, GCM_NONCE_SIZE));
+  #find(label: string): KeyHandle | undefined {
+    const key = this.#search(label);
+    if (key === undefined || this.#staysInside(key)) return key;
+    throw new Pkcs11Error('key', `the key ${label} is or was extractable, or is not sensitive`);
+  }
+
+  #search(label: string): KeyHandle | undefined {
+    const { C_FindObjectsInit, C_FindObjects, C_FindObjectsFinal } = this.#token.module;
+    const found = words(0, 0);
+    const count = words(0);
+    C_FindObjectsInit(this.#session, ...template({ ...secretKey, LABEL: Buffer.from(label) }));
+    C_FindObjects(this.#session, found, 2n, count);
+    C_FindObjectsFinal(this.#session);
+    if (wordAt(count) > 1n) throw new Pkcs11Error('key', `several keys have the label ${label}`);
+    return wordAt(count) === 0n ? undefined : wordAt(found);
+  }
+
+  #cipherOf(key: KeyHandle, construction: Construction): Cipher {
+    const run: RunCipher = (...operation) => this.#run(key, ...operation);
+    this.#requireMechanism(construction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');
+    if (construction === 'aes-gcm') return new TokenGcm(run, this.#token.generatesIv);
+    const size = this.#read(key, 'VALUE_LEN');
+    if (SHORTER_KEY_SIZES.some((shorter) => size?.equals(words(shorter))))
+      throw new Pkcs11Error('key', 'the key has fewer than 256 bits: create an AES-256 key');
+    return new Xaes(blockCipherOf(run));
+  }
+
+  #requireMechanism(name: keyof typeof CKM): void {
+    if (!this.#token.offers(name)) throw lacksMechanism(name);
+  }
+
+  #run(key: KeyHandle, ...[direction, mechanism, input, size]: Parameters<RunCipher>): Buffer {
+    const { module } = this.#token;
+    const out = Buffer.alloc(size);
+    const written = words(size);
+    module[`C_${direction}Init`](this.#session, mechanism, key);
     try {
-      return Buffer.from(this.#gcm('Decrypt', key, message.subarray(GCM_NONCE_SIZE), aad));
-    } finally {
-      this.#memory?.out.subarray(0, message.length).fill(0);
+      module[`C_${direction}`](this.#session, input, BigInt(input.length), out, written);
+    } catch (error) {
+      out.fill(0);
+      throw error;
     }
-  }
-
-  /**
-   * Runs AES-GCM on the IV in `#iv`. Returns the output, which is valid until the next call. Inputs are
-   * copied into memory that is kept, because allocating structures for each call costs as much as SoftHSM
-   * takes to encrypt.
-   */
-  #gcm(direction: 'Encrypt' | 'Decrypt', key: KeyHandle, input: Uint8Array, aad: Uint8Array): Buffer {
-    if (aad.length === 0 || input.length === 0)
-      throw new RangeError('the text or the associated data is empty');
-    // Some modules need space for the tag when they decrypt too.
-    const size = Math.max(aad.length, input.length + GCM_TAG_SIZE);
-    if (this.#memory === undefined || this.#memory.out.length < size)
-      this.#memory = gcmMemory(this.#iv, size);
-    const { mechanism, parameters, associated, out, outSize } = this.#memory;
-    associated.set(aad);
-    parameters.writeUInt32LE(aad.length, AAD_LENGTH * WORD);
-    outSize.writeUInt32LE(input.length + (direction === 'Encrypt' ? GCM_TAG_SIZE : 0));
-    this.#module[direction === 'Encrypt' ? 'C_EncryptInit' : 'C_DecryptInit'](this.#session, mechanism, key);
-    this.#module[direction === 'Encrypt' ? 'C_Encrypt' : 'C_Decrypt'](
-      this.#session,
-      input,
-      BigInt(input.length),
-      out,
-      outSize,
-    );
-    return out.subarray(0, outSize.readUInt32LE());
-  }
-
-  /**
-   * IVs count up from a random start (SP 800-38D, section 8.2.2). Two sessions collide only if their ranges
-   * overlap, which is far less likely than a collision among as many independent random IVs.
-   */
-  #nextIv(): string {
-    this.#lastIv ??= BigInt(`0x${this.random(GCM_NONCE_SIZE).toString('hex')}`);
-    this.#lastIv = (this.#lastIv + 1n) % IV_VALUES;
-    return this.#lastIv.toString(16).padStart(2 * GCM_NONCE_SIZE, '0');
+    return out.subarray(0, written.readUInt32LE());
   }
 
   #staysInside(key: KeyHandle): boolean {
@@ -178,9 +217,45 @@ export class TokenSession {
     const extractable = Buffer.alloc(1, 1);
     const never = Buffer.alloc(1);
     const wanted = { SENSITIVE: sensitive, EXTRACTABLE: extractable, NEVER_EXTRACTABLE: never };
-    this.#module.C_GetAttributeValue(this.#session, key, ...template(wanted));
+    this.#token.module.C_GetAttributeValue(this.#session, key, ...template(wanted));
     return sensitive[0] !== 0 && extractable[0] === 0 && never[0] !== 0;
   }
+
+  /** Returns an attribute of at most 32 bytes, or undefined if the key has none such. */
+  #read(key: KeyHandle, name: keyof typeof CKA): Buffer | undefined {
+    const value = Buffer.alloc(32);
+    const [attribute, count] = template({ [name]: value });
+    try {
+      this.#token.module.C_GetAttributeValue(this.#session, key, attribute, count);
+    } catch (error) {
+      if (error instanceof Pkcs11Error && absentAttribute.includes(error.result)) return undefined;
+      throw error;
+    }
+    return value.subarray(0, Number(wordAt(attribute, 2)));
+  }
+}
+
+const absentAttribute: readonly (Result | undefined)[] = [
+  'CKR_ATTRIBUTE_TYPE_INVALID',
+  'CKR_ATTRIBUTE_SENSITIVE',
+  'CKR_BUFFER_TOO_SMALL',
+];
+
+export const lacksMechanism = (name: keyof typeof CKM): Pkcs11Error =>
+  new Pkcs11Error('key', `the token lacks CKM_${name}: enable it with the tools of its maker, or update it`);
+
+/** AES-CBC of one block with an IV of zeros is the block cipher itself. Not all devices offer ECB. */
+function blockCipherOf(run: RunCipher): EncryptBlock {
+  const iv = Buffer.alloc(BLOCK_SIZE);
+  const mechanism = words(CKM.AES_CBC, iv, BLOCK_SIZE);
+  return (block) => {
+    // A module may have written its chaining value over the IV.
+    iv.fill(0);
+    const out = run('Encrypt', mechanism, block, 2 * BLOCK_SIZE);
+    if (out.length !== BLOCK_SIZE || out.equals(block))
+      throw new Pkcs11Error('failed', 'the token does not encrypt');
+    return out;
+  };
 }
 
 /** Returns an array of CK_ATTRIBUTE, and its length. */
@@ -195,16 +270,4 @@ function template(attributes: Attributes): readonly [Buffer, bigint] {
     return [CKA[name as keyof typeof CKA], bytes, bytes.length];
   });
   return [words(...members), BigInt(members.length / 3)];
-}
-
-/**
- * Returns a CK_MECHANISM with CK_GCM_PARAMS in the layout of the v2.40 header files, and buffers of `size`
- * bytes.
- */
-function gcmMemory(iv: Buffer, size: number) {
-  const associated = Buffer.alloc(size);
-  const out = Buffer.alloc(size);
-  const parameters = words(iv, iv.length, 8 * iv.length, associated, 0, 8 * GCM_TAG_SIZE);
-  const mechanism = words(CKM.AES_GCM, parameters, parameters.length);
-  return { mechanism, parameters, associated, out, outSize: words(0) };
 }

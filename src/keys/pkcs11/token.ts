@@ -1,7 +1,7 @@
 /** Finds a token of a PKCS #11 module, and logs in to it. See module.ts for which processes may do this. */
 import { CKF, CKM, CKU_USER, type Result } from './constants.ts';
 import { Pkcs11Error } from './errors.ts';
-import { loadModule, type Module, WORD, wordAt, words } from './module.ts';
+import { initialize, loadModule, type Module, WORD, wordAt, words } from './module.ts';
 import { TokenSession } from './session.ts';
 
 /** Where a token is. This comes from the operator's settings, and MUST NOT come from an API call. */
@@ -14,7 +14,7 @@ export interface TokenSettings {
   readonly parameters?: string | undefined;
   /** Variables that the module reads, such as SOFTHSM2_CONF. They are added to this process's environment. */
   readonly environment?: Readonly<Record<string, string>> | undefined;
-  /** Whether the device chooses the IVs of AES-GCM, and writes them over the zeros that it is given. */
+  /** For keys of 0.4.0: whether the device writes its own IVs of AES-GCM over the zeros that it is given. */
   readonly generatesIv?: boolean | undefined;
 }
 
@@ -29,6 +29,7 @@ export interface TokenInfo {
 /** CK_TOKEN_INFO has 208 bytes. */
 const TOKEN_INFO_SIZE = 256;
 const TOKEN_FLAGS = 12;
+const MAKER_OF_NSS = 'Mozilla Foundation';
 /**
  * Any other failure of C_Login may have counted as a wrong PIN, since modules differ in how they report one.
  */
@@ -48,16 +49,17 @@ const pinNotChecked: readonly (Result | undefined)[] = [
 export class Pkcs11Token {
   readonly info: TokenInfo;
   readonly #module: Module;
-  readonly #slot: bigint;
-  readonly #generatesIv: boolean;
+  readonly #settings: TokenSettings;
+  #slot: bigint;
+  #mechanisms: readonly bigint[] | undefined;
 
   /** Loads the module and finds the token. Throws `module`, `no-token`. */
-  constructor({ module, token, parameters, environment, generatesIv = false }: TokenSettings) {
-    Object.assign(process.env, environment);
-    this.#module = loadModule(module, parameters);
-    this.#generatesIv = generatesIv;
+  constructor(settings: TokenSettings) {
+    Object.assign(process.env, settings.environment);
+    this.#settings = settings;
+    this.#module = loadModule(settings.module, settings.parameters);
     try {
-      this.#slot = this.#findSlot(token);
+      this.#slot = this.#findSlot(settings.token);
       this.info = this.#describe(this.#slot).info;
     } catch (error) {
       this.close();
@@ -65,18 +67,34 @@ export class Pkcs11Token {
     }
   }
 
-  /** Returns the names of the mechanisms that Lockholm needs and the token lacks. Needs no login. */
-  missingMechanisms(): readonly string[] {
-    const offered = listOf((out, count) => this.#module.C_GetMechanismList(this.#slot, out, count));
-    return (['AES_KEY_GEN', 'AES_GCM'] as const)
-      .filter((name) => !offered.includes(BigInt(CKM[name])))
-      .map((name) => `CKM_${name}`);
+  /** Whether the token lists a mechanism. This needs no login. */
+  offers(mechanism: keyof typeof CKM): boolean {
+    this.#mechanisms ??= listOf((out, count) => this.#module.C_GetMechanismList(this.#slot, out, count));
+    return this.#mechanisms.includes(BigInt(CKM[mechanism]));
   }
 
   /**
    * Tries the PIN once, and not at all if a wrong one would lock the token. Throws `wrong-pin`, `pin-locked`.
    */
   login(pin: Uint8Array): TokenSession {
+    const token = {
+      module: this.#module,
+      generatesIv: this.#settings.generatesIv === true,
+      needsId: this.info.manufacturer === MAKER_OF_NSS,
+      offers: (mechanism: keyof typeof CKM) => this.offers(mechanism),
+      restart: () => this.#restart(pin),
+    };
+    return new TokenSession(token, this.#openSession(pin));
+  }
+
+  #restart(pin: Uint8Array): bigint {
+    this.close();
+    initialize(this.#module, this.#settings.parameters);
+    this.#slot = this.#findSlot(this.#settings.token);
+    return this.#openSession(pin);
+  }
+
+  #openSession(pin: Uint8Array): bigint {
     const { flags } = this.#describe(this.#slot);
     if ((flags & (CKF.USER_PIN_LOCKED | CKF.USER_PIN_FINAL_TRY)) !== 0)
       throw new Pkcs11Error(
@@ -92,7 +110,7 @@ export class Pkcs11Token {
       const message = `the token ${this.info.label} refused the PIN (${error.result})`;
       throw new Pkcs11Error('wrong-pin', message, error.result);
     }
-    return new TokenSession(this.#module, wordAt(session), this.#generatesIv);
+    return wordAt(session);
   }
 
   /** Ends all sessions. Never throws. */

@@ -16,7 +16,7 @@ import { SealError } from './file/error.ts';
 import { requireOpened } from './file/file.ts';
 import { newQuorumSlot } from './file/quorum.ts';
 import { newSealKeys } from './file/root-keys.ts';
-import { runSlotProgram, type SealSettings, SLOT_KEY_SIZE } from './program.ts';
+import { runSlotProgram, type SealSettings, SLOT_KEY_SIZE, type SlotInput } from './program.ts';
 import type { NewSlot, SealChange } from './state.ts';
 
 export interface OpenSeal {
@@ -73,7 +73,10 @@ async function addSlot({ seal, keys }: OpenSeal, asked: NewSlot, settings: SealS
 async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealSettings): Promise<Slot> {
   const { Kind: kind, OffDisk: isOffDisk = false, Threshold: threshold = 0, Custodians = [] } = asked;
   if (kind === 'file') return newFileSlot(keys.root);
-  if (kind !== 'quorum') return newProgramSlot({ kind, isOffDisk }, keys, settings);
+  if (kind !== 'quorum') {
+    const replaces = seal.slots.find((slot) => slot.kind === kind);
+    return newProgramSlot({ kind, isOffDisk }, keys, settings, replaces);
+  }
   const earlier = [...seal.slots, ...seal.removed].filter((each) => each.kind === kind).length;
   const custodians = Custodians.map(({ Name, Recipient }) => ({ name: Name, recipient: Recipient }));
   return newQuorumSlot({ id: `quorum-${earlier + 1}`, threshold, isProved: false }, custodians, keys.root);
@@ -84,18 +87,21 @@ async function newProgramSlot(
   { kind, isOffDisk }: Pick<ProgramSlot, 'kind' | 'isOffDisk'>,
   { root }: SealKeys,
   settings: SealSettings,
+  replaces?: SlotInput['replaces'],
 ): Promise<ProgramSlot> {
   const salt = newSalt();
   const printed: Buffer[] = [];
-  const run = async (input: Partial<ProgramSlot>): Promise<Buffer> => {
+  const run = async (input: Partial<SlotInput>): Promise<Buffer> => {
     const output = await runSlotProgram({ kind, salt, ...input }, settings);
     printed.push(output);
     return output;
   };
   try {
-    const first = await run({});
+    const first = await run({ replaces });
     const key = kind === 'command' ? first : first.subarray(0, SLOT_KEY_SIZE);
-    const device = kind === 'command' ? {} : { deviceWrapped: first.toString('base64', SLOT_KEY_SIZE) };
+    const { construction, deviceWrapped }: Partial<SlotInput> =
+      kind === 'command' ? {} : JSON.parse(first.toString('utf8', SLOT_KEY_SIZE));
+    const device = construction && deviceWrapped ? { construction, deviceWrapped } : {};
     if (!isSameKey(key, await run(device)))
       throw new Error('its program printed two different keys for the same salt');
     const isFixed = kind === 'command' && isSameKey(key, await run({ salt: newSalt() }));
@@ -171,7 +177,7 @@ async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings):
           'refused',
           `The slot ${slot.id} does not open (${problem}). Repair or remove it first.`,
         );
-      slots.push(await newProgramSlot(slot, keys, settings));
+      slots.push(await newProgramSlot(slot, keys, settings, slot));
     }
   }
   return closed({ ...seal, generation: seal.generation + 1, slots }, keys);

@@ -1,20 +1,25 @@
 /**
- * The program of a pkcs11 slot: `device-main.ts <URI> <marker file> [wrapped key]`. It prints the slot's key,
- * which the device unwraps. Without a wrapped key it creates one, and prints that after the key. A module is
- * native code, so it runs in this process, which never has the root key.
+ * The program of a pkcs11 slot: `device-main.ts <URI> <marker file> unwrap|create <slot>`. `unwrap` prints
+ * the slot's key. `create` prints a new key, and then JSON that says how it is wrapped; its slot is
+ * the one to be replaced, if any. A module is native code, so it runs in this process, which never has the
+ * root key.
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
+import { checkToken } from '../pkcs11/check.ts';
+import type { Construction } from '../pkcs11/construction.ts';
 import { Pkcs11Error } from '../pkcs11/errors.ts';
 import type { TokenSession } from '../pkcs11/session.ts';
 import { Pkcs11Token } from '../pkcs11/token.ts';
-import { EXIT_DENIED, SLOT_KEY_SIZE } from './program.ts';
+import { EXIT_DENIED, SLOT_KEY_SIZE, type WrappedByDevice } from './program.ts';
 
-const [, , uri = '', marker = '', wrapped] = process.argv;
+const [, , uri = '', marker = '', action, json = ''] = process.argv;
 const { object, pinFile, ...settings } = assertDefined(parseKeyUri(uri), 'URI');
-const salt = Buffer.from(process.env.SEAL_SALT ?? '', 'base64');
+const slot: WrappedByDevice = JSON.parse(json);
+const slotConstruction = slot.construction ?? 'aes-gcm';
+const decode = (text = ''): Buffer => Buffer.from(text, 'base64');
 
 /**
  * Devices lock after a few wrong PINs, so the marker keeps a refused one from being tried after a restart
@@ -38,17 +43,37 @@ function logIn(token: Pkcs11Token): TokenSession {
   }
 }
 
-function createKey(session: TokenSession): Buffer {
-  const key = session.random(SLOT_KEY_SIZE);
-  return Buffer.concat([
-    key,
-    session.encrypt(session.findKey(object) ?? session.generateKey(object), key, salt),
-  ]);
+function unwrap(session: TokenSession): Buffer | undefined {
+  const cipher = session.findKey({ label: object, construction: slotConstruction });
+  return cipher?.decrypt(decode(slot.deviceWrapped), decode(slot.salt));
 }
 
-function unwrapKey(session: TokenSession, sealed: Buffer): Buffer {
-  const handle = session.findKey(object);
-  const key = handle === undefined ? undefined : session.decrypt(handle, sealed, salt);
+/**
+ * Returns the construction that the device's key has been used with, if any. A rotation keeps that key,
+ * because its owner may have a backup of it, and would not know of another.
+ */
+function usedConstruction(token: Pkcs11Token, session: TokenSession): Construction | undefined {
+  const isOffered = token.offers(slotConstruction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');
+  const opens = slot.deviceWrapped !== undefined && isOffered && unwrap(session)?.fill(0) !== undefined;
+  if (opens) return slotConstruction;
+  return session.isEarlierKey(object) ? 'aes-gcm' : undefined;
+}
+
+function createKey(token: Pkcs11Token, session: TokenSession): Buffer {
+  const used = usedConstruction(token, session);
+  if (used === undefined) {
+    const { sealProblem } = checkToken(session, { sealLabel: object, measureMs: 0 });
+    if (sealProblem !== '') throw new Error(sealProblem);
+  }
+  const construction = used ?? 'xaes-256-gcm';
+  const cipher = session.findKey({ label: object, construction }) ?? session.generateKey(object);
+  const key = session.random(SLOT_KEY_SIZE);
+  const deviceWrapped = cipher.encrypt(key, decode(process.env.SEAL_SALT)).toString('base64');
+  return Buffer.concat([key, Buffer.from(JSON.stringify({ construction, deviceWrapped }))]);
+}
+
+function unwrapKey(session: TokenSession): Buffer {
+  const key = unwrap(session);
   if (key === undefined)
     throw new Error(`the token does not have the key ${object} that this slot was made with`);
   return key;
@@ -59,10 +84,7 @@ try {
   token = new Pkcs11Token(settings);
   const session = logIn(token);
   // Modules may print to standard output, so the key has a descriptor of its own.
-  writeFileSync(
-    3,
-    wrapped === undefined ? createKey(session) : unwrapKey(session, Buffer.from(wrapped, 'base64')),
-  );
+  writeFileSync(3, action === 'create' ? createKey(token, session) : unwrapKey(session));
 } catch (error) {
   process.stderr.write(`${messageOf(error)}\n`);
   process.exitCode ??= 1;

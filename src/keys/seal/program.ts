@@ -29,22 +29,28 @@ const MAX_KEY_SIZE = 4096;
 /** EX_NOPERM of sysexits.h. It means that a credential was refused, and that another attempt may lock it. */
 export const EXIT_DENIED = 77;
 
-type Input = Pick<ProgramSlot, 'kind' | 'salt' | 'deviceWrapped'>;
+/** The key of a pkcs11 slot, as its device wrapped it. */
+export type WrappedByDevice = Pick<ProgramSlot, 'salt' | 'deviceWrapped' | 'construction'>;
+
+export interface SlotInput extends WrappedByDevice {
+  readonly kind: ProgramSlot['kind'];
+  /** For a new pkcs11 slot, the one that it replaces. */
+  readonly replaces?: WrappedByDevice | undefined;
+}
 
 /** The error of each setting whose program exited with `EXIT_DENIED`. */
 const denials = new Map<string | null, SealError>();
 
 function commandOf(
-  { kind, deviceWrapped }: Input,
+  { kind, replaces, ...own }: SlotInput,
   { data, sealCommand, sealPkcs11 }: SealSettings,
 ): readonly [string, ...string[]] {
   if (kind === 'command' && sealCommand !== null) return ['/bin/sh', '-c', sealCommand];
   if (kind === 'pkcs11' && sealPkcs11 !== null) {
-    const args = [
-      sealPkcs11,
-      join(data, 'seal-pin-refused'),
-      ...(deviceWrapped === undefined ? [] : [deviceWrapped]),
-    ];
+    const isNew = own.deviceWrapped === undefined;
+    const { salt, deviceWrapped, construction } = (isNew && replaces) || own;
+    const slot = JSON.stringify({ salt, deviceWrapped, construction });
+    const args = [sealPkcs11, join(data, 'seal-pin-refused'), isNew ? 'create' : 'unwrap', slot];
     return [
       process.execPath,
       '--disable-sigusr1',
@@ -61,7 +67,7 @@ function commandOf(
  * again.
  */
 export async function runSlotProgram(
-  slot: Input,
+  slot: SlotInput,
   settings: SealSettings,
   signal?: AbortSignal,
 ): Promise<Buffer> {

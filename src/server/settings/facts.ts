@@ -38,6 +38,7 @@ const declarable = {
   retention: ['place', 'days'],
   strong: ['secret'],
   remote: ['secret'],
+  hardware: ['place', 'host', 'party'],
   tls: ['process'],
 } as const;
 export type FactName = keyof typeof declarable;

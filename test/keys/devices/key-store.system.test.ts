@@ -1,4 +1,4 @@
-/** Key stores on SoftHSM and NSS, and the faults of a device, on one server and in order. */
+/** Key stores on NSS and on SoftHSM without AES-GCM, and the faults of a device. The tests run in order. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ import { entryOf, foreignEntry, keysIn, shellIn, spyOn } from './fixture.ts';
 await requirePrograms('python-clients', 'bash', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));
-const soft = createToken('softhsm');
+const soft = createToken('softhsm-cbc');
 const nss = createToken('nss');
 const spy = spyOn(soft);
 const devices = JSON.stringify({ safe: spy.entry, nss: entryOf(nss), foreign: foreignEntry(nss) });
@@ -62,21 +62,15 @@ const statusShows = (text: RegExp) =>
 const brokers = () => processesOf(server.pid, 'broker/main');
 const brokerOf = (module: string): number =>
   brokers().find((pid) => readFileSync(`/proc/${pid}/maps`, 'utf8').includes(module)) ?? assert.fail(module);
-const [check = '', create = '', login = ''] = shellBlocks('docs/operate/devices.md');
+const [check = '', create = '', login = '', declaration = ''] = shellBlocks('docs/operate/devices.md');
 
 test('the check tries a key and leaves none, and names what is wrong', async () => {
-  assert.match(await run(check), /SoftHSM[\s\S]*No mechanism is missing[\s\S]*never extractable/);
+  assert.match(await run(check), /SoftHSM.*\nSeal: +yes\nKey store: +yes\nSpeed: /);
   assert.deepEqual(keysIn(soft), []);
   assert.match(
     await run('lockholm hsm device check nope --devices devices.yaml', 2),
     /no device nope, only safe/,
   );
-  const limited = join(folder, 'limited.conf');
-  const settings = readFileSync(soft.settings.environment?.SOFTHSM2_CONF ?? '', 'utf8');
-  writeFileSync(limited, `${settings}slots.mechanisms = CKM_AES_KEY_GEN,CKM_AES_CBC\n`);
-  const old = { ...entryOf(soft), environment: { SOFTHSM2_CONF: limited } };
-  writeFileSync(join(folder, 'old.yaml'), JSON.stringify({ old }));
-  assert.match(await run('lockholm hsm device check old --devices ../old.yaml', 1), /lacks CKM_AES_GCM\./);
 });
 
 test('a device of another account, or of none, gets no cluster', async () => {
@@ -120,25 +114,30 @@ test('only brokers have loaded a module, one for each cluster', () => {
 });
 
 test('concurrent calls of every kind get their own results, and a wrong context does not decrypt', async () => {
+  // On an overloaded machine, even a fast device is throttled.
+  const call: typeof api.call = (...args) =>
+    api
+      .call(...args)
+      .catch((error) => (error.code === 'ThrottlingException' ? call(...args) : Promise.reject(error)));
   const calls = Array.from({ length: 40 }, async (_, index) => {
     const one = { n: `a${index}` };
     const other = { n: `b${index}` };
     const KeyId = index % 2 === 0 ? 'alias/payroll' : 'alias/payroll2';
-    const made = await api.call(kms, 'GenerateDataKey', {
+    const made = await call(kms, 'GenerateDataKey', {
       KeyId,
       NumberOfBytes: 1 + index,
       EncryptionContext: one,
     });
-    const { CiphertextBlob = Buffer.alloc(0) } = await api.call(kms, 'ReEncrypt', {
+    const { CiphertextBlob = Buffer.alloc(0) } = await call(kms, 'ReEncrypt', {
       CiphertextBlob: made.CiphertextBlob ?? Buffer.alloc(0),
       SourceEncryptionContext: one,
       DestinationKeyId: KeyId,
       DestinationEncryptionContext: other,
     });
-    const { Plaintext } = await api.call(kms, 'Decrypt', { CiphertextBlob, EncryptionContext: other });
+    const { Plaintext } = await call(kms, 'Decrypt', { CiphertextBlob, EncryptionContext: other });
     assert.deepEqual(Plaintext, made.Plaintext);
     assert.equal(Plaintext?.length, 1 + index);
-    await assert.rejects(api.call(kms, 'Decrypt', { CiphertextBlob, EncryptionContext: one }), {
+    await assert.rejects(call(kms, 'Decrypt', { CiphertextBlob, EncryptionContext: one }), {
       code: 'InvalidCiphertextException',
     });
   });
@@ -211,6 +210,14 @@ test('a PIN that has changed is tried once by the whole cluster, even across a r
   await run('echo another-pin | lockholm hsm device login --pin-file -');
   await readsAgain();
   assert.ok(!/another-pin|pin-of-the/.test(server.logged() + (await run('lockholm hsm audit list'))));
+});
+
+test('the custody report credits a device once it is declared to be hardware, as the guide says', async () => {
+  const ask = () => run('lockholm custody ask root alias/payroll --json || true');
+  assert.match(await ask(), /^ {2}"Level": "for-ever"/m);
+  await run(declaration);
+  assert.match(await ask(), /^ {2}"Level": "for-now"/m);
+  await run('lockholm custody declare --hardware safe=no');
 });
 
 test('the custody report counts the token for a thief of the disk, unless its PIN is declared strong', async () => {

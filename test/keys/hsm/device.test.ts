@@ -23,7 +23,7 @@ class Broker {
   failure: HsmError | undefined;
 
   async connect() {
-    const replies: Omit<Handlers<typeof toBroker>, 'describe'> = {
+    const replies: Omit<Handlers<typeof toBroker>, 'describe' | 'check'> = {
       login: () => ({}),
       probe: () => ({}),
       generateKey: () => ({}),
@@ -42,7 +42,7 @@ class Broker {
       far,
       {},
       {
-        routes: routesOf(toBroker, { ...replies, describe: () => assert.fail() }),
+        routes: routesOf(toBroker, { ...replies, describe: () => assert.fail(), check: () => assert.fail() }),
         admit,
         pauseWhenBlocked: true,
       },
@@ -96,6 +96,14 @@ test('a key whose record cannot be written is destroyed in the device', async (t
   assert.deepEqual(broker.requests, ['generateKey', 'destroyKey']);
 });
 
+test('a key whose generation fails in the device is destroyed there', async (t) => {
+  const { broker, device, generate } = await withDevice(t);
+  broker.failure = new HsmError('device', 'the token was removed');
+  await assert.rejects(generate('data'), { code: 'device' });
+  await assert.rejects(device.random(1), { code: 'device' });
+  assert.deepEqual(broker.requests, ['generateKey', 'destroyKey', 'random']);
+});
+
 test('a PIN is not stored if the token refuses it, the audit log fails, or the HSM stops', async (t) => {
   const { broker, call, hsm, machine } = await withDevice(t);
   const enter = () => call('setDevicePin', { pin: 'another' });
@@ -146,7 +154,7 @@ test('a cluster without a device reports no problem with one', async () => {
   assert.equal((await activeHsm()).machine.describe().deviceProblem, '');
 });
 
-test('a call does not wait for ever for a broker to start', async (t) => {
+test('a call that waits too long for a broker to start is throttled', async (t) => {
   const { hsm } = await withDevice(t, ['setInterval', 'setTimeout']);
   syncBuiltinESMExports();
   t.after(() => {
@@ -160,5 +168,5 @@ test('a call does not wait for ever for a broker to start', async (t) => {
   });
   const call = device.random(1);
   t.mock.timers.tick(3000);
-  await assert.rejects(call, { code: 'device', message: /no answer in time/ });
+  await assert.rejects(call, { code: 'busy' });
 });

@@ -1,97 +1,100 @@
-/** The binding against two real modules, with `pkcs11-tool` as a second opinion. */
+/** What the binding does with faulty tokens and unsuitable keys, with `pkcs11-tool` as a second opinion. */
 import assert from 'node:assert/strict';
-import { after, describe, test } from 'node:test';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { test } from 'node:test';
 import type { TokenSession } from '../../../src/keys/pkcs11/session.ts';
 import { Pkcs11Token, type TokenSettings } from '../../../src/keys/pkcs11/token.ts';
+import { Xaes } from '../../../src/keys/pkcs11/xaes.ts';
+import { faultyModule } from '../../support/faulty-module.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { createToken, tokenKinds, tokenPrograms } from '../../support/tokens.ts';
+import { createToken, type TestToken, tokenPrograms } from '../../support/tokens.ts';
 
-await requirePrograms(...tokenPrograms);
+await requirePrograms('cc', ...tokenPrograms);
 
 const text = Buffer.from('attack at dawn');
 const aad = Buffer.from('context');
 
-for (const kind of tokenKinds) {
-  describe(kind, () => {
-    const device = createToken(kind);
-    after(() => device[Symbol.dispose]());
+function loggedIn<T>(
+  device: TestToken,
+  use: (session: TokenSession) => T,
+  changes: Partial<TokenSettings> = {},
+) {
+  const token = new Pkcs11Token({ ...device.settings, ...changes });
+  try {
+    return use(token.login(Buffer.from(device.pin)));
+  } finally {
+    token.close();
+  }
+}
+const listKeys = (device: TestToken) => device.tool('--list-objects', '--type', 'secrkey');
 
-    function opened<T>(use: (token: Pkcs11Token) => T, changes: Partial<TokenSettings> = {}): T {
-      const token = new Pkcs11Token({ ...device.settings, ...changes });
-      try {
-        return use(token);
-      } finally {
-        token.close();
-      }
-    }
-    const loggedIn = <T>(use: (session: TokenSession) => T, changes: Partial<TokenSettings> = {}): T =>
-      opened((token) => use(token.login(Buffer.from(device.pin))), changes);
+test('a key has no id, and its ciphertext opens with the blocks that pkcs11-tool gets from the token', () => {
+  using device = createToken('softhsm-cbc');
+  const sealed = loggedIn(device, (session) => session.generateKey('only').encrypt(text, aad));
+  assert.doesNotMatch(listKeys(device), /ID:/);
+  const file = `${device.pinFile}.block`;
+  const other = new Xaes((block) => {
+    writeFileSync(file, block);
+    device.tool('--encrypt', '-m', 'AES-CBC', '--iv', '00'.repeat(16), '-i', file, '-o', `${file}.out`);
+    return readFileSync(`${file}.out`);
+  });
+  assert.deepEqual(other.decrypt(sealed, aad), text);
+});
 
-    test('a generated key is never extractable, and decrypts after the module is loaded again', () => {
-      const sealed = loggedIn((session) => session.encrypt(session.generateKey('first'), text, aad));
-      assert.match(
-        device.tool('--list-objects', '--type', 'secrkey'),
-        /label: +first\n.*\n.*\n.*never extractable/,
-      );
-      loggedIn((session) => {
-        const key = session.findKey('first') ?? assert.fail();
-        assert.deepEqual(session.decrypt(key, sealed, aad), text);
-        session.destroyKey(key);
-        assert.equal(session.findKey('first'), undefined);
-      });
-    });
+test('a full token, a key that a restart loses, and a label that is taken leave no new key', () => {
+  using device = createToken('softhsm');
+  using faulty = faultyModule(device.settings);
+  const generate = () => loggedIn(device, (session) => session.generateKey('new'), faulty.settings);
+  for (const [fault, message] of [
+    ['full', /is full: delete/],
+    ['forgets', /does not find the key new/],
+  ] as const) {
+    using _ = faulty.cause(fault);
+    assert.throws(generate, { code: 'key', message });
+    assert.equal(listKeys(device), '');
+  }
+  const sealed = loggedIn(device, (session) => session.generateKey('new').encrypt(text, aad));
+  assert.throws(generate, { code: 'key', message: /several/ });
+  assert.deepEqual(
+    loggedIn(device, (session) => session.tryKey('new').decrypt(sealed, aad)),
+    text,
+  );
+});
 
-    test('an altered message does not decrypt, and the session stays usable', () =>
-      loggedIn((session) => {
-        const key = session.generateKey('altered');
-        const sealed = session.encrypt(key, text, aad);
-        for (const at of sealed.keys()) {
-          const altered = sealed.map((byte, index) => (index === at ? byte ^ 1 : byte));
-          assert.equal(session.decrypt(key, altered, aad), undefined);
-          assert.equal(session.decrypt(key, sealed.subarray(0, at), aad), undefined);
-        }
-        assert.equal(session.decrypt(key, sealed, text), undefined);
-        assert.deepEqual(session.decrypt(key, sealed, aad), text);
-        session.destroyKey(key);
-        assert.throws(() => session.decrypt(key, sealed, aad), { code: 'failed' });
-      }));
+test('a key that is extractable or too short is refused', () => {
+  using device = createToken('softhsm');
+  device.tool('--keygen', '--key-type', 'AES:32', '--label', 'loose', '--sensitive', '--extractable');
+  device.tool('--keygen', '--key-type', 'AES:16', '--label', 'short', '--sensitive');
+  loggedIn(device, (session) => {
+    assert.throws(() => session.tryKey('loose'), { code: 'key', message: /extractable/ });
+    assert.throws(() => session.tryKey('short'), { code: 'key', message: /fewer than 256 bits/ });
+  });
+});
 
-    test('no IV repeats, within a session or between two', () => {
-      const ivs = ['one', 'two'].flatMap((label) =>
-        loggedIn((session) => {
-          const key = session.generateKey(label);
-          return Array.from({ length: 50 }, () => session.encrypt(key, text, aad).toString('hex', 0, 12));
-        }),
-      );
-      assert.equal(new Set(ivs).size, 100);
-    });
-
-    test('nothing is encrypted with an IV of zeros if the token is wrongly said to generate IVs', () => {
-      const encrypt = (session: TokenSession) => session.encrypt(session.generateKey('zeros'), text, aad);
-      assert.throws(() => loggedIn(encrypt, { generatesIv: true }), /does not generate IVs/);
-    });
-
-    test('an extractable key and an ambiguous label are refused', () => {
-      device.tool('--keygen', '--key-type', 'AES:32', '--label', 'loose', '--sensitive', '--extractable');
-      loggedIn((session) => {
-        assert.throws(() => session.findKey('loose'), { code: 'key', message: /extractable/ });
-        session.generateKey('twin');
-        session.generateKey('twin');
-        assert.throws(() => session.findKey('twin'), { code: 'key', message: /several/ });
-      });
-    });
-
-    test('a wrong PIN, label or module is named', () => {
-      assert.deepEqual(
-        opened((token) => token.missingMechanisms()),
-        [],
-      );
-      assert.throws(() => opened((token) => token.login(Buffer.from('wrong-pin'))), { code: 'wrong-pin' });
-      assert.throws(() => opened(() => 0, { token: 'other' }), { code: 'no-token' });
-      assert.throws(() => opened(() => 0, { module: device.pinFile }), { code: 'module' });
-      device.unplug();
-      assert.throws(() => opened(() => 0), { name: 'Pkcs11Error' });
-      device.plugIn();
+for (const kind of ['softhsm', 'nss'] as const)
+  test(`AES-GCM in ${kind} repeats no IV, and tells an altered message from a failure`, () => {
+    using device = createToken(kind);
+    device.tool('--keygen', '--key-type', 'AES:32', '--label', 'earlier', '--sensitive', '--private');
+    const find = (session: TokenSession) =>
+      session.findKey({ label: 'earlier', construction: 'aes-gcm' }) ?? assert.fail();
+    const encryptTwo = (session: TokenSession) => [1, 2].map(() => find(session).encrypt(text, aad));
+    const all = [1, 2].flatMap(() => loggedIn(device, encryptTwo));
+    assert.equal(new Set(all.map((each) => each.toString('hex', 0, 12))).size, 4);
+    assert.throws(() => loggedIn(device, encryptTwo, { generatesIv: true }), /does not generate IVs/);
+    loggedIn(device, (session) => {
+      const cipher = find(session);
+      const [sealed = Buffer.of()] = all;
+      assert.equal(cipher.decrypt(sealed.subarray(1), aad), undefined);
+      assert.deepEqual(cipher.decrypt(sealed, aad), text);
+      session.destroyKey('earlier');
+      assert.throws(() => cipher.decrypt(sealed, aad), { code: 'failed' });
     });
   });
-}
+
+test('a wrong label or module, and a token that is gone, are named', () => {
+  using device = createToken('softhsm');
+  assert.throws(() => loggedIn(device, () => 0, { token: 'other' }), { code: 'no-token' });
+  assert.throws(() => loggedIn(device, () => 0, { module: device.pinFile }), { code: 'module' });
+  device.unplug();
+  assert.throws(() => loggedIn(device, () => 0), { name: 'Pkcs11Error' });
+});

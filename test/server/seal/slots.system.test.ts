@@ -30,7 +30,7 @@ import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
-import { createToken, tokenKinds, tokenPrograms } from '../../support/tokens.ts';
+import { createToken, tokenPrograms } from '../../support/tokens.ts';
 import { root } from '../../system/clients/environment.ts';
 import { until } from '../backup/site.ts';
 import { keepers, sealWhen, sendShares, shareOf, twoOfThree } from './commands.ts';
@@ -179,7 +179,7 @@ test('two of three custodians unseal a server, which is alive and not ready unti
   assert.doesNotMatch(journal, /lockholm-share/);
 });
 
-for (const kind of tokenKinds)
+for (const kind of ['softhsm-cbc', 'nss'] as const)
   test(`a key in ${kind} seals the data, and the quorum recovers it when the device is lost`, async (t) => {
     using token = createToken(kind);
     const { module, environment, parameters } = token.settings;

@@ -1,77 +1,138 @@
-import { randomUUID } from 'node:crypto';
 import { type Command, Option } from 'commander';
+import { parseKeyUri, SEAL_KEY_LABEL } from '../../../base/crypto/pkcs11-uri.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { toBroker } from '../../../keys/hsm/protocol/broker-messages.ts';
+import { printable } from '../../../base/text/printable.ts';
+import { CALL_MS, toBroker } from '../../../keys/hsm/protocol/broker-messages.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { HsmLink } from '../../../keys/hsm/protocol/link.ts';
 import { BrokerProcess } from '../../../keys/hsm-host/broker/process.ts';
-import { type Device, readDevices } from '../../../keys/hsm-host/devices.ts';
+import { readDevices } from '../../../keys/hsm-host/devices.ts';
+import type { TokenSettings } from '../../../keys/pkcs11/token.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { readPin } from './login.ts';
 
+const MEASURE_MS = 500;
+/** The whole check is one call of the broker, so it gets far longer than the calls of an HSM. */
+const DEADLINE_MS = 120_000;
+const PATIENCE = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
+const TOO_SLOW = `it takes more than ${CALL_MS / 1000} seconds to generate a key and find it again`;
+
+interface Target {
+  /** It is printed, so it never contains a path or a parameter. */
+  readonly name: string;
+  readonly settings: TokenSettings;
+  readonly sealLabel: string;
+  readonly pinFile?: string;
+  /** Advice for a module that does not find its token. */
+  readonly hint: string;
+}
+
 export function registerDeviceCheck(device: Command): void {
   const command = device
     .command('check')
-    .argument('<name>', 'the name of the device in the file')
-    .description('load the module of a device on this machine, and report what its token lacks')
+    .argument('<device>', 'its name in the file of --devices, or the PKCS#11 URI of a seal')
+    .description('test whether a device on this machine can serve a seal and a key store, and how fast it is')
     .addOption(
       new Option('--devices <file>', 'the file of the setting devices')
         .env('LOCKHOLM_DEVICES')
-        .argParser(parsePath)
-        .makeOptionMandatory(),
+        .argParser(parsePath),
     )
-    .option('--pin-file <file>', 'also log in with this PIN (- for standard input), and try a temporary key')
+    .option('--pin-file <file>', 'the PIN, or - for standard input (default: that of the URI, or a prompt)')
     .option('--json', 'print JSON');
-  setAnswerAction(command, async (options, name) => {
-    const found = findDevice(options.devices, name);
-    const pin = options.pinFile === undefined ? undefined : await readPin(options.pinFile);
-    const broker = new BrokerProcess(name, () => undefined);
-    const link = new HsmLink(await broker.connect(found), toBroker, { pauseWhenBlocked: false });
+  setAnswerAction(command, async (options, given) => {
+    const target = given.startsWith('pkcs11:') ? targetOfUri(given) : findDevice(options.devices, given);
+    const broker = new BrokerProcess(target.name, () => undefined, PATIENCE);
+    const link = new HsmLink(await broker.connect(target.settings), toBroker, {
+      pauseWhenBlocked: false,
+      deadlineMs: DEADLINE_MS,
+    });
     try {
-      return await check(link, pin);
+      return await check(link, target, () => readPin(options.pinFile ?? target.pinFile));
     } catch (error) {
       if (!(error instanceof HsmError)) throw error;
-      const reason = error.code === 'unavailable' ? 'its module crashed or hangs' : error.message;
-      const hint = /no token|C_Initialize/.test(reason)
-        ? ` Its module gets only the variables under environment in ${options.devices}, none of this shell's.`
-        : '';
-      throw new Failure(`The device ${name} cannot be used: ${reason}.${hint}`, undefined, error);
+      if (error.code === 'unavailable') broker.kill();
+      throw new Failure(
+        `The device ${target.name} cannot be used: ${explain(error, target)}`,
+        undefined,
+        error,
+      );
     } finally {
       link.close();
     }
   });
 }
 
-function findDevice(file: string, name: string): Device {
+function explain({ code, message }: HsmError, { hint }: Target): string {
+  if (code === 'unavailable') return 'its module crashed or hangs.';
+  if (code === 'wrong-credential')
+    return `${message}. Check the PIN before you try again, because devices lock or erase themselves.`;
+  return `${message}.${/no token|C_Initialize/.test(message) ? hint : ''}`;
+}
+
+/** The module of a seal gets the server's whole environment. */
+function targetOfUri(uri: string): Target {
+  const parsed = parseKeyUri(uri);
+  if (parsed === undefined)
+    throw new Failure('A URI needs token, module-path and pin-source: docs/operate/seals.md.', EXIT_USAGE);
+  const { object, pinFile, ...settings } = parsed;
+  const environment = Object.fromEntries(
+    Object.entries(process.env).map(([name, text = '']) => [name, text]),
+  );
+  return {
+    name: settings.token,
+    settings: { ...settings, environment },
+    sealLabel: object,
+    pinFile,
+    hint: '',
+  };
+}
+
+function findDevice(file: string | undefined, name: string): Target {
+  if (file === undefined)
+    throw new Failure(`Name the file that describes ${name} with --devices.`, EXIT_USAGE);
   try {
     const all = readDevices(file);
-    const found = all.find((each) => each.name === name);
-    if (found !== undefined) return found;
-    throw new Error(`it has no device ${name}, only ${all.map((each) => each.name).join(', ')}`);
+    const settings = all.find((each) => each.name === name);
+    if (settings === undefined)
+      throw new Error(`it has no device ${name}, only ${all.map((each) => each.name).join(', ')}`);
+    const hint = ` Its module gets only the variables under environment in ${file}, none of this shell's.`;
+    return { name, settings, sealLabel: SEAL_KEY_LABEL, hint };
   } catch (error) {
     throw new Failure(`${file}: ${messageOf(error)}.`, EXIT_USAGE, error);
   }
 }
 
-async function check(link: HsmLink<typeof toBroker>, pin: string | undefined): Promise<Answer> {
-  const { missing, ...token } = await link.call('describe', {});
-  if (missing.length > 0) throw new HsmError('device', `its token lacks ${missing.join(' and ')}`);
-  if (pin !== undefined) {
-    const label = `lockholm-check-${randomUUID().slice(0, 8)}`;
-    await link.call('login', { pin, isEntered: true });
-    await link.call('generateKey', { label });
-    await link.call('destroyKey', { label });
-  }
+async function check(
+  link: HsmLink<typeof toBroker>,
+  { sealLabel }: Target,
+  askForPin: () => Promise<string>,
+): Promise<Answer> {
+  const token = await link.call('describe', {});
+  await link.call('login', { pin: await askForPin(), isEntered: true });
+  const found = await link.call('check', { sealLabel, measureMs: MEASURE_MS });
+  const { sealProblem, generationMs, callMicroseconds } = found;
+  const keyStoreProblem = found.keyStoreProblem || (generationMs > CALL_MS ? TOO_SLOW : '');
+  if (sealProblem !== '' && keyStoreProblem !== '') throw new HsmError('device', sealProblem);
+  const callsPerSecond = callMicroseconds === 0 ? null : Number((1e6 / callMicroseconds).toPrecision(2));
+  const verdict = (problem: string): string => (problem === '' ? 'yes' : `no, because ${problem}`);
   return {
-    data: { ...token, 'key-tried': pin !== undefined },
+    data: {
+      ...token,
+      'serves-seal': sealProblem === '',
+      'serves-key-store': keyStoreProblem === '',
+      problems: [sealProblem, keyStoreProblem].filter((problem) => problem !== ''),
+      'calls-per-second': callsPerSecond,
+    },
     text: [
-      `The token ${token.label} reports: ${token.manufacturer}, ${token.model}, serial ${token.serial}.`,
-      'No mechanism is missing.',
-      pin === undefined
-        ? 'To try a key too, add --pin-file.'
-        : 'A key was generated as never extractable, used and destroyed.',
+      `Token:      ${printable(`${token.label} (${token.manufacturer}, ${token.model}, serial ${token.serial})`)}`,
+      `Seal:       ${verdict(sealProblem)}`,
+      `Key store:  ${verdict(keyStoreProblem)}`,
+      ...(callsPerSecond === null
+        ? []
+        : [`Speed:      ${callsPerSecond} calls of Encrypt or Decrypt a second`]),
+      'No key of this test remains in the token.',
     ].join('\n'),
   };
 }

@@ -1,22 +1,24 @@
 /** One session with a token, shared by the HSMs of a cluster, and opened again after every failure. */
 
 import { type Routes, routesOf } from '../../../base/wire/link.ts';
-import { toBroker } from '../../hsm/protocol/broker-messages.ts';
+import { constructions, toBroker } from '../../hsm/protocol/broker-messages.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
+import { checkToken } from '../../pkcs11/check.ts';
+import type { Cipher } from '../../pkcs11/construction.ts';
 import { Pkcs11Error } from '../../pkcs11/errors.ts';
-import type { KeyHandle, TokenSession } from '../../pkcs11/session.ts';
+import { lacksMechanism, type TokenSession } from '../../pkcs11/session.ts';
 import { Pkcs11Token, type TokenSettings } from '../../pkcs11/token.ts';
 
 interface Login {
   readonly pin: string;
   readonly session: TokenSession;
-  /** Searching a token takes milliseconds, so handles are kept. */
-  readonly keys: Map<string, KeyHandle>;
   readonly since: number;
 }
 
 /** The token is opened at most this often, so that failing calls do not flood it with logins. */
 const REOPEN_MS = 500;
+
+const NEEDED = ['AES_CBC', 'AES_KEY_GEN'] as const;
 
 /** Serves protocol/broker-messages.ts. */
 export class Broker {
@@ -34,10 +36,20 @@ export class Broker {
   /** Returns the handlers for one connection. */
   routes(): Routes {
     let pin: string | undefined;
-    const run = <T>(work: (login: Login) => T): T => this.#guarded(() => work(this.#loginWith(pin)));
+    const run = <T>(work: (login: Login) => T): T => this.#guarded(() => work(this.#loginWith(pin)), pin);
+    // A session whose token was removed may find no keys, and one whose PIN was changed cannot be restarted.
+    // So keys are generated and destroyed only in a new session.
+    const runInNewSession = (work: (session: TokenSession) => unknown) => {
+      run(() => this.close());
+      run(({ session }) => work(session));
+      return {};
+    };
     return routesOf(toBroker, {
       describe: () =>
-        this.#guarded(() => ({ ...this.#open().info, missing: this.#open().missingMechanisms() })),
+        this.#guarded(() => ({
+          ...this.#open().info,
+          missing: this.#missing().map((name) => `CKM_${name}`),
+        })),
       login: ({ pin: given, isEntered }) => {
         pin = given;
         if (isEntered) {
@@ -46,25 +58,13 @@ export class Broker {
         }
         return run(() => ({}));
       },
-      generateKey: ({ label }) =>
-        run(({ session }) => {
-          session.probe(session.generateKey(label));
-          return {};
-        }),
-      destroyKey: ({ label }) => {
-        // A session whose token was removed may find no keys, so only a new one can show that a key is gone.
-        run(() => this.close());
-        return run(({ session }) => {
-          const key = session.findKey(label);
-          if (key !== undefined) session.destroyKey(key);
-          return {};
-        });
-      },
-      encrypt: ({ label, plaintext, aad }) =>
-        run((login) => ({ sealed: login.session.encrypt(this.#key(login, label), plaintext, aad) })),
-      decrypt: ({ label, sealed, aad }) =>
+      generateKey: ({ label }) => runInNewSession((session) => session.generateKey(label)),
+      destroyKey: ({ label }) => runInNewSession((session) => session.destroyKey(label)),
+      encrypt: ({ plaintext, aad, ...key }) =>
+        run((login) => ({ sealed: this.#cipher(login, key).encrypt(plaintext, aad) })),
+      decrypt: ({ sealed, aad, ...key }) =>
         run((login) => {
-          const plaintext = login.session.decrypt(this.#key(login, label), sealed, aad);
+          const plaintext = this.#cipher(login, key).decrypt(sealed, aad);
           if (plaintext === undefined)
             throw new HsmError('invalid-ciphertext', 'the ciphertext does not decrypt');
           return { plaintext };
@@ -75,6 +75,7 @@ export class Broker {
           session.random(1);
           return {};
         }),
+      check: (options) => run(({ session }) => checkToken(session, options)),
     });
   }
 
@@ -85,12 +86,13 @@ export class Broker {
   }
 
   /** Converts the errors of the token. After most, the state of the session is unknown, so it is closed. */
-  #guarded<T>(work: () => T): T {
+  #guarded<T>(work: () => T, pin?: string): T {
     try {
       return work();
     } catch (error) {
       if (!(error instanceof Pkcs11Error)) throw error;
       if (error.code !== 'key') this.close();
+      if (error.code === 'wrong-pin' && pin !== undefined) this.#refused.set(pin, error.message);
       throw new HsmError(error.code === 'wrong-pin' ? 'wrong-credential' : 'device', error.message);
     }
   }
@@ -98,6 +100,10 @@ export class Broker {
   #open(): Pkcs11Token {
     this.#token ??= new Pkcs11Token(this.#settings);
     return this.#token;
+  }
+
+  #missing() {
+    return NEEDED.filter((name) => !this.#open().offers(name));
   }
 
   /** A PIN is accepted only by the token, or if it equals the one that opened the session. */
@@ -109,26 +115,25 @@ export class Broker {
     if (this.#failure !== undefined && performance.now() < this.#failure.until) throw this.#failure.error;
     this.close();
     try {
-      const missing = this.#open().missingMechanisms();
-      if (missing.length > 0) throw new Pkcs11Error('failed', `the token lacks ${missing.join(' and ')}`);
+      // With AES-GCM alone, it still serves the keys of 0.4.0.
+      if (!this.#open().offers('AES_CBC') && !this.#open().offers('AES_GCM')) throw lacksMechanism('AES_CBC');
       const session = this.#open().login(Buffer.from(pin));
-      this.#login = { pin, session, keys: new Map(), since: performance.now() };
+      this.#login = { pin, session, since: performance.now() };
       return this.#login;
     } catch (error) {
-      if (error instanceof Pkcs11Error && error.code === 'wrong-pin') this.#refused.set(pin, error.message);
-      else this.#failure = { error, until: performance.now() + REOPEN_MS };
+      if (!(error instanceof Pkcs11Error && error.code === 'wrong-pin'))
+        this.#failure = { error, until: performance.now() + REOPEN_MS };
       throw error;
     }
   }
 
-  #key({ session, keys, since }: Login, label: string): KeyHandle {
-    const key = keys.get(label) ?? session.findKey(label);
-    if (key === undefined) {
-      // The session may be stale, as after the token was removed and put back.
-      if (performance.now() - since > REOPEN_MS) this.close();
-      throw new HsmError('device', `the token has no key ${label}`);
-    }
-    keys.set(label, key);
-    return key;
+  #cipher({ session, since }: Login, key: { readonly label: string; readonly construction: number }): Cipher {
+    const construction = constructions[key.construction];
+    if (construction === undefined) throw new HsmError('refused', 'the construction is not known');
+    const cipher = session.findKey({ label: key.label, construction });
+    if (cipher !== undefined) return cipher;
+    // The session may be stale, as after the token was removed and put back.
+    if (performance.now() - since > REOPEN_MS) this.close();
+    throw new HsmError('device', `the token has no key ${key.label}`);
   }
 }

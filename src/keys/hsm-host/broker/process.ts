@@ -22,9 +22,11 @@ const LIVENESS: LivenessTimes = { everyMs: 2_000, silentTurns: 4, busyTurns: 15 
 export class BrokerProcess {
   readonly #name: string;
   readonly #log: Log;
+  readonly #liveness: LivenessTimes;
   #child: Child | undefined;
 
-  constructor(name: string, log: Log) {
+  constructor(name: string, log: Log, liveness = LIVENESS) {
+    this.#liveness = liveness;
     this.#name = `broker of ${name}`;
     this.#log = log;
   }
@@ -66,7 +68,7 @@ export class BrokerProcess {
       this.#log,
     );
     const ask = (): void => child.send({ type: 'ping' } satisfies ToBroker);
-    const liveness = killHung(this.#name, child, { log: this.#log, ask }, LIVENESS);
+    const liveness = killHung(this.#name, child, { log: this.#log, ask }, this.#liveness);
     child.start();
     liveness.watch();
     return child;

@@ -21,6 +21,7 @@ import {
   u64,
   Writer,
 } from '../../../base/wire/codec.ts';
+import type { TokenKey } from '../../pkcs11/construction.ts';
 import { template } from '../protocol/attributes.ts';
 import { quorumSize } from '../protocol/values.ts';
 
@@ -39,19 +40,18 @@ const privateKey: Field<KeyObject> = {
 };
 
 /** A key that a device holds under this label. */
-export interface DeviceKey {
+export interface DeviceKey extends TokenKey {
   readonly type: 'device';
-  readonly label: string;
 }
 /** Certificates and data objects have no material. Their content is an attribute. */
 export type Material = KeyObject | DeviceKey | { readonly type: 'none' };
 
-/** The index is stored. */
-const materialTypes: readonly Material['type'][] = ['public', 'secret', 'device', 'private', 'none'];
+/** The index is stored. A key in a device has that of its construction. */
+const materialTypes = ['public', 'secret', 'aes-gcm', 'private', 'none', 'xaes-256-gcm'] as const;
 
 const material: Field<Material> = {
   write(writer, key) {
-    u8.write(writer, materialTypes.indexOf(key.type));
+    u8.write(writer, materialTypes.indexOf(key.type === 'device' ? key.construction : key.type));
     if (key.type === 'none') return;
     if (key.type === 'device') return text.write(writer, key.label);
     if (key.type === 'private') return privateKey.write(writer, key);
@@ -63,7 +63,8 @@ const material: Field<Material> = {
     const type = materialTypes[u8.read(reader)];
     if (type === undefined) throw new FrameError('an unknown type of material');
     if (type === 'none') return { type };
-    if (type === 'device') return { type, label: text.read(reader) };
+    if (type === 'aes-gcm' || type === 'xaes-256-gcm')
+      return { type: 'device', construction: type, label: text.read(reader) };
     if (type === 'private') return privateKey.read(reader);
     const raw = Buffer.from(bytes.read(reader));
     const key =

@@ -5,10 +5,11 @@
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
+import { AdaptiveQueue } from '../../../base/scheduling/adaptive-queue.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import type { FieldType } from '../../../base/wire/codec.ts';
 import type { DeviceKey } from '../files/objects.ts';
-import { toBroker } from '../protocol/broker-messages.ts';
+import { CALL_MS, constructions, toBroker } from '../protocol/broker-messages.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
@@ -30,8 +31,8 @@ interface Connection {
   open?: HsmLink<Messages>;
 }
 
-/** Shorter than the deadline of key stores, so that they get the reason instead of trying every HSM. */
-const CALL_MS = 3_000;
+/** A call waits this long for a login that is under way. */
+const LOGIN_WAIT_MS = 2_000;
 const LOGIN_MS = 8_000;
 const PROBE_MS = 2_000;
 /**
@@ -39,18 +40,19 @@ const PROBE_MS = 2_000;
  * a loop.
  */
 const RETRY_MS = 500;
-/**
- * Precedes plaintext and associated data, because some modules fail on empty ones
- * (docs/internals/formats/hsm-protocol.md).
- */
-const HEADER = Buffer.from([0, 0, 0, 1]);
+/** With AES-GCM in the token, this precedes plaintext and associated data, which must not be empty. */
+const headers = { 'aes-gcm': Buffer.from([0, 0, 0, 1]), 'xaes-256-gcm': Buffer.alloc(0) } as const;
 const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm hsm device login';
 
-/** All methods that reach the device reject with HsmError `device` if it cannot be used. */
+/**
+ * All methods that reach the device reject with HsmError `device` if it cannot be used, and with `busy` if it
+ * is only slow. `encrypt`, `decrypt` and `random` MUST be called within `inTurn`.
+ */
 export class DeviceClient {
   readonly #hsm: UnlockedHsm;
   readonly #hooks: DeviceHooks;
   readonly #stopProbing = repeat(PROBE_MS, () => this.#probe());
+  readonly #queue = new AdaptiveQueue<object>(() => this.#refusal());
   #connection: Connection | undefined;
   /** A PIN that the token refused. It is also removed from the store, unless the disk is full. */
   #refused: string | undefined;
@@ -106,33 +108,46 @@ export class DeviceClient {
     await this.#hsm.commit(() => vault.put('device', 'device', { name, pin }));
   }
 
-  async generate(handle: string): Promise<DeviceKey> {
+  /** Runs all calls of one request in the session's turn, so that no request is refused halfway. */
+  inTurn<T>(session: object, work: () => T | Promise<T>): Promise<T> {
+    return this.#queue.run(session, () => {
+      if (this.#isClosed) throw droppedKeys();
+      return work();
+    });
+  }
+
+  generate(session: object, handle: string): Promise<DeviceKey> {
     const label = `lockholm-${handle}`;
-    await this.#call('generateKey', { label });
-    return { type: 'device', label };
+    return this.inTurn(session, async () => {
+      try {
+        await this.#call('generateKey', { label });
+      } catch (error) {
+        // The device may have finished after the deadline, or failed after it had stored the key.
+        this.#call('destroyKey', { label }).catch(() => undefined);
+        throw error;
+      }
+      return { type: 'device', label, construction: 'xaes-256-gcm' } as const;
+    });
   }
 
-  async destroy({ label }: DeviceKey): Promise<void> {
-    await this.#call('destroyKey', { label });
+  async destroy(session: object, { label }: DeviceKey): Promise<void> {
+    await this.inTurn(session, () => this.#call('destroyKey', { label }));
   }
 
-  /** Resolves with IV || ciphertext || tag. Copies its arguments before it returns. */
-  async encrypt({ label }: DeviceKey, text: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
-    const plaintext = withHeader(text);
+  /** Resolves with nonce || ciphertext || tag. Copies the plaintext before it returns. */
+  async encrypt(key: DeviceKey, text: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
+    const plaintext = withHeader(key, text);
     try {
-      return (await this.#call('encrypt', { label, plaintext, aad: withHeader(aad) })).sealed;
+      return (await this.#call('encrypt', { ...nameOf(key), plaintext, aad: withHeader(key, aad) })).sealed;
     } finally {
       plaintext.fill(0);
     }
   }
 
-  /**
-   * Rejects with `invalid-ciphertext` too. Copies its arguments before it returns. The caller erases the
-   * result.
-   */
-  async decrypt({ label }: DeviceKey, sealed: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
-    const request = { label, sealed: Buffer.from(sealed), aad: withHeader(aad) };
-    return (await this.#call('decrypt', request)).plaintext.subarray(HEADER.length);
+  /** Rejects with `invalid-ciphertext` too. The caller erases the result. */
+  async decrypt(key: DeviceKey, sealed: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
+    const { plaintext } = await this.#call('decrypt', { ...nameOf(key), sealed, aad: withHeader(key, aad) });
+    return plaintext.subarray(headers[key.construction].length);
   }
 
   async random(length: number): Promise<Uint8Array> {
@@ -144,6 +159,13 @@ export class DeviceClient {
     this.#isClosed = true;
     this.#stopProbing();
     this.#disconnect();
+  }
+
+  /** A call that gets no turn is throttled, unless the device is known to have failed. */
+  #refusal(): HsmError {
+    return this.#failure === ''
+      ? new HsmError('busy', `the device ${this.name} is busy`)
+      : new HsmError('device', `the device ${this.name} cannot be used: ${this.#failure}`, this.#failure);
   }
 
   get #stored() {
@@ -160,8 +182,10 @@ export class DeviceClient {
     try {
       if (pin === undefined) throw new HsmError('device', NO_PIN);
       const connection = this.#connectionWith(pin);
-      const link = connection.open ?? (await Promise.race([connection.link, timeOut()]));
-      return await link.call(name, request);
+      // The probe decides whether the device works, so it awaits the login, which has its own deadline.
+      const giveUp = () => (name === 'probe' ? [] : [wait(LOGIN_WAIT_MS, undefined, { ref: false })]);
+      const link = connection.open ?? (await Promise.race([connection.link, ...giveUp()]));
+      if (link !== undefined) return await link.call(name, request);
     } catch (error) {
       if (!(error instanceof HsmError) || error.code === 'invalid-ciphertext') throw error;
       if (error.code === 'wrong-credential') this.#discard(pin);
@@ -169,6 +193,7 @@ export class DeviceClient {
         error.code === 'unavailable' ? `its module crashed or hangs (${error.message})` : error.message;
       throw new HsmError('device', `the device ${this.name} cannot be used: ${reason}`, reason);
     }
+    throw this.#refusal();
   }
 
   #connectionWith(pin: string): Connection {
@@ -199,7 +224,7 @@ export class DeviceClient {
     });
     try {
       if (!this.#isClosed) await link.call('login', { pin, isEntered }, LOGIN_MS);
-      if (this.#isClosed) throw new HsmError('state', 'the HSM has dropped its keys');
+      if (this.#isClosed) throw droppedKeys();
       return link;
     } catch (error) {
       // An absent token keeps its broker, which remembers refused PINs, until the next attempt has connected.
@@ -249,9 +274,12 @@ export class DeviceClient {
   }
 }
 
-const withHeader = (data: Uint8Array): Buffer => Buffer.concat([HEADER, data]);
+const droppedKeys = (): HsmError => new HsmError('state', 'the HSM has dropped its keys');
 
-async function timeOut(): Promise<never> {
-  await wait(CALL_MS, undefined, { ref: false });
-  throw new HsmError('unavailable', 'no answer in time');
-}
+const nameOf = ({ label, construction }: DeviceKey) => ({
+  label,
+  construction: constructions.indexOf(construction),
+});
+
+const withHeader = ({ construction }: DeviceKey, data: Uint8Array): Buffer =>
+  Buffer.concat([headers[construction], data]);

@@ -26,7 +26,10 @@ import {
 } from '../protocol/peer-messages.ts';
 
 const HANDSHAKE_MS = 10_000;
-/** The deadline for all changes that a member lacks when it connects. */
+/**
+ * The time for each batch of the changes that a member lacks when it connects. With one deadline for all of
+ * them, a large cluster or a slow link could never add an HSM.
+ */
 const CATCH_UP_MS = 10_000;
 /**
  * A client waits 10 seconds by default. This is shorter, so that the client learns that a member is down,
@@ -323,7 +326,9 @@ export class PeerLinks {
     peer.following = true;
     const missing = this.#handlers.joining() ? [] : this.#handlers.changesMissingFrom(held);
     const sent = this.#send(peer, missing, CATCH_UP_MS);
-    const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() }, CATCH_UP_MS);
+    // A joining HSM stores all batches only now, which gets as much time again.
+    const deadlineMs = CATCH_UP_MS * (2 * batches(missing).length + 1);
+    const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() }, deadlineMs);
     Promise.all([sent, caughtUp]).then(
       () => {
         peer.sentAll = true;
@@ -332,9 +337,11 @@ export class PeerLinks {
     );
   }
 
-  /** Sends changes in batches that fit into frames. */
-  #send(peer: Peer, changes: readonly Change[], deadlineMs: number): Promise<unknown> {
-    const sends = batches(changes).map((batch) => peer.link.call('changes', { changes: batch }, deadlineMs));
+  /** Sends changes in batches that fit into frames. Each is due `batchMs` after the one before it. */
+  #send(peer: Peer, changes: readonly Change[], batchMs: number): Promise<unknown> {
+    const sends = batches(changes).map((batch, index) =>
+      peer.link.call('changes', { changes: batch }, batchMs * (index + 1)),
+    );
     peer.lastSent = this.#ownSequence(this.#handlers.held());
     peer.stored = Promise.all([peer.stored, ...sends]);
     return peer.stored;

@@ -47,14 +47,15 @@ export function keyOperations(parts: Hsm): Operations<Names> {
     keys.requireQuota(1);
     hsm.requireAllMembers();
     const handle = newHandle();
-    const material = await device.generate(handle);
+    const material = await device.generate(session, handle);
     try {
       const object = objectOf(handle, keyOf(session.user, { ...made, material }));
       await addObjects(parts, session, 'GENERATE_KEY', [object]);
       return { key: keys.info(object) };
     } catch (error) {
       // If this fails too, the device keeps a key that has encrypted nothing.
-      if (vault.get('key', handle) === undefined) await device.destroy(material).catch(() => undefined);
+      if (vault.get('key', handle) === undefined)
+        await device.destroy(session, material).catch(() => undefined);
       throw error;
     }
   };
@@ -106,7 +107,7 @@ export function keyOperations(parts: Hsm): Operations<Names> {
       if (session.objects.delete(handle)) return { receipt: new Uint8Array() };
       const entry = audit.write('DELETE_KEY', { user, key: handle, details: { lineage: key.lineage } });
       // The device goes first, so that no receipt is signed for a key that it still has.
-      if (key.material.type === 'device') await device.destroy(key.material);
+      if (key.material.type === 'device') await device.destroy(session, key.material);
       const away = await hsm.commit(() => {
         for (const sharee of keys.sharees(handle)) vault.remove('share', `${handle}/${sharee}`);
         vault.remove('key', handle);

@@ -18,6 +18,7 @@ import type { HsmObject } from '../objects/object.ts';
 import { requireFunction } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { MAX_AAD, MAX_CIPHERTEXT, MAX_PLAINTEXT, type ReplyOf } from '../protocol/messages.ts';
+import { copyOf } from '../scheduler.ts';
 import type { Session } from '../users/sessions.ts';
 import type { Hsm, Operations } from './operation.ts';
 
@@ -37,8 +38,7 @@ const NOTHING = Buffer.alloc(0);
 
 /**
  * Returns the cryptographic handlers. With keys in software they are synchronous, because ciphertext buffers
- * are reused between calls. With keys in a device they MUST copy the bytes of a request that they need after
- * their first step.
+ * are reused between calls. With keys in a device they wait for their turn, with a copy of the request.
  */
 export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
   const { uses } = hsm;
@@ -56,7 +56,6 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
       throw new HsmError('refused', `the length must be 1 to 1,024 bytes, but is ${length}`);
     return device.name === undefined ? randomBytesOf(length) : device.random(length);
   };
-  const kept = (data: Uint8Array): Uint8Array => (device.name === undefined ? data : Buffer.from(data));
   const dataKey = (handle: string, session: Session, use: 'ENCRYPT' | 'DECRYPT') => {
     const key = keys.forUse(handle, session, 'data');
     requireFunction(key, use, CKM.AES_GCM);
@@ -67,7 +66,20 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
     return material;
   };
 
-  return {
+  const inTurn =
+    <Request, Reply>(handler: (request: Request, session: Session) => MaybePromise<Reply>) =>
+    (request: Request, session: Session): MaybePromise<Reply> => {
+      if (device.name === undefined) return handler(request, session);
+      const copies: Uint8Array[] = [];
+      const copy = copyOf(request, copies) as Request;
+      return device
+        .inTurn(session, () => handler(copy, session))
+        .finally(() => {
+          for (const bytes of copies) bytes.fill(0);
+        });
+    };
+
+  const handlers: Operations<Names> = {
     encrypt({ handle, plaintext, aad }, session) {
       const material = dataKey(handle, session, 'ENCRYPT');
       requireSizes(plaintext, aad);
@@ -117,9 +129,8 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
     kmsGenerateDataKey({ handle, length, aad, withPlaintext }, session) {
       const key = keys.forUse(handle, session, 'kms');
       requireSizes(NOTHING, aad);
-      const context = kept(aad);
       return andThen(random(length), (plaintext) =>
-        andThen(seal(key, plaintext, context), (sealed) => {
+        andThen(seal(key, plaintext, aad), (sealed) => {
           if (!withPlaintext) plaintext.fill(0);
           return { plaintext: withPlaintext ? plaintext : NOTHING, sealed, uses: uses.count(handle) };
         }),
@@ -131,9 +142,8 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
       const destination = keys.forUse(destinationHandle, session, 'kms');
       requireSizes(sealed, aad, MAX_CIPHERTEXT);
       requireSizes(NOTHING, destinationAad);
-      const context = kept(destinationAad);
       return andThen(open(source, sealed, aad), (plaintext) => {
-        const sealing = seal(destination, plaintext, context);
+        const sealing = seal(destination, plaintext, destinationAad);
         plaintext.fill(0);
         return andThen(sealing, (resealed) => ({
           sealed: resealed,
@@ -142,6 +152,16 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
         }));
       });
     },
+  };
+
+  return {
+    encrypt: inTurn(handlers.encrypt),
+    decrypt: inTurn(handlers.decrypt),
+    random: inTurn(handlers.random),
+    kmsEncrypt: inTurn(handlers.kmsEncrypt),
+    kmsDecrypt: inTurn(handlers.kmsDecrypt),
+    kmsGenerateDataKey: inTurn(handlers.kmsGenerateDataKey),
+    kmsReEncrypt: inTurn(handlers.kmsReEncrypt),
   };
 }
 

@@ -2,10 +2,20 @@
  * The requests of an HSM to the broker, the process that has loaded the PKCS #11 module of its device
  * (link.ts). Keys are named by their labels in the token. Every failure of the device is the error `device`.
  */
-import { bytes, flag, list, struct, text, u32 } from '../../../base/wire/codec.ts';
+import { bytes, flag, list, struct, text, u8, u32 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
+import type { Construction } from '../../pkcs11/construction.ts';
 
-const key = { label: text } as const;
+/**
+ * A device that has begun a call, and has not finished it after this time, is broken. With the wait for a
+ * turn, this is shorter than the deadline of key stores, so that they get the reason.
+ */
+export const CALL_MS = 7_000;
+/** A message has the index. */
+export const constructions: readonly Construction[] = ['xaes-256-gcm', 'aes-gcm'];
+
+const named = { label: text } as const;
+const key = { ...named, construction: u8 } as const;
 
 export const toBroker = {
   /** The token's description, and the mechanisms that it lacks. Only this message needs no login. */
@@ -19,11 +29,11 @@ export const toBroker = {
    * `wrong-credential` without reaching the token, unless a person has just entered it again (`isEntered`).
    */
   login: define(2, struct({ pin: text, isEntered: flag }), empty),
-  /** Generates an AES-256 key that is never extractable, and checks that it works. */
-  generateKey: define(3, struct(key), empty),
+  /** Generates a key for XAES-256-GCM that is never extractable, and checks that it is found again. */
+  generateKey: define(3, struct(named), empty),
   /** Succeeds if the token is present and does not have the key. */
-  destroyKey: define(4, struct(key), empty),
-  /** `sealed`: IV, ciphertext and tag. Neither input may be empty. */
+  destroyKey: define(4, struct(named), empty),
+  /** `sealed`: nonce, ciphertext and tag. With AES-GCM, neither input may be empty. */
   encrypt: define(5, struct({ ...key, plaintext: bytes, aad: bytes }), struct({ sealed: bytes })),
   /** Fails as `invalid-ciphertext` if the message does not authenticate. */
   decrypt: define(6, struct({ ...key, sealed: bytes, aad: bytes }), struct({ plaintext: bytes })),
@@ -31,4 +41,10 @@ export const toBroker = {
   random: define(7, struct({ length: u32 }), struct({ plaintext: bytes })),
   /** Fails unless the token is present and the session works. */
   probe: define(8, empty, empty),
+  /** Runs the acceptance test of pkcs11/check.ts. */
+  check: define(
+    9,
+    struct({ sealLabel: text, measureMs: u32 }),
+    struct({ sealProblem: text, keyStoreProblem: text, generationMs: u32, callMicroseconds: u32 }),
+  ),
 } as const;

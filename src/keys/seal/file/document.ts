@@ -4,6 +4,7 @@ import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
+import type { Construction } from '../../pkcs11/construction.ts';
 
 /** Binary members are base64, and times are milliseconds since the epoch. */
 interface Wrapped {
@@ -21,6 +22,8 @@ export interface ProgramSlot extends Wrapped {
   readonly kind: 'command' | 'pkcs11';
   /** In a pkcs11 slot, the slot's key as the device wrapped it. */
   readonly deviceWrapped?: string;
+  /** How the device wrapped it. The slots of 0.4.0 do not say, and used `aes-gcm`. */
+  readonly construction?: Construction;
   /** Whether the program prints the same key for every salt, so that a rotation cannot replace it. */
   readonly isFixed: boolean;
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */

@@ -13,6 +13,7 @@ import { isSafe, isYes, type Level } from '../../../custody/levels.ts';
 import { prices } from '../../../custody/prices.ts';
 import { isUndeclared } from '../../../custody/set-up-words.ts';
 import { Collector } from '../collect/collector.ts';
+import { HARDWARE_ASSUMPTION } from '../collect/device.ts';
 import { EXPORT_HOURS } from '../model/cost.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
@@ -32,6 +33,8 @@ const SUPPOSED = [
 ];
 
 const WITH_KEY_HOST = [`The answers assume that ${KEY_HOST_IS_SAFE}`, PROTECTS_ONLY_KEYS];
+
+const WITH_HARDWARE = `The answers about hardware assume that ${HARDWARE_ASSUMPTION}.`;
 
 export const toApiRating = ({ level, answer, how }: Rating): ApiRating => ({
   Level: level,
@@ -80,7 +83,11 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
       };
     }),
     Conclusion: conclusionOf(columns, audience),
-    Supposed: collector.machine.seal.isOnKeyHost ? [...SUPPOSED, ...WITH_KEY_HOST] : SUPPOSED,
+    Supposed: [
+      ...SUPPOSED,
+      ...(audience.hasKeyHost ? WITH_KEY_HOST : []),
+      ...(audience.hardware === undefined ? [] : [WITH_HARDWARE]),
+    ],
     Warnings: collector.warnings,
   };
 }

@@ -7,6 +7,7 @@
 import type { Facts } from '../../../custody/facts.ts';
 import type { Cuts } from '../collect/access-path.ts';
 import type { Collected, Collector, FactsOfCopies } from '../collect/collector.ts';
+import { findHardware } from '../collect/device.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import type { Evidence } from '../rate/ladder.ts';
@@ -36,8 +37,9 @@ export async function collectEvidence(
   cuts?: Cuts,
 ): Promise<CollectedEvidence> {
   const collectAs = (subject: FoundSubject, stores?: 'connected' | 'disconnected') => {
-    const hsms = supposeHsms(sources.hsm, sources.now, stores);
     const { machine, people } = shared.custodianContext;
+    const hardwareOf = (account: string) => findHardware(sources, account, machine);
+    const hsms = supposeHsms(sources.hsm, sources.now, hardwareOf, stores);
     const server = subject.supposed?.hasKeyHost
       ? shared.withMachine(supposeKeyHost(machine, people))
       : shared;

@@ -9,6 +9,7 @@ import type { Judged } from '../../../custody/judge.ts';
 import {
   BEFORE_KEY_HOST,
   credentialName,
+  DEVICE_ROLE,
   KEY_HOST,
   KEY_HOST_KEY,
   SECRETS_COPY,
@@ -116,6 +117,7 @@ function processWords(judged: Judged, process: string, step: Step): string {
   const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
   if (role === 'network') return 'the network, where calls are not encrypted';
   if (role === KEY_HOST) return 'the key host';
+  if (role === DEVICE_ROLE) return placeWords(process);
   const isServer = all.some((each) => each.role === 'front' && each.host === host);
   const [server, other] = isYours(judged, host) ? ['your server', 'your own machine'] : ['this server', host];
   const machine = isServer ? server : (other ?? server);

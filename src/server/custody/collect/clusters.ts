@@ -230,6 +230,11 @@ export class Clusters implements HsmFacts {
     return all.find(({ id }) => id === clusterId)?.account;
   }
 
+  async localDevices(account: string) {
+    const own = await valuesOf(this.#parts.rows, clusterTable, `${account}/`);
+    return own.flatMap(({ device, elsewhere }) => (elsewhere === undefined ? (device ?? []) : []));
+  }
+
   async hours({ account, region }: AccountRegion) {
     const own = await valuesOf(this.#parts.rows, clusterTable, `${account}/${region}/`);
     const hsms = own.flatMap((cluster) => cluster.hsms);

@@ -198,6 +198,8 @@ export interface HsmMaterialName extends AccountRegion {
   readonly clusterId: string;
   /** The custom key store that uses it. */
   readonly storeId: string | undefined;
+  /** Set for a supposed material that is generated in the account's hardware, if it has any. */
+  readonly prefersHardware?: true;
   /** When it was generated, in milliseconds since the epoch. Undefined if unknown. */
   readonly made: number | undefined;
   /**
@@ -212,6 +214,8 @@ export type UnreachableClusters = ReadonlyMap<string, readonly string[]>;
 export interface HsmFacts {
   /** Returns the names by which declarations can refer to HSMs, clusters, key stores and their machines. */
   names(): Promise<Names>;
+  /** Returns the devices on the server's machine that clusters of the account use. */
+  localDevices(account: string): Promise<readonly string[]>;
   /**
    * Queries the HSMs and records their exports. Returns the clusters that could not be queried, and so may
    * have unrecorded exports. If `again` is set, as for later pages of a report, the previous result is
@@ -241,6 +245,7 @@ export interface HsmHours {
 /** The facts of a server without HSMs. */
 export const noHsms: HsmFacts = {
   names: async () => ({ hosts: [], users: [], processes: [], places: [], secrets: [] }),
+  localDevices: async () => [],
   askExports: async () => new Map(),
   clustersWithMaterial: async () => undefined,
   ownerOf: async () => undefined,

@@ -16,7 +16,6 @@ import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../cust
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../custody/facts.ts';
 import {
   administratorName,
-  deviceName,
   devicePinName,
   FRONT,
   hsmBackupName,
@@ -33,6 +32,7 @@ import {
   storageKeyName,
   unlockName,
 } from '../../../custody/names.ts';
+import { deviceFacts, isInHardware } from './device.ts';
 import { type AccessPeriod, accessPeriodsAt, exposures } from './exposures.ts';
 import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';
@@ -121,8 +121,8 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupFacts(context, holding, backup)),
     ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context.callers, holding.material, sharing)),
-    ...deviceFacts(context, holding),
-    ...openedFacts(context, holding),
+    ...factsOfDevice(context, holding),
+    ...(isHardware(context, holding) ? [] : openedFacts(context, holding)),
     ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
   ];
 }
@@ -130,40 +130,18 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
 const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMaterial): HsmUsers =>
   hsmUsers(people, tenant, cluster, key.name === undefined || cluster.extractable);
 
-/**
- * The server cannot distinguish a software token from a hardware device. So it treats every device as files
- * on the machine of the HSMs, encrypted under the PIN. The PIN counts as guessable unless it is declared
- * strong. A party with the PIN needs neither the HSMs nor their users.
- */
-function deviceFacts(context: HsmContext, { cluster, material }: ClusterWithMaterial): readonly Fact[] {
-  if (cluster.device === undefined || cluster.device.isErased) return [];
-  const { people, machine, tenant } = context;
-  const place = deviceName(cluster.device.name);
-  const secret = devicePinName(cluster.device.name);
-  const host = hostOf(context, cluster.device.host);
-  const isHere = host === machine.host;
-  const administrators = [tenant, ...people.of('hsm-administrator')];
-  return [
-    ...withBasis(
-      assumed('the device may be software, with its files on the machine of the HSMs'),
-      { fact: 'place', place, kind: 'hsm', host },
-      { fact: 'stored', secret: material.id, place, under: secret },
-      { fact: 'passphrase', secret },
-    ),
-    ...readerFacts(context, place, isHere, administrators),
-    ...withBasis(
-      assumed('whoever set up the device or entered its PIN still knows it'),
-      ...[...administrators, ...partiesAtDevice(context, host)].map(
-        (party): FactWithoutBasis => ({ fact: 'keeper', party, secret }),
-      ),
-    ),
-  ];
-}
+const isHardware = ({ people }: HsmContext, { cluster }: ClusterWithMaterial): boolean =>
+  isInHardware(people.each('hardware'), cluster);
 
-/** The parties that ever had access to the machine, and so to the PIN in the memory of its HSMs. */
-const partiesAtDevice = (context: HsmContext, host: string): readonly string[] => [
-  ...new Set(accessPeriodsAt([host], context).flatMap(({ partiesWithAccess }) => partiesWithAccess)),
-];
+function factsOfDevice(
+  context: HsmContext,
+  { cluster, key, material }: ClusterWithMaterial,
+): readonly Fact[] {
+  const { device } = cluster;
+  if (device === undefined) return [];
+  const host = hostOf(context, device.host);
+  return deviceFacts(context, { device, host, key: key.nameInFacts, material: material.id });
+}
 
 /** Facts about the parties who had access to the machine while the material was open there. */
 function openedFacts(
@@ -236,11 +214,16 @@ function sealOf(
   };
 }
 
+/** Returns the secret that the cluster's HSMs store: the material, or the PIN of the device that has it. */
+const storedSecret = ({ cluster, material }: ClusterWithMaterial): string =>
+  cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
+
 const encryptedCopyFacts = (
   place: string,
-  { cluster, material }: ClusterWithMaterial,
+  holding: ClusterWithMaterial,
   seal: string | undefined,
 ): readonly FactWithoutBasis[] => {
+  const { cluster } = holding;
   const storageKey = storageKeyName(cluster.id);
   const stored = (secret: string, under: string): FactWithoutBasis => ({
     fact: 'stored',
@@ -251,7 +234,7 @@ const encryptedCopyFacts = (
   return [
     stored(storageKey, unlockName(cluster.id)),
     ...(seal === undefined ? [] : [stored(storageKey, seal)]),
-    stored(cluster.device === undefined ? material.id : devicePinName(cluster.device.name), storageKey),
+    stored(storedSecret(holding), storageKey),
   ];
 };
 
@@ -295,7 +278,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
     ...withBasis(
       by,
       { fact: 'mem', process, secret: storageKeyName(cluster.id) },
-      { fact: 'mem', process, secret: material.id },
+      { fact: 'mem', process, secret: isHardware(context, holding) ? storedSecret(holding) : material.id },
       { fact: 'live', process, key: key.nameInFacts },
       { fact: 'passes', process, key: key.nameInFacts },
       ...[...context.people.serversUser, ...users.parties, ...remoteThieves].map(
@@ -342,14 +325,15 @@ function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: 
  */
 function recoveryKeyFacts(
   context: HsmContext,
-  { cluster, material }: ClusterWithMaterial,
+  holding: ClusterWithMaterial,
   image: string,
   host: string,
   seal: string | undefined,
 ): readonly Fact[] {
+  const { cluster } = holding;
   const place = `recovery-key-file:${host}`;
   const secret = recoveryKeyName(cluster.id, host);
-  const protectedSecret = cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
+  const protectedSecret = storedSecret(holding);
   return [
     ...withBasis(recorded('store'), { fact: 'stored', secret: protectedSecret, place: image, under: secret }),
     ...withBasis(

@@ -10,6 +10,7 @@ import { SEAL_SERVICE } from '../../../custody/names.ts';
 import type { RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { uncountedQuorumNotes } from '../ask/quorum-advice.ts';
 import type { Collected, Collector } from '../collect/collector.ts';
+import { HARDWARE_ASSUMPTION, isInHardware } from '../collect/device.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf } from '../collect/hsm.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
@@ -31,6 +32,9 @@ const STAYS_VALID =
 const isForSigning = ({ record }: KeyHistory): boolean =>
   record?.usage === 'SIGN_VERIFY' || record?.usage === 'GENERATE_VERIFY_MAC';
 
+const hasHardware = ({ holdings, facts }: Collected): boolean =>
+  holdings.some(({ cluster }) => isInHardware(facts.facts, cluster));
+
 /**
  * Returns the caveats of an answer at this level. A way to encrypt has no data yet, so it gets none about
  * orders. A quorum decides between the two levels of "Yes", so those have its caveats too.
@@ -44,6 +48,7 @@ export const caveatsOf = (
   ...(level === 'for-now' && keys.some(isForSigning) ? [STAYS_VALID] : []),
   ...(level === 'for-ever' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
   ...(level === 'for-now' ? quorumLimits(collected) : []),
+  ...(level === 'for-now' && hasHardware(collected) ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
   ...(isSafe(level)
     ? [
         ...(wayNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
@@ -95,7 +100,10 @@ function subjectCaveats(collected: Collected): readonly string[] {
     'no key left the HSMs that cannot be asked now': clusters.some(
       ({ id, extractable }) => extractable && (unreachable.get(id) ?? []).length > 0,
     ),
-    'no key was copied with the device’s own tools': clusters.some(({ device }) => device !== undefined),
+    'no key was copied with the device’s own tools': clusters.some(
+      (cluster) => cluster.device !== undefined && !isInHardware(facts.facts, cluster),
+    ),
+    [HARDWARE_ASSUMPTION]: hasHardware(collected),
     'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
     'the seal’s other machine refuses a thief': facts.facts.some(
       (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,

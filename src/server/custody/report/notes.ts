@@ -24,6 +24,7 @@ import {
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
+import { isInHardware } from '../collect/device.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf, mayHaveUnknownExports } from '../collect/hsm.ts';
@@ -143,15 +144,22 @@ function externalStoreNotes({ externalStore: store, record, isSupposed }: KeyHis
   ];
 }
 
-const deviceNotes = ({ holdings }: Collected): readonly string[] =>
-  [
-    ...new Set(
-      holdings.flatMap(({ cluster }) => (cluster.device?.isErased === false ? cluster.device.name : [])),
+const deviceNotes = ({ holdings, facts }: Collected): readonly string[] => [
+  ...new Set(
+    holdings.flatMap(({ cluster }) =>
+      cluster.device?.isErased === false
+        ? deviceNote(cluster.device.name, isInHardware(facts.facts, cluster))
+        : [],
     ),
-  ].map(
-    (name) =>
-      `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`,
-  );
+  ),
+];
+
+function deviceNote(name: string, isHardware: boolean): string {
+  const credit = isHardware
+    ? 'It is declared to be hardware, so only the holders of its backups, and a thief who gets the device and its PIN, can take the key.'
+    : `The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If it is hardware whose PIN cannot make a backup, declare who holds its backups: ${declareCommand('--hardware', `${name}=NAMES`)}.`;
+  return `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. ${credit} If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`;
+}
 
 const sharingNotes = ({ holdings }: Collected): readonly string[] => [
   ...new Set(holdings.flatMap(({ cluster }) => cluster.sharing ?? []).map(sharingNote)),

@@ -1,6 +1,7 @@
 /** Facts of a stopped server, derived from those of the running one. */
 import { assumed } from '../../../custody/basis.ts';
 import type { Fact, Facts } from '../../../custody/facts.ts';
+import { DEVICE_ROLE } from '../../../custody/names.ts';
 
 const supposed = assumed('the report was requested for a stopped server');
 
@@ -18,7 +19,9 @@ export const factsWhileStopped = ({ at, facts }: Facts, host: string): Facts => 
 function whenOff(fact: Fact, host: string): readonly Fact[] {
   // Approvals need a running front.
   if (fact.fact === 'approve') return [];
-  if (fact.fact === 'proc' && fact.host === host) return [{ ...fact, state: 'stop', basis: supposed }];
+  // A device works without the server.
+  if (fact.fact === 'proc' && fact.host === host && fact.role !== DEVICE_ROLE)
+    return [{ ...fact, state: 'stop', basis: supposed }];
   // Nobody breaks into a machine that is off. Whoever takes it is the thief.
   if ('party' in fact && fact.party === INTRUDER) return [];
   return [fact];

@@ -11,6 +11,7 @@
 import type { SetUp, WayId } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { hasProvider, isOnYourMachine, isUndeclared } from '../../../custody/set-up-words.ts';
+import { findHardware } from '../collect/device.ts';
 import type { Machine } from '../collect/sources.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import { declaredSetUp } from './api-set-up.ts';
@@ -25,13 +26,16 @@ export interface Audience {
   readonly isReachable: boolean;
   /** Whether the server has a key host. The answers about a server of your own then suppose one too. */
   readonly hasKeyHost: boolean;
+  /** The reader's device on the server that is declared to be hardware. A new key store there uses it. */
+  readonly hardware?: string | undefined;
 }
 
 export async function audienceOf(
   sources: ReporterParts,
   account: AccountId,
-  { endpoint, listensBeyondHost, seal }: Machine,
+  machine: Machine,
 ): Promise<Audience> {
+  const { endpoint, listensBeyondHost, seal } = machine;
   const setUp = await declaredSetUp(sources, account);
   return {
     account,
@@ -39,6 +43,7 @@ export async function audienceOf(
     needsOperator: sources.viewer !== undefined && setUp.RunBy === 'provider',
     isReachable: listensBeyondHost && endpoint.startsWith('https:'),
     hasKeyHost: seal.isOnKeyHost === true,
+    hardware: (await findHardware(sources, account, machine))?.name,
   };
 }
 
@@ -83,6 +88,15 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
         'Run an HSM for a few hours, and import its key: docs/use/hsm-to-kms.md.',
       );
     case 'key-store':
+      if (audience.hardware !== undefined)
+        return {
+          name: 'Hardware on this server',
+          about: `A key store in the device ${audience.hardware}`,
+          steps: [
+            `lockholm key-store create NEW_STORE --device ${audience.hardware}`,
+            'lockholm key create NEW_KEY --key-store NEW_STORE',
+          ],
+        };
       return words(
         'A key store in software',
         'lockholm key-store create NEW_STORE',

@@ -8,7 +8,7 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { MaterialHistory } from '../collect/key-history.ts';
 import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from '../model/cost.ts';
-import { exportToKms, NEW_KEY, newClusters, newMaterial } from './what-if.ts';
+import { exportToKms, NEW_KEY, newClusters, newMaterial, preferHardware } from './what-if.ts';
 
 /** The words and steps of a way depend on the set-up, and are in way-words.ts. */
 export interface Way {
@@ -36,7 +36,7 @@ export const ways: Readonly<Record<WayId, Way>> = {
   },
   'key-store': {
     usd: KEY + hsmMonth({ total: 0, present: HSMS_OF_A_STORE }),
-    material: (account, now) => newMaterial(account, now, newClusters.onServer),
+    material: (account, now) => preferHardware(newMaterial(account, now, newClusters.onServer)),
   },
   'own-hsms': ownHsms,
   'own-hsms-disconnected': { ...ownHsms, supposed: { isDisconnected: true } },

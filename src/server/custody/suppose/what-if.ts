@@ -26,15 +26,20 @@ export const NEW_MATERIAL = hsmKeyName('new');
 export const supposeHsms = (
   real: HsmFacts,
   now: () => number,
+  hardwareOf: (account: string) => Promise<HsmCluster['device']>,
   stores?: 'connected' | 'disconnected',
 ): HsmFacts => ({
   names: () => real.names(),
+  localDevices: (account) => real.localDevices(account),
   askExports: (again) => real.askExports(again),
   ownerOf: (id) => real.ownerOf(id),
   hours: (place) => real.hours(place),
   async clustersWithMaterial(material) {
     const id = Object.values(newClusters).find((each) => each === material.clusterId);
-    const clusters = id ? [newCluster(id, now())] : await real.clustersWithMaterial(material);
+    const device = material.prefersHardware && (await hardwareOf(material.account));
+    const clusters = id
+      ? [{ ...newCluster(id, now()), ...(device && { device }) }]
+      : await real.clustersWithMaterial(material);
     return stores === undefined ? clusters : clusters?.map(stores === 'connected' ? connect : disconnect);
   },
 });
@@ -135,6 +140,12 @@ export function newMaterial(account: AccountId, now: number, clusterId?: NewClus
   const inHsm = { ...place, lineage: undefined, made: now, erased: undefined };
   return { ...common, backend: 'hsm', storagePeriods: [], inHsm };
 }
+
+/** Returns the same material, generated in hardware if the account has a declared device on the server. */
+export const preferHardware = ({ inHsm, ...material }: MaterialHistory): MaterialHistory => ({
+  ...material,
+  ...(inHsm && { inHsm: { ...inHsm, prefersHardware: true } }),
+});
 
 const at = (time: number) => ({ time, entry: '' });
 

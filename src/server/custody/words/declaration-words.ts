@@ -45,6 +45,8 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   retention: (place, days) => `${place} keeps deleted rows for at most ${days} days`,
   strong: (secret) => `${secret} withstands guessing`,
   remote: (secret) => `${secret} needs another machine, which refuses a stolen one`,
+  hardware: (place, host, party) =>
+    `${place} on ${host} is hardware whose PIN cannot make a backup, and ${party} holds its backups`,
   tls: (process) => `calls to ${process} are encrypted`,
 };
 

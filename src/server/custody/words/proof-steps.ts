@@ -107,6 +107,8 @@ const things = new Map([
   ['hsm-approval', 'the approvals for an export from'],
   ['crypto-user', 'a user’s password of'],
   ['kmsuser', 'the password of key store'],
+  ['device', 'the device'],
+  ['device-pin', 'the PIN of the device'],
 ]);
 
 const wholeNames = new Map([

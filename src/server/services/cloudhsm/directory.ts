@@ -50,6 +50,7 @@ export interface ClusterEntry extends AccountRegion {
   /** The first certificate in PEM, its SHA-256, and that of its key. All clusters of a family share them. */
   readonly clusterCertificate: string | undefined;
   readonly clusterCertificateFingerprint: string | undefined;
+  readonly hasDevice?: boolean;
   readonly firstKey: string | undefined;
   /** The first cluster of the family. */
   readonly family: string;
@@ -103,6 +104,7 @@ export class ClusterDirectory {
       start,
       trustAnchor: initialized && certificationOf(initialized).trustAnchor,
       clusterCertificate: certificate,
+      hasDevice: cluster.device !== undefined,
       clusterCertificateFingerprint: certificate && certificateFingerprint(parseCertificate(certificate)),
       get firstKey() {
         return initialized && firstKeyOf(initialized);

@@ -35,6 +35,8 @@ export interface HsmCluster {
    */
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hsms: readonly HsmMember[];
+  /** Whether its keys are in a device, which may be slow. */
+  readonly hasDevice?: boolean;
   /**
    * The ids of HSMs that were deleted while their machine could not be reached. They still have their keys.
    */

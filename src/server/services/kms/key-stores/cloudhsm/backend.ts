@@ -13,7 +13,7 @@ import type { Connections } from './connections.ts';
 import { createHsmKey } from './create-key.ts';
 import type { Credentials } from './credentials.ts';
 import { eraseKey } from './erase-key.ts';
-import { keyUseError } from './failures.ts';
+import { keyUseError, storeBusy } from './failures.ts';
 import type { Login } from './login.ts';
 import type { StoreParts } from './stores.ts';
 
@@ -66,6 +66,7 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
         return Buffer.from(reply.value);
       } catch (error) {
         if (!(error instanceof HsmError)) throw error;
+        if (error.code === 'busy') throw storeBusy(error);
         throw storeInvalidState(`Custom key store ${store.id} cannot be used: ${error.message}.`);
       }
     },

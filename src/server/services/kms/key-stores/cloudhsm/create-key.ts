@@ -13,6 +13,7 @@ import { type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
 import { tooFewHsms } from '../../rules/key-stores.ts';
 import type { Connections } from './connections.ts';
 import { deleteLeftovers } from './erase-key.ts';
+import { storeBusy } from './failures.ts';
 import type { Login } from './login.ts';
 
 type HsmKey = ReplyOf<'generateKey'>['key'];
@@ -46,6 +47,7 @@ export async function createHsmKey(
   } catch (error) {
     if (!(error instanceof HsmError)) throw error;
     if (error.code === 'members-down') throw tooFewHsms(store.clusterId);
+    if (error.code === 'busy') throw storeBusy(error);
     throw storeInvalidState(`Custom key store ${store.id} cannot create a key: ${error.message}.`);
   }
 }

@@ -5,7 +5,7 @@
 
 import type { ConnectionErrorCodeType } from '../../../../../base/aws/shapes/kms.ts';
 import { HsmError, type HsmErrorCode } from '../../../../../keys/hsm/protocol/errors.ts';
-import { invalidCiphertext, invalidState, keyUnavailable } from '../../errors.ts';
+import { invalidCiphertext, invalidState, keyUnavailable, throttled } from '../../errors.ts';
 
 export interface ConnectionFailure {
   readonly code: ConnectionErrorCodeType;
@@ -67,6 +67,10 @@ export class NotConnected extends HsmError {
   }
 }
 
+/** Returns the error that SDKs retry. */
+export const storeBusy = ({ message }: HsmError) =>
+  throttled(`The custom key store cannot take more calls now: ${message}. Try again.`);
+
 /**
  * Converts an HSM error to the KMS error for the caller. The message includes the cause, because for keys in
  * custom key stores this is "a general failure with many possible causes" (KMS API reference,
@@ -77,5 +81,6 @@ export function keyUseError(error: unknown, keyArn: string): unknown {
   if (error.code === 'invalid-ciphertext') return invalidCiphertext();
   if (error instanceof NotConnected) return keyUnavailable(keyArn);
   if (error.code === 'refused') return error;
+  if (error.code === 'busy') return storeBusy(error);
   return invalidState(`${keyArn} cannot be used, because of its custom key store: ${error.message}.`);
 }

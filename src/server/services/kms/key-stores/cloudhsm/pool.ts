@@ -1,8 +1,12 @@
 /**
  * The connections of a key store to the HSMs of its cluster. A call goes to the HSM with the fewest pending
  * calls. If that HSM exits, locks or hangs meanwhile, the call is retried on another.
+ *
+ * HSMs do not know which account a call is for. So if the keys are in a device, accounts take turns here.
  */
 import { setTimeout as wait } from 'node:timers/promises';
+import { AdaptiveQueue } from '../../../../../base/scheduling/adaptive-queue.ts';
+import { currentParty } from '../../../../../base/scheduling/party.ts';
 import { repeat } from '../../../../../base/scheduling/repeat.ts';
 import { openStoreCommand } from '../../../../../keys/hsm/client/address.ts';
 import { HsmError, type HsmErrorCode } from '../../../../../keys/hsm/protocol/errors.ts';
@@ -47,6 +51,7 @@ export class StorePool {
   readonly #parts: PoolParts;
   readonly #members = new Map<string, Member>();
   readonly #stopRefreshing: () => void;
+  #deviceQueue: AdaptiveQueue | undefined;
   #open: readonly Login[] = [];
   #changed = Promise.withResolvers<void>();
   #hasLockedHsm = false;
@@ -86,9 +91,11 @@ export class StorePool {
     for (let tries = 1; ; tries++) {
       const login = this.#choose(tried) ?? (await this.#wait(end));
       try {
-        return await work(login);
+        return await (this.#deviceQueue?.run(currentParty(), () => work(login)) ?? work(login));
       } catch (error) {
         if (!(error instanceof HsmError && temporary.includes(error.code))) throw error;
+        // All HSMs share the device.
+        if (error.code === 'busy' && this.#deviceQueue !== undefined) throw error;
         // An HSM that answers `busy` is healthy.
         if (error.code !== 'busy') this.#drop(login);
         if (this.#closed) throw this.#failure();
@@ -157,7 +164,10 @@ export class StorePool {
     this.#refreshing = true;
     try {
       const { store, clusters } = this.#parts;
-      this.#syncMembers((await clusters.find(store, store.clusterId))?.hsms ?? []);
+      const cluster = await clusters.find(store, store.clusterId);
+      if (cluster?.hasDevice)
+        this.#deviceQueue ??= new AdaptiveQueue(() => new HsmError('busy', 'its device is busy'));
+      this.#syncMembers(cluster?.hsms ?? []);
     } catch (error) {
       this.#parts.warn('the HSMs of a key store were not found', { store: this.#parts.store.id, error });
     } finally {

@@ -1,0 +1,96 @@
+/** The acceptance test of a token. `hsm device check` reports it, and a new slot of the seal must pass it. */
+import { randomUUID } from 'node:crypto';
+import type { Cipher } from './construction.ts';
+import { Pkcs11Error } from './errors.ts';
+import { CANNOT_GENERATE, type TokenSession } from './session.ts';
+
+export interface TokenCheck {
+  /** Why the token cannot serve a seal. It is empty if it can. */
+  readonly sealProblem: string;
+  /** Why it cannot serve a key store. It is empty if it can. */
+  readonly keyStoreProblem: string;
+  /** The time to generate a key and find it again, or 0 if the token cannot. */
+  readonly generationMs: number;
+  /** The mean time of one encryption, or 0 if it was not measured. */
+  readonly callMicroseconds: number;
+}
+
+export interface CheckOptions {
+  /** The label of the seal's key. The check uses that key only if the token cannot generate one. */
+  readonly sealLabel: string;
+  /** How long to measure encryptions. */
+  readonly measureMs: number;
+}
+
+/** The most that `GenerateRandom` and `GenerateDataKey` ask for. */
+const MAX_RANDOM = 1024;
+const SLOT_KEY_SIZE = 32;
+const DATA_KEY = Buffer.alloc(32);
+
+/**
+ * Generates a temporary key, finds it again after a restart of the module, uses it and destroys it. Throws
+ * Pkcs11Error if the token refuses the PIN meanwhile, or if the key may remain.
+ */
+export function checkToken(session: TokenSession, { sealLabel, measureMs }: CheckOptions): TokenCheck {
+  const label = `lockholm-check-${randomUUID().slice(0, 8)}`;
+  let callMicroseconds = 0;
+  const tryAll = (cipher: Cipher): void => {
+    session.random(SLOT_KEY_SIZE);
+    callMicroseconds = measure(cipher, measureMs);
+  };
+  const began = performance.now();
+  const generation = problemOf(() => {
+    // The broker does the same before it generates a key, so this counts toward the time.
+    session.restart();
+    session.generateKey(label);
+  });
+  if (generation === '') {
+    const generationMs = Math.ceil(performance.now() - began);
+    const use = problemOf(() => tryAll(session.tryKey(label)));
+    const random = problemOf(() => session.random(MAX_RANDOM));
+    destroy(session, label);
+    const sealKey = problemOf(() => session.hasKey(sealLabel));
+    return { sealProblem: use || sealKey, keyStoreProblem: use || random, generationMs, callMicroseconds };
+  }
+  const sealProblem = problemOf(() => {
+    if (!session.hasKey(sealLabel)) throw new Pkcs11Error('key', withoutKey(generation, sealLabel));
+    if (!session.isEarlierKey(sealLabel)) tryAll(session.tryKey(sealLabel));
+  });
+  return { sealProblem, keyStoreProblem: generation, generationMs: 0, callMicroseconds };
+}
+
+const withoutKey = (problem: string, label: string): string =>
+  problem === CANNOT_GENERATE
+    ? `the token cannot generate AES keys: create an AES-256 key with the label ${label}, with the tools of its maker`
+    : problem;
+
+/** Returns the message of the token's failure, or an empty one. A refused PIN ends the whole check. */
+function problemOf(work: () => unknown): string {
+  try {
+    work();
+    return '';
+  } catch (error) {
+    if (!(error instanceof Pkcs11Error) || error.code === 'wrong-pin') throw error;
+    return error.message;
+  }
+}
+
+function destroy(session: TokenSession, label: string): void {
+  const problem = problemOf(() => {
+    session.destroyKey(label);
+    if (session.hasKey(label)) throw new Pkcs11Error('failed', 'it is still there');
+  });
+  if (problem !== '')
+    throw new Pkcs11Error(
+      'failed',
+      `the temporary key ${label} was not destroyed (${problem}): delete it with the tools of its maker`,
+    );
+}
+
+function measure(cipher: Cipher, durationMs: number): number {
+  const began = performance.now();
+  let calls = 0;
+  for (; calls === 0 || performance.now() - began < durationMs; calls += 1)
+    cipher.encrypt(DATA_KEY, DATA_KEY);
+  return Math.ceil((1000 * (performance.now() - began)) / calls);
+}

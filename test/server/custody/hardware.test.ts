@@ -1,0 +1,105 @@
+/** The answers credit a device only if it is declared to be hardware, and on the machine that is named. */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { compareEncryption } from '../../../src/server/custody/ask/compare.ts';
+import { Clusters } from '../../../src/server/custody/collect/clusters.ts';
+import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/device.ts';
+import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import { Reporter } from '../../../src/server/custody/report/reporter.ts';
+import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import { declare, HOST, hsmKey, machine, sourcesOf } from './collected.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+
+const place = { account: ACCOUNT, region: REGION };
+await overwriteRow(kms.rows, 'hsm-cluster', `${ACCOUNT}/${REGION}/cluster-1`, {
+  ...place,
+  id: 'cluster-1',
+  family: 'cluster-1',
+  state: 'ACTIVE',
+  start: 'attended',
+  created: 0,
+  device: 'safe',
+  tags: [],
+  hsms: [{ id: 'hsm-1', state: 'ACTIVE', created: 0 }],
+});
+const key = await hsmKey(kms);
+const hsm = new Clusters({
+  rows: kms.rows,
+  now: () => kms.clock.now(),
+  otherMachine: 'other',
+  isOtherHere: () => false,
+  stateOf: () => 'active',
+  isUnattended: () => false,
+  recordExports: async () => true,
+  machine: async () => machine,
+  copied: async () => new Set(),
+  serverBackups: async () => [],
+});
+
+const person = (party: string) => declare('party', { party, kind: 'keeper', owner: party });
+const setUp = [
+  declare('party', { party: 'cloud', kind: 'host-provider', owner: 'cloud' }),
+  declare('provider', { party: 'cloud', host: 'this' }),
+  person('Ann'),
+  person('Ben'),
+];
+const hardware = (party: string, host = 'this') => declare('hardware', { place: 'device:safe', host, party });
+
+/** The last list of declarations is in force. */
+function sourcesAfter(...history: readonly (readonly Declared[])[]) {
+  const all = history.map((more, from) => ({
+    from,
+    event: '',
+    facts: [...setUp, ...more],
+    host: HOST,
+    user: machine.user,
+  }));
+  return sourcesOf(kms, {
+    hsm,
+    declared: all.at(-1)?.facts ?? [],
+    sources: { declarations: async () => all },
+  });
+}
+const ask = (who: string, ...history: readonly (readonly Declared[])[]) =>
+  new Reporter(sourcesAfter(...history)).ask(who, key);
+const levelOf = async (...question: Parameters<typeof ask>) => (await ask(...question)).level;
+
+test('root and the provider can use a key in declared hardware, and cannot take it', async () => {
+  for (const who of ['root', 'cloud']) {
+    assert.equal(await levelOf(who, []), 'for-ever');
+    assert.equal(await levelOf(who, [hardware('Ann', 'other')]), 'for-ever');
+    const { level, caveats } = await ask(who, [hardware('Ann')]);
+    assert.equal(level, 'for-now');
+    assert.ok(caveats.join().includes(HARDWARE_ASSUMPTION));
+  }
+});
+
+test('whoever holds or once held a backup of the device has the key', async () => {
+  assert.equal(await levelOf('Ann', [hardware('Ann')]), 'for-ever');
+  assert.equal(await levelOf('Ann', [hardware('Ben')]), 'no');
+  assert.equal(await levelOf('Ann', [hardware('Ann')], [hardware('Ben')]), 'for-ever');
+});
+
+test('a thief of the machine has the device, and needs only a PIN that can be guessed', async () => {
+  const strong = declare('strong', { secret: 'device-pin:safe' });
+  assert.equal(await levelOf('thief-of-disk', [hardware('Ann')]), 'for-ever');
+  assert.equal(await levelOf('thief-of-disk', [hardware('Ann'), strong]), 'only-through');
+});
+
+test('the comparison judges a key store on the server in that hardware, and states the assumption', async () => {
+  const compare = async (...more: Declared[]) => {
+    const { Parties, Ways, Supposed } = await compareEncryption({ ...sourcesAfter(more), viewer: ACCOUNT });
+    const column = Parties.findIndex(({ Actor }) => Actor === 'provider');
+    const levels = Ways.slice(3, 5).map(({ Ratings }) => Ratings[column]?.Level);
+    return [
+      ...levels,
+      Ways[4]?.Steps[0]?.includes('--device safe'),
+      Supposed.join().includes(HARDWARE_ASSUMPTION),
+    ];
+  };
+  assert.deepEqual(await compare(), ['for-ever', 'for-ever', false, false]);
+  assert.deepEqual(await compare(hardware('Ann')), ['for-ever', 'for-now', true, true]);
+});

@@ -1,0 +1,72 @@
+/*
+ * A PKCS#11 module that passes all calls to the one in REAL_MODULE, and has the faults for which the folder
+ * FAULTS has a file:
+ *
+ *   slow      each encryption, and each request for random bytes, takes 50 ms
+ *   full      no key can be generated
+ *   forgets   if the module is restarted after it has generated a key, its first search finds nothing
+ */
+#include <dlfcn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+typedef unsigned long word;
+typedef word (*function)(word, word, word, word, word);
+enum { INITIALIZE = 0, FIND_OBJECTS = 27, ENCRYPT = 30, GENERATE_KEY = 58, GENERATE_RANDOM = 64, COUNT = 68 };
+enum { CKR_GENERAL_ERROR = 0x5, CKR_DEVICE_MEMORY = 0x31 };
+
+static struct list { word version; function at[COUNT]; } *real, own;
+static int has_generated, is_forgetting;
+
+static int has(const char *fault) {
+  char path[4096];
+  snprintf(path, sizeof path, "%s/%s", getenv("FAULTS"), fault);
+  return access(path, F_OK) == 0;
+}
+
+#define WRAPPER(name) static word name(word a, word b, word c, word d, word e)
+#define PASS(index) real->at[index](a, b, c, d, e)
+
+WRAPPER(initialize) {
+  is_forgetting = has_generated && has("forgets");
+  has_generated = 0;
+  return PASS(INITIALIZE);
+}
+
+WRAPPER(find_objects) {
+  word result = PASS(FIND_OBJECTS);
+  if (is_forgetting) *(word *)d = 0;
+  is_forgetting = 0;
+  return result;
+}
+
+WRAPPER(encrypt_data) {
+  if (has("slow")) usleep(50000);
+  return PASS(ENCRYPT);
+}
+
+WRAPPER(generate_key) {
+  has_generated = 1;
+  return has("full") ? CKR_DEVICE_MEMORY : PASS(GENERATE_KEY);
+}
+
+WRAPPER(generate_random) {
+  if (has("slow")) usleep(50000);
+  return PASS(GENERATE_RANDOM);
+}
+
+word C_GetFunctionList(struct list **out) {
+  void *library = dlopen(getenv("REAL_MODULE"), RTLD_NOW);
+  word (*get_list)(struct list **) = library ? dlsym(library, "C_GetFunctionList") : NULL;
+  if (get_list == NULL || get_list(&real) != 0) return CKR_GENERAL_ERROR;
+  memcpy(&own, real, sizeof own);
+  own.at[INITIALIZE] = initialize;
+  own.at[FIND_OBJECTS] = find_objects;
+  own.at[ENCRYPT] = encrypt_data;
+  own.at[GENERATE_KEY] = generate_key;
+  own.at[GENERATE_RANDOM] = generate_random;
+  *out = &own;
+  return 0;
+}
