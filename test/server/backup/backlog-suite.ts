@@ -20,7 +20,7 @@ import { type Table, untypedTable } from '../../../src/server/platform/database/
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import type { OpenStore } from '../platform/database/fixtures.ts';
 import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
-import { ignore, memoryServer } from './in-memory.ts';
+import { memoryServer } from './in-memory.ts';
 import { until } from './site.ts';
 
 const materials = { ...untypedTable('material'), backup: 'sync' } as const;
@@ -36,7 +36,6 @@ const authenticator: RowAuthenticator = {
   authenticate: async (rows) => (await hmac.authenticate(rows)).map((mac) => Buffer.of(1, ...mac)),
   verify: (rows) => hmac.verify(rows.map((row) => ({ ...row, mac: row.mac.subarray(1) }))),
 };
-const log = new JsonLog('error', ignore);
 const REFUSED = /New key material is refused/;
 
 export function backlogSuite(
@@ -49,6 +48,8 @@ export function backlogSuite(
     t.after(() => closing.disposeAsync());
     const { store } = closing.adopt(await open(), ({ destroy }) => destroy());
     const data = await temporaryFolder(t);
+    const lines: string[] = [];
+    const log = new JsonLog('error', (line) => void lines.push(line));
     const { unguarded, files, source, parts } = memoryServer();
     /** `failing` names the calls to the repository that fail. */
     const state = { failing: [] as string[], refusesInOutage: true };
@@ -88,9 +89,10 @@ export function backlogSuite(
           await rows.commit(change);
           await commits.beforeAnswer({ change, record: { uses: [] } } as unknown as PipelineCall);
         },
-        use: (materialId: string) =>
+        /** Waits like a call that commits nothing. */
+        use: (materialId: string, readOnly = true) =>
           commits.beforeAnswer({
-            bound: { operation: { readOnly: true } },
+            bound: { operation: { readOnly } },
             record: { uses: [{ keyArn: 'arn:aws:kms:r:a:key/k', materialId }] },
           } as unknown as PipelineCall),
       };
@@ -99,7 +101,7 @@ export function backlogSuite(
       [...files].some(
         ([file, bytes]) => /^(?:points|snapshots)\//.test(file) && bytes.includes(`a/r/k/${id}`),
       );
-    return { ...(await startFront()), startFront, store, state, isInRepository };
+    return { ...(await startFront()), startFront, store, state, lines, isInRepository };
   }
 
   test(`${name}: a key or a right is acknowledged only once the repository has it`, async (t) => {
@@ -125,6 +127,19 @@ export function backlogSuite(
     state.refusesInOutage = false;
     await create(materials, 'allowed');
     await use('allowed');
+  });
+
+  test(`${name}: the quietest log names a change without a backup, and a call that only confirms it`, async (t) => {
+    const { create, use, startBackup, state, lines } = await setUp(t);
+    const logged = () => lines.filter((line) => line.includes('acknowledged without a backup')).length;
+    await startBackup();
+    await create(grants, 'saved');
+    state.failing = ['append', 'probe'];
+    await create(grants, 'unsaved');
+    assert.equal(logged(), 1);
+    await use('any');
+    await use('any', false);
+    assert.equal(logged(), 2);
   });
 
   test(`${name}: a key that missed the repository is unusable until a point has it, even after a restart`, async (t) => {

@@ -118,12 +118,16 @@ export class CommitTracker {
     if (!isSaved) this.#logUnsaved(backup, call);
   }
 
-  /** After a disaster, these lines tell the operator whether `--up-to-date` is safe, and what to repeat. */
-  #logUnsaved({ state }: Backup, { change, service, operation, requestId }: PipelineCall): void {
+  /**
+   * After a disaster, the absence of these lines tells the operator that `--up-to-date` is safe. So no log
+   * level may hide them, and a call that only confirms an earlier change gets one too.
+   */
+  #logUnsaved({ state, hasLateChanges }: Backup, call: PipelineCall): void {
     // A restored server has no backup to miss until it is promoted.
-    const hasStarted = state.newest !== undefined || state.problem !== undefined;
-    if (hasStarted && change !== undefined && writesSync(change, this.#tables))
-      this.#log?.warn('a change is acknowledged without a backup', { service, operation, requestId });
+    const hasStarted = state.newest !== undefined || state.problem !== undefined || hasLateChanges;
+    const { service, operation, requestId } = call;
+    if (hasStarted && mayHaveChanged(call, this.#tables))
+      this.#log?.error('a change is acknowledged without a backup', { service, operation, requestId });
   }
 
   #needsUnsaved(call: PipelineCall): boolean {

@@ -66,7 +66,10 @@ export class Pipeline {
   readonly #parts: PipelineParts;
   readonly #queues = new RowQueues(MAX_WAITING);
   readonly #memory = new CallMemory();
-  readonly #waiting = new WaitingRequests<Arrival>((...outcome) => void this.#answer(...outcome));
+  readonly #waiting = new WaitingRequests<Arrival>(
+    (...outcome) => void this.#answer(...outcome),
+    ({ request }) => this.#parts.clientOf(request.head).sourceIp,
+  );
   readonly #turn = new EventLoopBatch<Arrival>((arrivals) => {
     const caughtUp = this.catchUp();
     if (caughtUp !== undefined) this.#waiting.add(arrivals, caughtUp);

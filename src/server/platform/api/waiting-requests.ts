@@ -1,15 +1,18 @@
 /**
  * Holds the requests of a node until it has read the change feed. That takes a millisecond, except in a
  * failover of the database, when all requests of that time collect here. They are not authenticated yet, so
- * one limit on memory covers all senders. A request whose client has left is dropped: the client has probably
- * sent it again, and a late change could undo a newer one.
+ * the memory is shared out by the sender's address. A request whose client has left is dropped: the client
+ * has probably sent it again, and a late change could undo a newer one.
  */
 import { MIB } from '../../../base/lru-cache.ts';
+import { MemoryShares } from '../../../base/scheduling/memory-shares.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { StoreError } from '../database/contract.ts';
 import { CALL_BYTES } from './call-memory.ts';
 
 const BUDGET_BYTES = 128 * MIB;
+/** Each new address gets a share, and one sender can have many. */
+const MAX_BYTES = 2 * BUDGET_BYTES;
 const SWEEP_MS = 500;
 
 export interface Waiter {
@@ -18,37 +21,51 @@ export interface Waiter {
   isWanted(waitedMs: number): boolean;
 }
 
+interface Place<T> {
+  readonly waiter: T;
+  readonly free: () => void;
+}
+
 interface Batch<T> {
   readonly began: number;
-  waiters: readonly T[];
+  places: readonly Place<T>[];
 }
 
 const bytesOf = ({ request }: Waiter): number => CALL_BYTES + (request.bodyBytes ?? 0);
 
 export class WaitingRequests<T extends Waiter> {
   readonly #proceed: (waiter: T, waitedMs: number, failure?: unknown) => void;
+  readonly #addressOf: (waiter: T) => string;
+  readonly #shares = new MemoryShares(BUDGET_BYTES);
   /** The batches that wait for each read of the feed. */
   readonly #waits = new Map<Promise<void>, Set<Batch<T>>>();
   #bytes = 0;
   #stopSweeping: (() => void) | undefined;
 
   /** `proceed` is called once for each waiter, with a `failure` if it must not run. It MUST NOT throw. */
-  constructor(proceed: (waiter: T, waitedMs: number, failure?: unknown) => void) {
+  constructor(
+    proceed: (waiter: T, waitedMs: number, failure?: unknown) => void,
+    addressOf: (waiter: T) => string,
+  ) {
     this.#proceed = proceed;
+    this.#addressOf = addressOf;
   }
 
   add(waiters: readonly T[], caughtUp: Promise<void>): void {
-    const admitted = waiters.filter((waiter) => this.#admit(waiter));
-    if (admitted.length === 0) return;
-    this.#batchesOf(caughtUp).add({ began: performance.now(), waiters: admitted });
+    const places = waiters.flatMap((waiter) => this.#admit(waiter) ?? []);
+    if (places.length === 0) return;
+    this.#batchesOf(caughtUp).add({ began: performance.now(), places });
     this.#stopSweeping ??= repeat(SWEEP_MS, () => this.#sweep());
   }
 
-  #admit(waiter: T): boolean {
-    const isAdmitted = this.#bytes < BUDGET_BYTES;
-    if (isAdmitted) this.#bytes += bytesOf(waiter);
-    else this.#proceed(waiter, 0, new StoreError('unavailable', 'too many requests wait for the database'));
-    return isAdmitted;
+  #admit(waiter: T): Place<T> | undefined {
+    const address = this.#addressOf(waiter);
+    if (this.#bytes >= MAX_BYTES || this.#shares.isOverShare(address)) {
+      this.#proceed(waiter, 0, new StoreError('unavailable', 'too many requests wait for the database'));
+      return undefined;
+    }
+    this.#bytes += bytesOf(waiter);
+    return { waiter, free: this.#shares.hold(address, bytesOf(waiter)) };
   }
 
   #batchesOf(caughtUp: Promise<void>): Set<Batch<T>> {
@@ -58,7 +75,7 @@ export class WaitingRequests<T extends Waiter> {
         this.#waits.delete(caughtUp);
         for (const batch of batches) {
           const waitedMs = this.#dropUnwanted(batch);
-          for (const waiter of batch.waiters) this.#release(waiter, waitedMs, failure);
+          for (const place of batch.places) this.#release(place, waitedMs, failure);
         }
       };
       caughtUp.then(() => end(), end);
@@ -70,7 +87,7 @@ export class WaitingRequests<T extends Waiter> {
     for (const batches of this.#waits.values())
       for (const batch of batches) {
         this.#dropUnwanted(batch);
-        if (batch.waiters.length === 0) batches.delete(batch);
+        if (batch.places.length === 0) batches.delete(batch);
       }
     if (this.#waits.size > 0) return;
     this.#stopSweeping?.();
@@ -81,15 +98,16 @@ export class WaitingRequests<T extends Waiter> {
   #dropUnwanted(batch: Batch<T>): number {
     const waitedMs = performance.now() - batch.began;
     if (waitedMs < SWEEP_MS) return waitedMs;
-    batch.waiters = batch.waiters.filter((waiter) => {
-      if (waiter.isWanted(waitedMs)) return true;
-      this.#release(waiter, waitedMs, new StoreError('unavailable', 'the client no longer waits'));
+    batch.places = batch.places.filter((place) => {
+      if (place.waiter.isWanted(waitedMs)) return true;
+      this.#release(place, waitedMs, new StoreError('unavailable', 'the client no longer waits'));
       return false;
     });
     return waitedMs;
   }
 
-  #release(waiter: T, waitedMs: number, failure: unknown): void {
+  #release({ waiter, free }: Place<T>, waitedMs: number, failure: unknown): void {
+    free();
     this.#bytes -= bytesOf(waiter);
     this.#proceed(waiter, waitedMs, failure);
   }

@@ -9,13 +9,14 @@ import pg from 'pg';
 import { callOperator } from '../../../../src/cli/operator-client.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
+import type { Prepared } from '../../../../src/server/platform/database/postgres/database.ts';
 import { findLoneStandby } from '../../../../src/server/platform/database/postgres/standbys.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
 import { startNodes } from '../../../support/nodes.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
-import { row } from './fixtures.ts';
+import { isCode, row } from './fixtures.ts';
 
 await requirePrograms('postgres');
 
@@ -102,6 +103,30 @@ describe('outages', { concurrency: true }, () => {
     assert.equal(await sessionsThat(postgres.url, "wait_event = 'SyncRep'"), 1);
     await waitFor('');
     await appending;
+  });
+
+  test('a commit whose answer was lost is not applied again after its mark was pruned', async (t) => {
+    const { closing, postgres } = await start(t);
+    const store = await open(closing, postgres.url);
+    await store.commit({ put: [row('first')] });
+    // The first attempt commits. Before the second, others delete the row, and commit so much that the feed
+    // has moved on.
+    const { mock } = t.mock.method(
+      store.database,
+      'query',
+      async (text: Prepared, values: () => unknown[]) => {
+        mock.restore();
+        await store.database.query(text, values);
+        await sql(
+          postgres.url,
+          `DELETE FROM lockholm.stored_row; DELETE FROM lockholm.commit_mark;
+         UPDATE lockholm.head SET position = 200000, pruned = 100000`,
+        );
+        return store.database.query(text, values);
+      },
+    );
+    await assert.rejects(store.commit({ put: [row('a')] }), isCode('unavailable'));
+    assert.equal(await store.get('key', 'a'), undefined);
   });
 
   test('one attempt finds out that all connections are dead', async (t) => {

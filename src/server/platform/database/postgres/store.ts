@@ -43,7 +43,8 @@ const HEAD = prepare('SELECT position, mark, pruned, schema FROM lockholm.checke
 const READ_ROWS = prepare('SELECT * FROM lockholm.read_rows($1, $2, $3, $4, $5)');
 const CHANGES = prepare('SELECT lockholm.read_changes($1, $2) AS entries');
 const COMMIT = prepare(
-  'SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6) WHERE lockholm.require_opening($7)',
+  `SELECT * FROM lockholm.commit_group($1, $2, $3, $4, $5, $6) WHERE lockholm.require_opening($7)
+     AND ($8::bigint IS NULL OR (SELECT pruned <= $8 FROM lockholm.head WHERE only_row FOR UPDATE))`,
 );
 /** This bounds the size of an answer. */
 const READS_AT_ONCE = 64;
@@ -230,17 +231,24 @@ export class PostgresStore implements Store {
 
   /**
    * If the answer is lost, the pool sends the statement again, and the database finds the group by its mark.
+   * Busy nodes can prune that mark while this one is cut off. A retry would then apply the group twice, or
+   * report a conflict with itself. So it does nothing if the feed was pruned beyond its first attempt.
    */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
     const mark = randomUUID();
-    const found = await this.database.query<CommitMark & { outcomes: Outcome[] }>(COMMIT, () => [
+    const before = this.gate.seen?.position ?? '0';
+    let attempts = 0;
+    const [found] = await this.database.query<CommitMark & { outcomes: Outcome[] }>(COMMIT, () => [
       ...this.#expectedHead(),
       mark,
       changes,
       this.#keepChanges,
       this.gate.opening,
+      attempts++ === 0 ? null : before,
     ]);
-    return this.gate.see(only(found)).outcomes;
+    if (found === undefined)
+      throw new StoreError('unavailable', 'the outcome of a commit is no longer known');
+    return this.gate.see(found).outcomes;
   }
 
   #expectedHead(): readonly unknown[] {
