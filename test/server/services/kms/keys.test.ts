@@ -3,8 +3,12 @@ import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { entriesOf } from '../../../../src/server/platform/database/charges.ts';
 import { jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
+import { JobRunner } from '../../../../src/server/platform/jobs/job-runner.ts';
+import { keyTable } from '../../../../src/server/services/kms/key.ts';
 import { lineageTable } from '../../../../src/server/services/kms/lineage.ts';
 import { materialTable } from '../../../../src/server/services/kms/materials.ts';
+import { kmsJobs } from '../../../../src/server/services/kms/start.ts';
+import { waitFor } from '../../../support/cloudhsm.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms, type TestKms } from '../../../support/kms.ts';
 import { readFiles } from '../../../system/chaos/files.ts';
 
@@ -180,6 +184,32 @@ test('after its deletion date, a key is not found and its token is erased, but i
   const event = (await kms.events()).findLast(({ envelope }) => envelope.name === 'DeleteKey');
   assert.equal(event?.envelope.type, 'AwsServiceEvent');
   assert.deepEqual(event?.envelope.resources, [Arn]);
+});
+
+test('an erasure that waits for a snapshot does not delay the deletion of further keys', async (t) => {
+  const snapshot = Promise.withResolvers<void>();
+  const ids = await Array.fromAsync({ length: 6 }, async () => (await newKey()).KeyId);
+  for (const KeyId of ids) await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  await kms.passDays(7);
+  const handlers = kmsJobs({ ...kms.kms, erase: () => snapshot.promise });
+  const { rows, clock } = kms;
+  const runner = new JobRunner({
+    rows,
+    clock,
+    handlers,
+    guard: kms.guard(),
+    log: () => undefined,
+    owner: 'test',
+  });
+  t.after(async () => {
+    snapshot.resolve();
+    await runner.stop();
+  });
+  for (const KeyId of ids)
+    await waitFor('the deletion', async () => {
+      await runner.poll();
+      return (await rows.count(keyTable, `${ACCOUNT}/eu-central-1/${KeyId}`)) === 0 || undefined;
+    });
 });
 
 const timersOf = async (kind: string, keyId: string) =>
