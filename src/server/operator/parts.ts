@@ -24,7 +24,7 @@ import type { SandboxStatus } from './sandbox.ts';
 import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
-  readonly store: Pick<Store, 'usage' | 'cut' | 'get' | 'eraseAll'>;
+  readonly store: Pick<Store, 'usage' | 'cut' | 'get' | 'position' | 'eraseAll'>;
   readonly ledger: Pick<Ledger, 'blocks'>;
   readonly tables: Tables;
   readonly engine: Engine;

@@ -4,7 +4,7 @@
  * They are wrong after rows have changed without a commit: a migration, a restore, an edit from outside.
  * A recount reads rows and sums from one cut, and commits the difference. Commits after the cut add their
  * own entries, so the difference stays right. It must be added only once, so its commit also replaces the row
- * of `countTable` that the cut had.
+ * of `countTable` that the cut had. A roll forward deletes that row, so a running recount starts over.
  */
 
 import { EntrySums, entryOf } from './charges.ts';
@@ -19,7 +19,7 @@ import { COMPLETE, type TallyEntry } from './tally-contract.ts';
 interface LastCount {
   /** The position of its cut. */
   readonly position: string;
-  /** Absent if a version without tallies has counted. */
+  /** Absent if a version without tallies has counted, or if the first recount has not ended. */
   readonly hasTallies?: true;
 }
 
@@ -32,7 +32,7 @@ export const countTable = defineTable<LastCount>({
 const LAST = 'last';
 
 export interface RecountParts {
-  readonly store: Pick<Store, 'cut' | 'get'>;
+  readonly store: Pick<Store, 'cut' | 'get' | 'position'>;
   readonly rows: Pick<Rows, 'commit'>;
   readonly tables: Pick<Tables, 'allTables'>;
   /** It gets the number of rows so far after each page, and can throw to end the recount. */
@@ -52,6 +52,9 @@ export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | Ta
 
 async function correct(parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> {
   const { store, rows, tables, progress } = parts;
+  // Without a row, the last commit could not tell that a roll forward has come after the cut.
+  if ((await store.get(countTable.name, LAST)) === undefined)
+    await rows.commit(countTable.insert(LAST, { position: await store.position() }));
   await markDamagedAsIncomplete(parts);
   const byName = new Map(tables.allTables.map((table) => [table.name, table]));
   const difference = new EntrySums();

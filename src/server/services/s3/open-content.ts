@@ -15,6 +15,7 @@ import { Packs } from './content/packs.ts';
 import type { ContentStore } from './content/store.ts';
 import { BucketUpkeep } from './model/storage/bucket-upkeep.ts';
 import { claimBucket, claimFolder } from './model/storage/claim-content.ts';
+import { isContentMissing } from './model/storage/spot-check.ts';
 import type { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { type SweepParts, sweep } from './model/storage/sweep.ts';
 
@@ -64,6 +65,13 @@ async function openFolder(
   return {
     store: folderStore(files, packs, threads),
     startCleanup(reclaimer, partFilesOf) {
+      reclaimer.runInBackground(async () => {
+        if (await isContentMissing(rows, files, packs))
+          log.error(
+            'objects have no content: check that their folder is mounted, then run lockholm admin storage check',
+            { folder },
+          );
+      });
       let isSwept = lastStop !== undefined;
       recordOfStop = () => (isSwept && !reclaimer.isRetainingFiles ? reclaimer.packGarbage : undefined);
       if (lastStop !== undefined) return reclaimer.resume(lastStop);

@@ -2,7 +2,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { toAccountOfId } from '../../../../src/server/platform/database/charges.ts';
-import { countIfNew, type RecountParts, recount } from '../../../../src/server/platform/database/recount.ts';
+import {
+  countIfNew,
+  countTable,
+  type RecountParts,
+  recount,
+} from '../../../../src/server/platform/database/recount.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { defineTable, joinChanges, untypedTable } from '../../../../src/server/platform/database/table.ts';
@@ -111,6 +116,27 @@ export function ledgerSuite(name: string, open: () => Promise<OpenStore>): void 
       };
       await recount({ ...parts, rows: { commit } });
       assert.deepEqual(await tallies('d'), ['odd 1 9']);
+    });
+
+    it('counts again if the database is rolled forward during its first count', async () => {
+      const forgetLastCount = async () => {
+        const last = await rows.get(countTable, 'last');
+        if (last !== undefined) await rows.commit(countTable.delete(last));
+      };
+      await forgetLastCount();
+      await rows.commit(untypedTable('bucket').insert('e', { account: A }));
+      let rollForwards = [
+        () => rows.commit(untypedTable('object').insert('e/restored', { size: 1 })).then(forgetLastCount),
+      ];
+      const commit: Rows['commit'] = async (change) => {
+        if (change.tallies !== undefined) {
+          for (const rollForward of rollForwards) await rollForward();
+          rollForwards = [];
+        }
+        await rows.commit(change);
+      };
+      await countIfNew({ ...parts, rows: { commit } });
+      assert.deepEqual(await tallies('e'), ['odd 1 1']);
     });
 
     it('knows no tallies of a bucket if one is damaged, until a recount', async () => {

@@ -117,9 +117,10 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
     packs: all.packs,
     failed: failed.resolve,
   });
-  reclaimer.addGarbage(1);
+  reclaimer.addGarbage(size);
   reclaimer.compactPacks();
   assert.match(String(await failed.promise), /ends before/);
+  assert.ok(reclaimer.packGarbage.garbage >= size, 'the next start must know the garbage');
   const takes = async (pack: string) => (await stat(all.packs.path({ pack }))).blocks * 512;
   assert.ok((await takes(whole)) < size);
   // As on a full disk once there is some room: the next one that is refused for want of it tries again.

@@ -53,11 +53,15 @@ export const loadRows = (database: Database, cut: StoreCut, restore: string): Pr
     await recordRestore(transaction, restore);
   });
 
-/** Writes rows as they are. Version 0 deletes a row. No two may have the same table and id. */
+/**
+ * Writes rows as they are. Version 0 deletes a row. No two may have the same table and id. It deletes all
+ * tallies, because they no longer match the rows.
+ */
 export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
   database.query(
     `WITH given AS (SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bytea[], $5::bytea[])
          AS given (tbl, id, version, content, mac)),
+       forgotten AS (DELETE FROM lockholm.tally),
        deleted AS (DELETE FROM lockholm.stored_row r USING given g
          WHERE g.version = 0 AND r.tbl = g.tbl COLLATE "C" AND r.id = g.id COLLATE "C")
      INSERT INTO lockholm.stored_row SELECT * FROM given WHERE version > 0
@@ -65,10 +69,9 @@ export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
     COLUMNS.map((name) => rows.map((row) => row[name])),
   );
 
-/** Empties some tables, the tallies and the change feed, and continues at `position`. */
+/** Empties some tables and the change feed, and continues at `position`. */
 export async function breakHistory(database: Queryable, emptied: readonly TableName[], position: string) {
   await database.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
-  await database.query('DELETE FROM lockholm.tally');
   await database.query('DELETE FROM lockholm.change');
   await database.query('DELETE FROM lockholm.commit_mark');
   await database.query(

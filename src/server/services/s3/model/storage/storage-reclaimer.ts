@@ -45,6 +45,11 @@ export class StorageReclaimer {
   readonly content: ContentRows;
   /** Unreferenced bytes in packs. */
   #garbage = 0;
+  /**
+   * The garbage of compactions that have not finished. It is kept apart, so that a failure that lasts does
+   * not cause a scan of all rows after each deletion.
+   */
+  #unreclaimed = 0;
   #threshold = MIN_THRESHOLD;
   #work: Promise<void> | undefined;
   #freeing: Promise<void> | undefined;
@@ -126,7 +131,8 @@ export class StorageReclaimer {
 
   /** The state that the next start passes to `resume`. */
   get packGarbage(): PackGarbage {
-    return { garbage: this.#garbage || Number(this.#hasOpenGarbage), threshold: this.#threshold };
+    const garbage = this.#garbage + this.#unreclaimed;
+    return { garbage: garbage || Number(this.#hasOpenGarbage), threshold: this.#threshold };
   }
 
   /** Whether a reader still keeps the files of a deleted object. */
@@ -193,10 +199,10 @@ export class StorageReclaimer {
 
   async #compactPacks(): Promise<void> {
     const { packs } = this.#parts;
-    const garbage = this.#garbage;
+    this.#unreclaimed += this.#garbage;
     this.#garbage = 0;
-    // The next start continues what a stop has interrupted.
-    if (packs !== undefined && !(await this.#compact(packs))) this.#garbage += garbage;
+    // The next start continues what a stop or a failure has interrupted.
+    if (packs === undefined || (await this.#compact(packs))) this.#unreclaimed = 0;
   }
 
   /** Returns false if it ended early, because the server is stopping. */
