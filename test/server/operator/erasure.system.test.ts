@@ -45,6 +45,9 @@ test('a failed erasure is logged, and shown in the status until one succeeds', a
     assert.match(await status(), /ErasureFailed.*another process is reading/s);
     assert.match(server.logged(), /erasure-failed/);
     assert.match(problemAfterRestart() ?? '', /before the last restart/);
+    const refused = await lockholm(['admin', 'storage', 'erase', '--data', server.data]);
+    assert.notEqual(refused.code, 0);
+    assert.match(refused.stderr, /another process is reading/);
   }
   await kms.send(new DeleteImportedKeyMaterialCommand(second));
   assert.doesNotMatch(await status(), /ErasureFailed/);

@@ -142,8 +142,8 @@ const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[
   );
 
 /**
- * Deleted material counts as destroyed only after the store's files were rewritten, and if no related key has
- * it.
+ * Deleted material counts as destroyed only after it was erased from the store's files, and if no related key
+ * has it.
  */
 function destructionFacts(
   { erasurePending, isHeld }: MaterialContext,

@@ -148,7 +148,7 @@ export const dataFolderFiles: Files = [
   [/^seal-pin-refused$/, noSecret],
   [/^key-host-key$/, 'key-host-key'],
   [/^credentials$/, 'access-key-secret'],
-  [/^lockholm\.db(?:-wal|-shm)?$/, 'rows'],
+  [/^lockholm\.db(?:-wal|-shm|\.new)?$/, 'rows'],
   [/^objects\//, 'key-material'],
   [
     /^orders\//,

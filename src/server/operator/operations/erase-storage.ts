@@ -1,5 +1,7 @@
 import { flag, structure } from '../../../base/aws/operator-shapes.ts';
+import { ServiceError } from '../../../base/errors.ts';
 import { eraseAndRecord } from '../../custody/records/erasures.ts';
+import { StoreError } from '../../platform/database/contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 
 /**
@@ -14,7 +16,13 @@ export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof er
     readOnly: false,
     audit: [],
     async run() {
-      await eraseAndRecord(...parts);
+      await eraseAndRecord(...parts).catch(explainFailure);
       return hasHistory ? { HasHistory: true } : {};
     },
   });
+
+/** The usual answer would only advise a retry, but the operator may have to end a reader first. */
+function explainFailure(error: unknown): never {
+  if (!(error instanceof StoreError && error.code === 'unavailable')) throw error;
+  throw new ServiceError('ErasureFailedException', `The erasure failed: ${error.message}.`, 'server', error);
+}

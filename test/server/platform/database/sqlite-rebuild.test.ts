@@ -76,6 +76,19 @@ test('a kill during an upgrade leaves the old database, and the next start upgra
   assert.deepEqual(read(path), { ...before, schema: newestSchema() });
 });
 
+test('an upgrade writes no rollback journal, which after a kill would stop every start', async (t) => {
+  const path = await oldStore(t);
+  {
+    using db = new DatabaseSync(path);
+    db.exec('PRAGMA journal_mode = WAL');
+  }
+  // SQLite sees no journal here, and cannot create one.
+  fs.symlinkSync('missing/journal', `${path}-journal`);
+  using db = openDatabase(path);
+  assert.equal(schemaOf(db), newestSchema());
+  assert.equal(db.prepare('PRAGMA journal_mode').get()?.journal_mode, 'wal');
+});
+
 test('an upgrade includes the commits that a kill has left in the WAL', async (t) => {
   const source = await oldStore(t);
   const path = join(dirname(source), 'killed.db');

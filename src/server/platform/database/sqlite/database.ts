@@ -28,7 +28,6 @@ export const WAL_LIMIT_BYTES = 64 * 1024 * 1024;
 const settings = [
   // This affects only a new database.
   `page_size = ${PAGE_SIZE}`,
-  'journal_mode = WAL',
   // An acknowledged commit survives a power cut (sqlite.org/pragma.html#pragma_synchronous). fullfsync is for
   // macOS.
   'synchronous = FULL',
@@ -69,6 +68,16 @@ function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
 }
 
 /**
+ * Switches a new, rebuilt or restored database to WAL mode. From its default mode, SQLite would write a
+ * rollback journal for that. After a kill, only a writer could undo it, so `checkReadOnly` would fail at
+ * every start. The switch changes only the file's header, which is safe without a journal.
+ */
+function useWal(db: DatabaseSync): void {
+  if (db.prepare('PRAGMA journal_mode').get()?.journal_mode === 'wal') return;
+  db.exec('PRAGMA journal_mode = MEMORY; PRAGMA journal_mode = WAL');
+}
+
+/**
  * Opens a connection with the store's settings, and then runs `prepare` on it. If that throws, the connection
  * is closed.
  */
@@ -76,6 +85,7 @@ export function connect(path: string, prepare?: (db: DatabaseSync) => void): Dat
   const db = new DatabaseSync(path, { timeout: BUSY_MS, enableForeignKeyConstraints: false });
   try {
     for (const setting of settings) db.exec(`PRAGMA ${setting}`);
+    useWal(db);
     prepare?.(db);
     return db;
   } catch (error) {

@@ -63,9 +63,10 @@ export function rebuild(path: string, report: RebuildProgress): void {
   report(0);
   {
     // This merges the WAL and removes it, which is refused while any other connection is open. Such a
-    // connection would later pair the old file with the WAL of the new one.
+    // connection would later pair the old file with the WAL of the new one. MEMORY leaves no rollback
+    // journal for a kill to strand: see `useWal` in database.ts.
     using db = new DatabaseSync(original);
-    db.exec('PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA journal_mode = DELETE');
+    db.exec('PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA journal_mode = MEMORY');
   }
   try {
     writeFileSync(copy, '', { mode: 0o600, flag: 'wx' });
