@@ -1,7 +1,7 @@
 /** Runs a Kubernetes cluster of one machine in the namespaces of a test, from the programs of its release. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { putFirstOnPath } from '../../../support/programs.ts';
+import { findProgram, putFirstOnPath } from '../../../support/programs.ts';
 import { BRIDGE, MACHINE_ADDRESS } from './namespaces.ts';
 import { eventually, shell, startDaemon } from './shell.ts';
 
@@ -45,7 +45,7 @@ export async function startApiServer(): Promise<void> {
     'current-context': 'test',
   });
   const key = write('accounts.key', await shell('openssl genrsa 2048'));
-  startDaemon('etcd', [`--data-dir=${FOLDER}/etcd`]);
+  startDaemon(findProgram('etcd') ?? 'etcd', [`--data-dir=${FOLDER}/etcd`]);
   startDaemon('kube-apiserver', [
     '--etcd-servers=http://127.0.0.1:2379',
     `--advertise-address=${MACHINE_ADDRESS}`,
