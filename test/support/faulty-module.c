@@ -48,8 +48,9 @@ WRAPPER(encrypt_data) {
 }
 
 WRAPPER(generate_key) {
+  if (has("full")) return CKR_DEVICE_MEMORY;
   has_generated = 1;
-  return has("full") ? CKR_DEVICE_MEMORY : PASS(GENERATE_KEY);
+  return PASS(GENERATE_KEY);
 }
 
 WRAPPER(generate_random) {

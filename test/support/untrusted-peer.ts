@@ -19,7 +19,8 @@ export class UntrustedPeer {
   readonly key = newKey();
   /** The received changes. */
   came = 0;
-  onChanges: (changes: readonly Change[]) => void = () => undefined;
+  /** The changes are confirmed when the result resolves. */
+  onChanges: (changes: readonly Change[]) => unknown = () => undefined;
   /** The other end has sent `meet`, so it accepted the link. */
   readonly met: Promise<void>;
   #met: () => void = () => undefined;
@@ -61,9 +62,9 @@ export class UntrustedPeer {
         this.#met();
         return {};
       },
-      changes: ({ changes }) => {
+      changes: async ({ changes }) => {
         this.came += changes.length;
-        this.onChanges(changes);
+        await this.onChanges(changes);
         return {};
       },
       isExclusive: () => ({ isExclusive: false }),

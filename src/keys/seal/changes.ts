@@ -75,7 +75,8 @@ async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealS
   if (kind === 'file') return newFileSlot(keys.root);
   if (kind !== 'quorum') {
     const replaces = seal.slots.find((slot) => slot.kind === kind);
-    return newProgramSlot({ kind, isOffDisk }, keys, settings, replaces);
+    const gcmSamples = seal.removed.flatMap(({ gcmSample }) => gcmSample ?? []);
+    return newProgramSlot({ kind, isOffDisk }, keys, settings, { replaces, gcmSamples });
   }
   const earlier = [...seal.slots, ...seal.removed].filter((each) => each.kind === kind).length;
   const custodians = Custodians.map(({ Name, Recipient }) => ({ name: Name, recipient: Recipient }));
@@ -87,7 +88,7 @@ async function newProgramSlot(
   { kind, isOffDisk }: Pick<ProgramSlot, 'kind' | 'isOffDisk'>,
   { root }: SealKeys,
   settings: SealSettings,
-  replaces?: SlotInput['replaces'],
+  earlier: Pick<SlotInput, 'replaces' | 'gcmSamples'> = {},
 ): Promise<ProgramSlot> {
   const salt = newSalt();
   const printed: Buffer[] = [];
@@ -97,7 +98,7 @@ async function newProgramSlot(
     return output;
   };
   try {
-    const first = await run({ replaces });
+    const first = await run(earlier);
     const key = kind === 'command' ? first : first.subarray(0, SLOT_KEY_SIZE);
     const { construction, deviceWrapped }: Partial<SlotInput> =
       kind === 'command' ? {} : JSON.parse(first.toString('utf8', SLOT_KEY_SIZE));
@@ -143,6 +144,11 @@ export const formerSlot = (slot: Slot, generation: number): SealHeader['removed'
   kind: slot.kind,
   generation,
   isOffDisk: 'isOffDisk' in slot && slot.isOffDisk,
+  ...(slot.kind === 'pkcs11' &&
+    slot.deviceWrapped !== undefined &&
+    slot.construction !== 'xaes-256-gcm' && {
+      gcmSample: { salt: slot.salt, deviceWrapped: slot.deviceWrapped },
+    }),
 });
 
 /** Returns why the slot cannot be relied on now, or undefined if it can. */
@@ -177,7 +183,7 @@ async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings):
           'refused',
           `The slot ${slot.id} does not open (${problem}). Repair or remove it first.`,
         );
-      slots.push(await newProgramSlot(slot, keys, settings, slot));
+      slots.push(await newProgramSlot(slot, keys, settings, { replaces: slot }));
     }
   }
   return closed({ ...seal, generation: seal.generation + 1, slots }, keys);

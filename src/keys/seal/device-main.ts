@@ -13,11 +13,12 @@ import type { Construction } from '../pkcs11/construction.ts';
 import { Pkcs11Error } from '../pkcs11/errors.ts';
 import type { TokenSession } from '../pkcs11/session.ts';
 import { Pkcs11Token } from '../pkcs11/token.ts';
+import type { GcmSample } from './file/document.ts';
 import { EXIT_DENIED, SLOT_KEY_SIZE, type WrappedByDevice } from './program.ts';
 
 const [, , uri = '', marker = '', action, json = ''] = process.argv;
 const { object, pinFile, ...settings } = assertDefined(parseKeyUri(uri), 'URI');
-const slot: WrappedByDevice = JSON.parse(json);
+const slot: WrappedByDevice & { readonly gcmSamples: readonly GcmSample[] } = JSON.parse(json);
 const slotConstruction = slot.construction ?? 'aes-gcm';
 const decode = (text = ''): Buffer => Buffer.from(text, 'base64');
 
@@ -56,7 +57,19 @@ function usedConstruction(token: Pkcs11Token, session: TokenSession): Constructi
   const isOffered = token.offers(slotConstruction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');
   const opens = slot.deviceWrapped !== undefined && isOffered && unwrap(session)?.fill(0) !== undefined;
   if (opens) return slotConstruction;
-  return session.isEarlierKey(object) ? 'aes-gcm' : undefined;
+  const hasUsedGcm = session.isEarlierKey(object) || slot.gcmSamples.some((each) => decrypts(session, each));
+  return hasUsedGcm ? 'aes-gcm' : undefined;
+}
+
+/** Samples stay in the seal for ever, so a device whose AES-GCM fails must still get a slot. */
+function decrypts(session: TokenSession, { deviceWrapped, salt }: GcmSample): boolean {
+  try {
+    const cipher = session.findKey({ label: object, construction: 'aes-gcm' });
+    return cipher?.decrypt(decode(deviceWrapped), decode(salt))?.fill(0) !== undefined;
+  } catch (error) {
+    if (error instanceof Pkcs11Error) return false;
+    throw error;
+  }
 }
 
 function createKey(token: Pkcs11Token, session: TokenSession): Buffer {

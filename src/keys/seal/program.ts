@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream';
 import { isWithin } from '../../base/files/disks.ts';
 import { programFile } from '../../base/program-file.ts';
 import { printable } from '../../base/text/printable.ts';
-import type { ProgramSlot } from './file/document.ts';
+import type { GcmSample, ProgramSlot } from './file/document.ts';
 import { SealError } from './file/error.ts';
 
 /** The settings of a server that say how its seal is opened. */
@@ -36,20 +36,22 @@ export interface SlotInput extends WrappedByDevice {
   readonly kind: ProgramSlot['kind'];
   /** For a new pkcs11 slot, the one that it replaces. */
   readonly replaces?: WrappedByDevice | undefined;
+  /** For a new pkcs11 slot, the samples of removed ones. */
+  readonly gcmSamples?: readonly GcmSample[];
 }
 
 /** The error of each setting whose program exited with `EXIT_DENIED`. */
 const denials = new Map<string | null, SealError>();
 
 function commandOf(
-  { kind, replaces, ...own }: SlotInput,
+  { kind, replaces, gcmSamples = [], ...own }: SlotInput,
   { data, sealCommand, sealPkcs11 }: SealSettings,
 ): readonly [string, ...string[]] {
   if (kind === 'command' && sealCommand !== null) return ['/bin/sh', '-c', sealCommand];
   if (kind === 'pkcs11' && sealPkcs11 !== null) {
     const isNew = own.deviceWrapped === undefined;
     const { salt, deviceWrapped, construction } = (isNew && replaces) || own;
-    const slot = JSON.stringify({ salt, deviceWrapped, construction });
+    const slot = JSON.stringify({ salt, deviceWrapped, construction, gcmSamples });
     const args = [sealPkcs11, join(data, 'seal-pin-refused'), isNew ? 'create' : 'unwrap', slot];
     return [
       process.execPath,

@@ -102,9 +102,13 @@ test('a key of a seal never changes its construction', async () => {
   // Without that mark, as with a key from the maker's tools, the slot tells.
   token.tool('--set-id', '22', '--id', '11'.repeat(16), '--type', 'secrkey');
   assert.equal(await reopen(await changeSeal(first, { change: 'rotate' }, settings), token), 'aes-gcm');
+  const withFile = await changeSeal(first, { change: 'add', slot: { Kind: 'file' } }, settings);
+  const without = await changeSeal(withFile, { change: 'remove', id: 'pkcs11' }, settings);
+  const again = await changeSeal(without, { change: 'add', slot: { Kind: 'pkcs11' } }, settings);
+  assert.partialDeepStrictEqual(again.seal.slots, [{ construction: 'aes-gcm' }]);
 
   const another = { ...settings, sealPkcs11: `${settings.sealPkcs11}&object=lockholm-new` };
-  const { seal } = await changeSeal(first, { change: 'add', slot: { Kind: 'pkcs11' } }, another);
+  const { seal } = await changeSeal(again, { change: 'add', slot: { Kind: 'pkcs11' } }, another);
   assert.partialDeepStrictEqual(seal.slots, [{ construction: 'xaes-256-gcm' }]);
 });
 

@@ -12,7 +12,7 @@ import { encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
 import { PeerLinks } from '../../../src/keys/hsm/members/peer-links.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from '../../../src/keys/hsm/members/replica.ts';
 import { diskFull } from '../../../src/keys/hsm/protocol/errors.ts';
-import { PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
+import { CHANGE_OVERHEAD, CHANGES_MAX, PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
 import { MAX_SESSIONS } from '../../../src/keys/hsm/protocol/values.ts';
 import { isPassword, noPassword } from '../../../src/keys/hsm/users/passwords.ts';
 import { activeHsm, FAST_PASSWORD, failStoreAt, newHsm, OTHER_HSM } from '../../support/hsm-calls.ts';
@@ -232,6 +232,42 @@ test('a new link replaces the old one without losing the member', async (t) => {
   await peer.meet();
   await assert.rejects(old.call('meet', HELLO), CLOSED);
   assert.equal(lost.mock.callCount(), 0);
+});
+
+test('a member that catches up has ten seconds for each batch, not for all of them', async (t) => {
+  for (const [takenMs, isKept] of [
+    [15_000, true],
+    [25_000, false],
+  ] as const) {
+    t.mock.timers.enable({ apis: ['setInterval'] });
+    let now = 0;
+    const clock = t.mock.method(performance, 'now', () => now);
+    const { peer, links, attach, handlers } = linksWithPeer(t);
+    const content = Buffer.alloc(CHANGES_MAX - CHANGE_OVERHEAD);
+    const large = { ...REMOVAL, kind: kinds.user.number, id: 'alice', content };
+    handlers.changesMissingFrom = () => [large, large];
+    handlers.madeSince = () => [];
+    const [second, stored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    peer.onChanges = () => {
+      if (peer.came === 1) return undefined;
+      second.resolve();
+      return stored.promise;
+    };
+    await attach();
+    await peer.meet();
+    await second.promise;
+    // Replies keep their order, so the first batch is confirmed after this call.
+    await links.isAnotherExclusive();
+    now = takenMs;
+    t.mock.timers.tick(1000);
+    stored.resolve();
+    await links.broadcast();
+    const [asked] = await Promise.allSettled([peer.link.call('isExclusive', {})]);
+    assert.equal(asked.status === 'fulfilled', isKept);
+    links.close();
+    clock.mock.restore();
+    t.mock.timers.reset();
+  }
 });
 
 test('an HSM without keys trusts no certificate, and applies no change', () => {

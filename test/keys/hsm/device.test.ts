@@ -21,12 +21,14 @@ class Broker {
   readonly name = 'token';
   readonly requests: string[] = [];
   failure: HsmError | undefined;
+  /** A generation ends when this does. */
+  generated = Promise.resolve({});
 
   async connect() {
     const replies: Omit<Handlers<typeof toBroker>, 'describe' | 'check'> = {
       login: () => ({}),
       probe: () => ({}),
-      generateKey: () => ({}),
+      generateKey: () => this.generated,
       destroyKey: () => ({}),
       encrypt: ({ plaintext }) => ({ sealed: plaintext }),
       decrypt: ({ sealed }) => ({ plaintext: Buffer.from(sealed) }),
@@ -102,6 +104,21 @@ test('a key whose generation fails in the device is destroyed there', async (t) 
   await assert.rejects(generate('data'), { code: 'device' });
   await assert.rejects(device.random(1), { code: 'device' });
   assert.deepEqual(broker.requests, ['generateKey', 'destroyKey', 'random']);
+});
+
+test('keys are generated one at a time, although the device has been quick at other calls', async (t) => {
+  const { broker, device } = await withDevice(t);
+  t.mock.method(performance, 'now', () => 0);
+  const session = {};
+  await Promise.all(Array.from({ length: 50 }, () => device.inTurn(session, () => undefined)));
+  const { promise, resolve } = Promise.withResolvers<object>();
+  broker.generated = promise;
+  const keys = ['a', 'b', 'c'].map((handle) => device.generate(session, handle));
+  await device.inTurn(session, () => device.random(1));
+  const reached = broker.requests.toSorted();
+  resolve({});
+  await Promise.all(keys);
+  assert.deepEqual(reached, ['generateKey', 'random']);
 });
 
 test('a PIN is not stored if the token refuses it, the audit log fails, or the HSM stops', async (t) => {

@@ -14,7 +14,7 @@ const kms = await startKms();
 after(() => kms.stop());
 
 const place = { account: ACCOUNT, region: REGION };
-await overwriteRow(kms.rows, 'hsm-cluster', `${ACCOUNT}/${REGION}/cluster-1`, {
+const cluster = {
   ...place,
   id: 'cluster-1',
   family: 'cluster-1',
@@ -24,7 +24,10 @@ await overwriteRow(kms.rows, 'hsm-cluster', `${ACCOUNT}/${REGION}/cluster-1`, {
   device: 'safe',
   tags: [],
   hsms: [{ id: 'hsm-1', state: 'ACTIVE', created: 0 }],
-});
+};
+const storeCluster = (row: object) =>
+  overwriteRow(kms.rows, 'hsm-cluster', `${ACCOUNT}/${REGION}/cluster-1`, row);
+await storeCluster(cluster);
 const key = await hsmKey(kms);
 const hsm = new Clusters({
   rows: kms.rows,
@@ -88,6 +91,17 @@ test('a thief of the machine has the device, and needs only a PIN that can be gu
   assert.equal(await levelOf('thief-of-disk', [hardware('Ann')]), 'for-ever');
   assert.equal(await levelOf('thief-of-disk', [hardware('Ann'), strong]), 'only-through');
 });
+
+test('a thief of another machine has its device too', async (t) => {
+  await storeCluster({ ...cluster, elsewhere: 'machine-1' });
+  t.after(() => storeCluster(cluster));
+  const there = [declare('root', { party: 'Ben', host: 'other' }), hardware('Ann', 'other')];
+  assert.equal(await levelOf('Ben', there), 'for-now');
+  assert.equal(await levelOf('thief-of-disk', there), 'for-ever');
+});
+
+test('the holder of a backup needs no declaration of their own', async () =>
+  assert.equal(await levelOf('Cleo', [hardware('Cleo')]), 'for-ever'));
 
 test('the comparison judges a key store on the server in that hardware, and states the assumption', async () => {
   const compare = async (...more: Declared[]) => {

@@ -53,6 +53,8 @@ export class DeviceClient {
   readonly #hooks: DeviceHooks;
   readonly #stopProbing = repeat(PROBE_MS, () => this.#probe());
   readonly #queue = new AdaptiveQueue<object>(() => this.#refusal());
+  /** A generation may take seconds on a device that encrypts quickly, so it has a limit of its own too. */
+  readonly #generations = new AdaptiveQueue<object>(() => this.#refusal());
   #connection: Connection | undefined;
   /** A PIN that the token refused. It is also removed from the store, unless the disk is full. */
   #refused: string | undefined;
@@ -117,17 +119,9 @@ export class DeviceClient {
   }
 
   generate(session: object, handle: string): Promise<DeviceKey> {
-    const label = `lockholm-${handle}`;
-    return this.inTurn(session, async () => {
-      try {
-        await this.#call('generateKey', { label });
-      } catch (error) {
-        // The device may have finished after the deadline, or failed after it had stored the key.
-        this.#call('destroyKey', { label }).catch(() => undefined);
-        throw error;
-      }
-      return { type: 'device', label, construction: 'xaes-256-gcm' } as const;
-    });
+    return this.#generations.run(session, () =>
+      this.inTurn(session, () => this.#generate(`lockholm-${handle}`)),
+    );
   }
 
   async destroy(session: object, { label }: DeviceKey): Promise<void> {
@@ -159,6 +153,17 @@ export class DeviceClient {
     this.#isClosed = true;
     this.#stopProbing();
     this.#disconnect();
+  }
+
+  async #generate(label: string): Promise<DeviceKey> {
+    try {
+      await this.#call('generateKey', { label });
+    } catch (error) {
+      // The device may have finished after the deadline, or failed after it had stored the key.
+      this.#call('destroyKey', { label }).catch(() => undefined);
+      throw error;
+    }
+    return { type: 'device', label, construction: 'xaes-256-gcm' };
   }
 
   /** A call that gets no turn is throttled, unless the device is known to have failed. */

@@ -29,6 +29,7 @@ export interface ProgramSlot extends Wrapped {
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
   readonly isOffDisk: boolean;
 }
+export type GcmSample = Required<Pick<ProgramSlot, 'salt' | 'deviceWrapped'>>;
 export interface Custodian {
   readonly name: string;
   readonly recipient: string;
@@ -57,6 +58,8 @@ export interface SealHeader {
     readonly kind: Slot['kind'];
     readonly generation: number;
     readonly isOffDisk: boolean;
+    /** For a pkcs11 slot that used `aes-gcm`. A later slot knows the device's key by decrypting this. */
+    readonly gcmSample?: GcmSample;
   }[];
 }
 export interface SealDocument extends SealHeader, Wrapped {

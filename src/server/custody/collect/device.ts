@@ -17,6 +17,7 @@ import { type AccessPeriod, accessPeriodsAt } from './exposures.ts';
 import type { HsmCluster } from './hsm-facts.ts';
 import type { People } from './people.ts';
 import type { Machine, Sources } from './sources.ts';
+import { THIEF } from './thief.ts';
 
 type ClusterDevice = NonNullable<HsmCluster['device']>;
 
@@ -97,11 +98,7 @@ export function deviceFacts(context: DeviceContext, held: KeyInDevice): readonly
         ]
       : [
           ...useFacts(declared, held),
-          ...withBasis(
-            assumed('a thief of the machine takes its device too'),
-            ...copy,
-            ...readers(isHere ? ['thief-of-disk'] : []),
-          ),
+          ...withBasis(assumed('a thief of the machine takes its device too'), ...copy, ...readers([THIEF])),
         ]),
     ...backupFacts(context, held),
     ...withBasis(
