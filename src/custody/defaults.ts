@@ -23,6 +23,8 @@ import {
 const OPERATORS_HOST = "operator's host";
 const OPERATORS_ROOT = "operator's root";
 export const NETWORK = 'whoever is on the network path';
+/** The kind of a party whose role is not declared. */
+export const UNKNOWN_ROLE = 'party';
 
 /** Returns the facts with all defaults added, in a deterministic order. */
 export function withDefaults({ at, facts }: Facts): Facts {
@@ -204,7 +206,7 @@ function assumeOwners(facts: readonly Fact[]): readonly Fact[] {
         assume('nobody declared whom they work for, so they count as the operator’s', {
           fact: 'party',
           party,
-          kind: 'party',
+          kind: UNKNOWN_ROLE,
           owner: OPERATOR,
         }),
       ),

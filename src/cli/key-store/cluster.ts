@@ -3,6 +3,7 @@
  * administrator.
  */
 
+import { DEVICE_TAG } from '../../base/aws/device-tag.ts';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
 import { randomPassword } from '../../keys/hsm/client/password.ts';
@@ -30,6 +31,10 @@ export async function describeCluster(api: ApiClient, id: string): Promise<cloud
   if (cluster === undefined) throw new Failure(`The cluster ${id} no longer exists.`);
   return cluster;
 }
+
+/** Returns the name of the device that has the cluster's keys, if any. */
+export const deviceOf = ({ TagList }: cloudhsm.Cluster): string | undefined =>
+  TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
 
 export const listClusters = (api: ApiClient): Promise<readonly cloudhsm.Cluster[]> =>
   allPages(async (NextToken) => {

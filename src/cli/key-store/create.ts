@@ -102,7 +102,7 @@ Its secrets were written to:
     Lets admin connect the store, add HSMs and manage their users.${recovery}
 Keep two copies of that folder away from the server, for example in a password manager and in a safe. Then delete
 it here: commands ask for a secret whose file is missing. The server's backups do not contain these secrets.
-To check a copy:
+To check a copy against the server's backup (without one, add --from and the data folder's hsm-backups):
   ${commandLine(target, 'key-store', 'rehearse', profile.keyStore ?? profile.clusterId, '--secrets', 'COPY')}
 Once the folder is deleted here, record that for the custody report:
   ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}

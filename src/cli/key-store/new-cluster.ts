@@ -36,7 +36,7 @@ import { parseAddress, readAnchor } from '../hsm/selection.ts';
 import { printNotice } from '../output.ts';
 import { allPages, showStep } from '../task.ts';
 import { writePrivateFile } from '../user-state.ts';
-import { type AsAdmin, awaitCluster, hsmText, requireProfile, trustedAddress } from './cluster.ts';
+import { type AsAdmin, awaitCluster, deviceOf, hsmText, requireProfile, trustedAddress } from './cluster.ts';
 import type { ClusterOptions } from './options.ts';
 import { locateThisMachine } from './secrets-location.ts';
 
@@ -80,8 +80,9 @@ export async function findOrCreateCluster(api: ApiClient, name: string, device?:
  * Throws a Failure unless an existing cluster has the wanted device, so that no software store is mistaken
  * for one.
  */
-export function requireDevice({ ClusterId, TagList }: cloudhsm.Cluster, wanted: string | undefined): void {
-  const device = TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
+export function requireDevice(cluster: cloudhsm.Cluster, wanted: string | undefined): void {
+  const { ClusterId } = cluster;
+  const device = deviceOf(cluster);
   if (device === wanted) return;
   throw new Failure(
     device === undefined

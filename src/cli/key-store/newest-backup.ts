@@ -173,9 +173,17 @@ function explainingErrors<T>(source: string, clusterId: string, open: () => T): 
 
 const NAMED = 10;
 
-/** Returns a sentence that says which KMS keys the backup has. */
-export function keysText({ keys, missingKeys: missing }: OpenedBackup): string {
-  if (missing.length === 0) return `It has every KMS key of the store (${keys.length}).`;
+/**
+ * Says which KMS keys the backup has. Of a key in a device it has only the record, without which the HSMs
+ * cannot use that key.
+ */
+export function keysText({ keys, missingKeys: missing }: OpenedBackup, device?: string): string {
   const more = missing.length > NAMED ? ` and ${missing.length - NAMED} more` : '';
-  return `It LACKS ${missing.length} of ${keys.length} KMS keys: ${missing.slice(0, NAMED).join(', ')}${more}.`;
+  const lacking = `${missing.length} of ${keys.length} KMS keys: ${missing.slice(0, NAMED).join(', ')}${more}`;
+  const all = `every KMS key of the store (${keys.length})`;
+  if (device === undefined) return missing.length === 0 ? `It has ${all}.` : `It LACKS ${lacking}.`;
+  const where = `The keys are only in the device ${device}, as expected: back it up with the tools of its maker.`;
+  return missing.length === 0
+    ? `${where} This backup has the record of ${all}.`
+    : `${where} The HSMs also need a record of each key, and this backup LACKS the records of ${lacking}.`;
 }

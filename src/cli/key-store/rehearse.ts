@@ -4,12 +4,15 @@ import { Failure } from '../failure.ts';
 import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { print, printJson } from '../output.ts';
 import { addTaskOptions } from '../task.ts';
+import { describeCluster, deviceOf } from './cluster.ts';
 import { keysText, openNewestBackup } from './newest-backup.ts';
 import { addBackupOptions, clusterNamed } from './restore.ts';
 import { readClusterSecrets } from './secrets.ts';
 
 const HEADER_ONLY =
   "The operator's machine holds these HSMs, so only the header of the backup was opened, and the server listed its keys.";
+
+const NEWER_BACKUP = 'For a backup with all records, the operator runs: lockholm hsm backup';
 
 export function registerRehearse(keyStore: Command): void {
   const command = keyStore
@@ -28,10 +31,11 @@ export function registerRehearse(keyStore: Command): void {
     );
     const backup = await openNewestBackup(api, clusterId, secrets, options.from);
     const { id, source, blob, keys, missingKeys } = backup;
-    const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup)}`;
+    const device = deviceOf(await describeCluster(api, clusterId));
+    const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup, device)}`;
     if (options.json)
       printJson({ ClusterId: clusterId, BackupId: id, KeyIds: keys, MissingKeyIds: missingKeys });
-    if (missingKeys.length > 0) throw new Failure(text);
+    if (missingKeys.length > 0) throw new Failure(device === undefined ? text : `${text}\n${NEWER_BACKUP}`);
     if (!options.json) print(blob === undefined ? `${text}\n${HEADER_ONLY}` : text);
   });
 }

@@ -32,7 +32,7 @@ import { print, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../task.ts';
 import { readState, writePrivateFile, writeState } from '../user-state.ts';
-import { type AsAdmin, describeCluster, requireProfile, selectHsms } from './cluster.ts';
+import { type AsAdmin, describeCluster, deviceOf, requireProfile, selectHsms } from './cluster.ts';
 import { reconnectStore } from './connect.ts';
 import { addMachineOptions, type MachineOptions } from './machine-options.ts';
 import { isIssuedBy, keysText, type OpenedBackup, openNewestBackup } from './newest-backup.ts';
@@ -138,10 +138,10 @@ export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
   State === 'ACTIVE' || State === 'DEGRADED';
 
 /** Says where the cluster's keys come from, and which are lost. */
-export const planText = ({ clusterId, backup }: RestorePlan): string =>
+export const planText = ({ clusterId, cluster, backup }: RestorePlan): string =>
   backup === undefined
     ? `${clusterId} gets its keys from the HSMs that are left.`
-    : `${clusterId} will be restored from ${backup.source}. ${keysText(backup)}`;
+    : `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`;
 
 /** The lost HSMs MUST have been given up, and a `blob` stored on the machine. Returns what to print. */
 export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>

@@ -3,6 +3,7 @@ import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
+import { describeCluster, deviceOf } from '../key-store/cluster.ts';
 import { findExternalStore } from '../key-store/external.ts';
 import { requireStore } from '../key-store/store.ts';
 import type { OptionsOf } from '../options.ts';
@@ -47,10 +48,19 @@ export function registerCreate(key: Command): void {
 async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Options): Promise<void> {
   const store =
     keyStore === undefined || externalKey !== undefined ? undefined : await requireStore(api, keyStore);
-  const backup = await api
-    .call(model, 'DescribeKeyBackup', store ? { ClusterId: store.CloudHsmClusterId } : {})
-    .catch(() => undefined);
-  if (backup?.Problem !== undefined) printNotice(`This key is on one disk only. ${backup.Problem}`);
+  const problemOf = async (request: model.DescribeKeyBackupRequest) =>
+    (await api.call(model, 'DescribeKeyBackup', request).catch(() => undefined))?.Problem;
+  const problem = await problemOf(store ? { ClusterId: store.CloudHsmClusterId } : {});
+  if (problem === undefined) return;
+  const device =
+    store && (await describeCluster(api, store.CloudHsmClusterId).then(deviceOf, () => undefined));
+  if (device === undefined) return printNotice(`This key is on one disk only. ${problem}`);
+  printNotice(
+    `This key is only in the device ${device}, and in no backup of Lockholm: back up the device with the tools of its maker.`,
+  );
+  const ofServer = await problemOf({});
+  if (ofServer !== undefined)
+    printNotice(`The records that KMS needs to use it are on one disk only. ${ofServer}`);
 }
 
 function parseDays(given: string): number {

@@ -92,7 +92,9 @@ test('a wrong PIN is tried once, and the store is not finished without its devic
 });
 
 test('an SSE-KMS object is under a key that pkcs11-tool lists as never extractable, on both modules', async () => {
-  assert.match(await run(create), /No backup of Lockholm has them/);
+  assert.match(await run(create), /No backup of Lockholm has them[\s\S]*This key is only in the device safe/);
+  const rehearse = 'lockholm key-store rehearse vault --from "$LOCKHOLM_DATA/hsm-backups"';
+  assert.match(await run(rehearse, 1), /only in the device safe.* LACKS the records of 1 of 1/);
   await runOnNss(create.replace('safe', 'nss').replaceAll(/vault|payroll|reports/g, '$&2'));
   assert.deepEqual([await read(), await read('reports2')], ['secret', 'secret']);
   assert.deepEqual([keysIn(soft).length, keysIn(nss).length], [1, 1]);
@@ -100,6 +102,7 @@ test('an SSE-KMS object is under a key that pkcs11-tool lists as never extractab
     await run(`${login}\nlockholm hsm backup`),
     /WITHOUT its keys, which are only in the device safe/,
   );
+  assert.match(await run(rehearse), /only in the device safe.* has the record of every KMS key/);
 });
 
 test('only brokers have loaded a module, one for each cluster', () => {
@@ -215,7 +218,7 @@ test('a PIN that has changed is tried once by the whole cluster, even across a r
 test('the custody report credits a device once it is declared to be hardware, as the guide says', async () => {
   const ask = () => run('lockholm custody ask root alias/payroll --json || true');
   assert.match(await ask(), /^ {2}"Level": "for-ever"/m);
-  await run(declaration);
+  assert.match(await run(`${declaration.trim()} || true`), /Yes, for now/);
   assert.match(await ask(), /^ {2}"Level": "for-now"/m);
   await run('lockholm custody declare --hardware safe=no');
 });
@@ -234,8 +237,8 @@ test('the custody report counts the token for a thief of the disk, unless its PI
     /"Level": "for-ever"[\s\S]*take the key from the device safe/,
   );
   assert.match(await thief('vault2', 'alias/payroll2'), /"Level": "(?:no|only-through)"/);
-  assert.match(
-    await run('lockholm custody report alias/payroll'),
-    /in the device safe,\s+and\s+in\s+no\s+backup/,
-  );
+  const report = await run('lockholm custody report alias/payroll');
+  assert.match(report, /in the device safe,\s+and\s+in\s+no\s+backup/);
+  assert.match(report, /^ +lockholm custody declare --hardware safe=NAMES$/m);
+  assert.match(report, /^ +lockholm custody declare --strong device-pin:safe$/m);
 });

@@ -12,6 +12,7 @@ import { declare, HOST, hsmKey, machine, sourcesOf } from './collected.ts';
 
 const kms = await startKms();
 after(() => kms.stop());
+await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
 
 const place = { account: ACCOUNT, region: REGION };
 const cluster = {
@@ -116,4 +117,47 @@ test('the comparison judges a key store on the server in that hardware, and stat
   };
   assert.deepEqual(await compare(), ['for-ever', 'for-ever', false, false]);
   assert.deepEqual(await compare(hardware('Ann')), ['for-ever', 'for-now', true, true]);
+});
+
+const selfHosted = declare('selfhosted', { account: ACCOUNT });
+const law = (party: string, country: string) => declare('law', { party, law: country });
+
+test('a holder of backups counts as the provider’s staff, and the answer says so', async () => {
+  const { level, because, after, steps } = await ask('provider', [hardware('Cleo')]);
+  assert.equal(level, 'for-ever');
+  assert.match(because, /^Cleo can take the key from a backup of the device safe, .* provider’s staff\.$/);
+  assert.equal(after?.level, 'no');
+  assert.match(steps.join(), /backup of the device safe keeps the old key/);
+});
+
+test('if you run the server, the holders work for you, unless anything else is known of them', async () => {
+  const yours = [selfHosted, hardware('Cleo')];
+  const { level, caveats } = await ask('provider', yours);
+  assert.equal(level, 'for-now');
+  assert.match(caveats.join(), /backups work for you: Cleo/);
+  assert.equal(await levelOf('Cleo', yours), 'for-ever');
+  const outsider = declare('party', { party: 'Cleo', kind: 'other-account', owner: 'Cleo' });
+  assert.equal(await levelOf('strangers', [...yours, outsider]), 'for-ever');
+  assert.equal(
+    await levelOf('provider', [...yours, declare('keeper', { party: 'Cleo', secret: 'seal' })]),
+    'for-ever',
+  );
+  assert.equal(await levelOf('provider', yours, [selfHosted, hardware('Dan')]), 'for-ever');
+});
+
+test('a government can order a holder of backups, unless the holder is under another law', async () => {
+  const german = [
+    selfHosted,
+    hardware('Cleo'),
+    ...['operator', 'cloud', 'Ann', 'Ben'].map((name) => law(name, 'DE')),
+  ];
+  assert.equal(await levelOf('US government', german), 'for-ever');
+  assert.equal(await levelOf('US government', [...german, law('Cleo', 'US')]), 'for-ever');
+  assert.equal(await levelOf('US government', [...german, law('Cleo', 'DE')]), 'no');
+});
+
+test('until the device is declared, the answer names it and the declaration', async () => {
+  const hint = /device safe.*: lockholm custody declare --hardware safe=NAMES$/;
+  assert.match((await ask('root', [])).caveats.join(), hint);
+  assert.doesNotMatch((await ask('Ann', [hardware('Ann')])).caveats.join(), hint);
 });

@@ -18,6 +18,7 @@ import {
 } from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath, AccessStep } from '../collect/access-path.ts';
+import { deviceWith } from '../collect/device.ts';
 
 export const factOf = <Name extends FactName>(step: Step, name: Name): FactOf<Name> | undefined =>
   factsOfKind(step.facts, name)[0];
@@ -44,10 +45,19 @@ export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | 
     : undefined;
 }
 
+/** Returns the party and the device, if the proof takes the key from a backup of that device. */
+export function deviceBackupIn({ world }: Judged, proof: Step) {
+  const keeper = factOf(decidingStep(proof), 'keeper');
+  const device = keeper && deviceWith(world.each('stored'), keeper.secret);
+  return keeper && device !== undefined ? { holder: keeper.party, device } : undefined;
+}
+
 export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPath[]): string {
   const step = decidingStep(proof);
   const call = ownCall(step, calls);
   if (call !== undefined) return callPhrase(call);
+  const backup = deviceBackupIn(judged, proof);
+  if (backup !== undefined) return `take the key from a backup of ${placeWords(backup.device)}`;
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
   const where = processWords(judged, process, step);
   const { place = '', secret } = factOf(step, 'stored') ?? {};

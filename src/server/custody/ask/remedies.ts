@@ -25,6 +25,7 @@ import {
 import { isOnYourMachine } from '../../../custody/set-up-words.ts';
 import type { Cuts, Permit } from '../collect/access-path.ts';
 import type { Collected } from '../collect/collector.ts';
+import { isInHardware } from '../collect/device.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { KeyHistory } from '../collect/key-history.ts';
 import type { People } from '../collect/people.ts';
@@ -335,6 +336,17 @@ const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly st
   ...backupSteps(collected).steps,
 ];
 
+/** The new key is judged as if no device had it. */
+const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly string[] =>
+  [
+    ...new Set(
+      holdings.flatMap(({ cluster }) => (isInHardware(facts.facts, cluster) && cluster.device?.name) || []),
+    ),
+  ].map(
+    (name) =>
+      `Create no new key in the device ${name}. A backup of the device ${name} keeps the old key, and opens every copy of the data that is still under it.`,
+  );
+
 /** Each way has two phrases: one for moving existing data, and one for choosing the way for new data. */
 const movesFor = (audience: Audience) => ({
   'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
@@ -360,7 +372,10 @@ export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situati
   const hasGuest = id === 'own-server' && situation.found.disk?.kind === 'volume';
   return {
     what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : what,
-    steps: [...describeWay(id, situation.audience).steps, ...(isNew ? [] : copying)],
+    steps: [
+      ...describeWay(id, situation.audience).steps,
+      ...(isNew ? [] : [...avoidDevices(situation), ...copying]),
+    ],
     changeSubject: underNewKey(situation.collected.facts.at, ways[id]),
   };
 }

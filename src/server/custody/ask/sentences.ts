@@ -3,6 +3,7 @@
 import type { Actor } from '../../../custody/actors.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
 import type { Step } from '../../../custody/explain.ts';
+import { OPERATOR } from '../../../custody/facts.ts';
 import type { Judged } from '../../../custody/judge.ts';
 import { isYes, levelOf } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
@@ -16,6 +17,7 @@ import { capitalize, namesOf, partyWords, UNDECLARED_AUTHORITY } from '../words/
 import {
   allSteps,
   decidingStep,
+  deviceBackupIn,
   factOf,
   isInYourHsms,
   ownCall,
@@ -43,6 +45,9 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
       ? `${capitalize(can)}, but not without ${whomWords(standing)}.`
       : `${name} can get a locked copy of the key from ${placeWords(place)}, but cannot open it alone.`;
   }
+  const backup = actor.kind === 'provider' ? deviceBackupIn(judged, path.step) : undefined;
+  if (backup && judged.parties.owner(backup.holder) === OPERATOR)
+    return `${capitalize(can)}, and counts as the provider’s staff.`;
   const isThroughServer =
     decidingStep(path.step).rule === rules.credentialAllowsUse && can.endsWith(' server');
   return level === 'for-now' && isThroughServer && isInYourHsms(judged)

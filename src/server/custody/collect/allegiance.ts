@@ -4,11 +4,12 @@
  * covers each party and machine that they add.
  *
  * Only a declaration narrows a party's laws. A party inherits those of the operator or the owner only if it
- * is known to work for them. Custodians, the holders of seal slots and parties of unknown owner stay under
- * every law until they get one of their own.
+ * is known to work for them. Custodians, the holders of seal slots and parties of unknown owner or role stay
+ * under every law until they get one of their own.
  */
 
 import { assumed, recorded, withBasis } from '../../../custody/basis.ts';
+import { UNKNOWN_ROLE } from '../../../custody/defaults.ts';
 import {
   type Fact,
   type FactOf,
@@ -19,6 +20,7 @@ import {
 } from '../../../custody/facts.ts';
 import { accountAliases, OWNER, outsiderParty } from '../../../custody/names.ts';
 import type { Account } from '../../platform/auth/accounts.ts';
+import { HOLDERS_ARE_YOURS, plainBackupHolders } from './device.ts';
 import { machinesOf } from './nodes.ts';
 import type { People } from './people.ts';
 import type { Machine } from './sources.ts';
@@ -68,8 +70,9 @@ function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owner
 
 /**
  * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
- * is root on the machines. Custodians and keepers of the seal who are declared under a foreign law are
- * excluded, because they can be ordered without the owner.
+ * is root on the machines. The holders of a device's backups count as its people too. Holders, custodians and
+ * keepers of the seal who are declared under a foreign law are excluded, because they can be ordered without
+ * the owner.
  */
 function runByOwner(
   facts: readonly Fact[],
@@ -83,8 +86,12 @@ function runByOwner(
     ...lawsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
     ...accounts.flatMap(({ laws = [] }) => laws),
   ];
+  const hasForeignLaw = (party: string) => lawsOf([party]).some((law) => !home.includes(law));
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
-    (kind === 'approver' || kind === 'keeper') && lawsOf([party]).some((law) => !home.includes(law));
+    (kind === 'approver' || kind === 'keeper') && hasForeignLaw(party);
+  const holders = plainBackupHolders(facts)
+    .filter((party) => !hasForeignLaw(party))
+    .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
   const isOwn = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
     (fact.kind === 'approver' || people.worksForOperator(fact.party)) &&
@@ -94,6 +101,7 @@ function runByOwner(
   );
   return [
     ...facts.map((fact) => (fact.fact === 'party' && isOwn(fact) ? { ...fact, owner: TENANT } : fact)),
+    ...withBasis(assumed(HOLDERS_ARE_YOURS), ...holders),
     declaration,
     ...withBasis(declaration.basis, ...roots),
   ];
@@ -151,7 +159,7 @@ function withInheritedLaws(facts: readonly Fact[], people: People, owners: Owner
   const ofTenants = [...yours, ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : [])];
   const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
     if (owners.tenants.includes(party)) return yours;
-    if (laws.has(party) || kind === 'approver' || people.isUnnamed(party)) return [];
+    if (laws.has(party) || kind === 'approver' || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
     const isOperators = people.worksForOperator(party) && (owner === OPERATOR || owner === TENANT);
     return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
   };

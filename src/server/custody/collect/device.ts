@@ -24,6 +24,8 @@ type ClusterDevice = NonNullable<HsmCluster['device']>;
 export const HARDWARE_ASSUMPTION =
   'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot make a backup';
 
+export const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
+
 /** Devices on different machines may share a name, so a declaration counts only for its own machine. */
 const declarationsOf = (
   all: readonly FactOf<'hardware'>[],
@@ -34,6 +36,23 @@ const declarationsOf = (
 /** Whether the cluster's keys are in a device that these facts declare to be hardware. */
 export const isInHardware = (facts: readonly Fact[], { device }: HsmCluster): boolean =>
   device !== undefined && declarationsOf(factsOfKind(facts, 'hardware'), device).length > 0;
+
+/** Returns the device that has the secret, as a place, or undefined if the secret is not a key in one. */
+export const deviceWith = (stored: readonly FactOf<'stored'>[], secret: string): string | undefined =>
+  stored.find((fact) => fact.secret === secret && fact.place.startsWith(deviceName('')))?.place;
+
+/** Returns the present holders of backups of whom nothing else is known, except perhaps their law. */
+export function plainBackupHolders(facts: readonly Fact[]): readonly string[] {
+  const holders = new Set(factsOfKind(facts, 'hardware').map(({ party }) => party));
+  if (holders.size === 0) return [];
+  const stored = factsOfKind(facts, 'stored');
+  for (const fact of facts) {
+    const isBackup = fact.fact === 'keeper' && deviceWith(stored, fact.secret) !== undefined;
+    if ('party' in fact && fact.fact !== 'hardware' && fact.fact !== 'law' && !isBackup)
+      holders.delete(fact.party);
+  }
+  return [...holders];
+}
 
 /** Returns a device of the account on the server's machine that is declared to be hardware, if any. */
 export async function findHardware(

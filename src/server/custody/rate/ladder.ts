@@ -12,6 +12,7 @@
 import type { Actor } from '../../../custody/actors.ts';
 import type { Way } from '../../../custody/answers.ts';
 import { cell } from '../../../custody/cell.ts';
+import { UNKNOWN_ROLE } from '../../../custody/defaults.ts';
 import { explain, type Path } from '../../../custody/explain.ts';
 import { type Fact, type Facts, TENANT } from '../../../custody/facts.ts';
 import { type Judged, judge, type Question, questions, type Subject } from '../../../custody/judge.ts';
@@ -124,13 +125,15 @@ export class Ladder {
 
   /**
    * Returns a government without your parties. If it cannot order you, it keeps those who are declared to be
-   * under its law, such as a contractor abroad. Any other actor is returned as it is.
+   * under its law, such as a contractor abroad, and those of whom neither law nor role is known. Any other
+   * actor is returned as it is.
    */
   withoutYours(actor: Actor): Actor {
     const { kind, owner } = this.judged.parties;
     const canOrderYou = actor.parties.some((party) => kind(party) === 'tenant');
     const isAbroad = (party: string) =>
-      !canOrderYou && this.judged.world.each('law').some((fact) => fact.party === party);
+      !canOrderYou &&
+      (kind(party) === UNKNOWN_ROLE || this.judged.world.each('law').some((fact) => fact.party === party));
     const parties = actor.parties.filter((party) => owner(party) !== TENANT || isAbroad(party));
     return actor.kind === 'authority' && parties.length < actor.parties.length
       ? { ...actor, parties }

@@ -22,6 +22,7 @@ import { wayNamed } from '../suppose/ways.ts';
 import { newClusters } from '../suppose/what-if.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host-words.ts';
 import { joinWords } from '../words/party-names.ts';
+import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
 import { quorumCaveats, quorumLimits } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
@@ -55,6 +56,7 @@ export const caveatsOf = (
         ...subjectCaveats(collected),
       ]
     : []),
+  ...(level === 'for-ever' ? undeclaredDeviceCaveats(collected) : holderCaveats(collected)),
 ];
 
 /**

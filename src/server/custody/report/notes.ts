@@ -16,7 +16,6 @@ import { factsOfKind, TENANT } from '../../../custody/facts.ts';
 import {
   BEFORE_KEY_HOST,
   credentialName,
-  devicePinName,
   KEY_HOST_KEY,
   sseS3Name,
   XKS_PROVIDER,
@@ -24,16 +23,16 @@ import {
 import { arnOf, type KeyRecord, relatedArns } from '../../services/kms/index.ts';
 import type { Collected } from '../collect/collector.ts';
 import { exportsOfMaterial, type HsmExport } from '../collect/copies.ts';
-import { isInHardware } from '../collect/device.ts';
 import { backupsWith } from '../collect/earlier-keys.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { claimsOf, mayHaveUnknownExports } from '../collect/hsm.ts';
 import type { HsmSharing } from '../collect/hsm-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../collect/key-history.ts';
 import { isImportersOnly } from '../collect/materials.ts';
-import { declareCommand, soleHolderAdvice } from '../model/assumptions.ts';
+import { soleHolderAdvice } from '../model/assumptions.ts';
 import { diskNotes } from '../subjects/disk-subjects.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts';
+import { deviceNotes } from './device-notes.ts';
 import { quorumNotes } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
@@ -142,23 +141,6 @@ function externalStoreNotes({ externalStore: store, record, isSupposed }: KeyHis
     `It also needs the external key ${record?.inExternalStore?.xksKeyId} behind ${store.endpoint} (${store.id}). This server never receives that key, and its holder cannot read the data without this server’s key material, which the answers are about.`,
     `The answers count the proxy as serving whoever has that material, because the proxy’s credential is stored beside it, even while the key store is disconnected. Disabling the external key or the credential at the proxy stops new decryptions, which this server cannot verify. It does not take back the data keys and plaintext that the server has seen.`,
   ];
-}
-
-const deviceNotes = ({ holdings, facts }: Collected): readonly string[] => [
-  ...new Set(
-    holdings.flatMap(({ cluster }) =>
-      cluster.device?.isErased === false
-        ? deviceNote(cluster.device.name, isInHardware(facts.facts, cluster))
-        : [],
-    ),
-  ),
-];
-
-function deviceNote(name: string, isHardware: boolean): string {
-  const credit = isHardware
-    ? 'It is declared to be hardware, so only the holders of its backups, and a thief who gets the device and its PIN, can take the key.'
-    : `The server cannot tell hardware from software, so no verdict relies on the key being unextractable. If it is hardware whose PIN cannot make a backup, declare who holds its backups: ${declareCommand('--hardware', `${name}=NAMES`)}.`;
-  return `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected. ${credit} If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`;
 }
 
 const sharingNotes = ({ holdings }: Collected): readonly string[] => [

@@ -23,7 +23,7 @@ export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'alias
 
 /** Returns an arrangement's name for readers. Its value in JSON is part of the report's format. */
 export const arrangementLabel = (name: ArrangementName): string =>
-  name === 'HSM cluster used directly' ? 'keys in HSMs, without KMS' : name;
+  name === 'HSM cluster used directly' ? 'keys in HSMs' : name;
 
 /** Names the subject's arrangement, or counts them if it has several. */
 export const arrangementWords = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>

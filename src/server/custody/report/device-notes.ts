@@ -1,0 +1,55 @@
+/** Notes and caveats about keys in a device. A note has at most one command, and ends with it. */
+
+import { factsOfKind } from '../../../custody/facts.ts';
+import { devicePinName } from '../../../custody/names.ts';
+import type { Collected } from '../collect/collector.ts';
+import { HOLDERS_ARE_YOURS, isInHardware } from '../collect/device.ts';
+import { declareCommand } from '../model/assumptions.ts';
+import { joinWords } from '../words/party-names.ts';
+import { ASSUMES } from './words.ts';
+
+/** Returns the devices that have the subject's keys, and whether each is declared to be hardware. */
+const devicesOf = ({ holdings, facts }: Collected) =>
+  holdings.flatMap(({ cluster }) =>
+    cluster.device?.isErased === false
+      ? { name: cluster.device.name, isHardware: isInHardware(facts.facts, cluster) }
+      : [],
+  );
+
+const howToDeclare = (name: string): string =>
+  `If it is hardware whose PIN cannot make a backup, declare who holds its backups: ${declareCommand('--hardware', `${name}=NAMES`)}`;
+
+/** Returns the notes of a report on the devices that have the subject's keys. */
+export const deviceNotes = (collected: Collected): readonly string[] => [
+  ...new Set(
+    devicesOf(collected).flatMap(({ name, isHardware }) => [
+      `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected.`,
+      isHardware
+        ? `The device ${name} is declared to be hardware, so only the holders of its backups, and a thief who gets the device and its PIN, can take the key.`
+        : `The server cannot tell whether the device ${name} is hardware, so no verdict relies on the key being unextractable. ${howToDeclare(name)}`,
+      `If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`,
+    ]),
+  ),
+  ...holderCaveats(collected),
+];
+
+/** Returns the caveat of a "Yes, for ever" that counts a device as software. */
+export const undeclaredDeviceCaveats = (collected: Collected): readonly string[] => [
+  ...new Set(
+    devicesOf(collected).flatMap(({ name, isHardware }) =>
+      isHardware ? [] : `The key is in the device ${name}, which counts as software. ${howToDeclare(name)}`,
+    ),
+  ),
+];
+
+/** Returns the caveat of an answer that counts the holders of backups as your own people. */
+export function holderCaveats(collected: Collected): readonly string[] {
+  if (!devicesOf(collected).some(({ isHardware }) => isHardware)) return [];
+  const holders = factsOfKind(collected.facts.facts, 'party').flatMap(({ party, basis }) =>
+    basis.basis === 'assumed' && basis.because === HOLDERS_ARE_YOURS ? party : [],
+  );
+  if (holders.length === 0) return [];
+  return [
+    `${ASSUMES} the holders of the device’s backups work for you: ${joinWords(holders)}. If one does not, declare that: ${declareCommand('--role', 'NAME=other-account')}`,
+  ];
+}
