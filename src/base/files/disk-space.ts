@@ -1,13 +1,10 @@
 /**
- * Handles full disks: measures free space, guards startup, and monitors disks for health
- * checks. Sandboxed HSMs cannot load this file, and use `diskFull` in keys/hsm/protocol/errors.ts instead.
+ * Handles full disks: measures free space, and guards startup. Sandboxed HSMs cannot load this file, and use
+ * `diskFull` in keys/hsm/protocol/errors.ts instead.
  */
-import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
-import { open, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isDiskFull } from '../outage.ts';
-import { repeat } from '../scheduling/repeat.ts';
 import { startReservePath } from './data-files.ts';
 import { DataFolderError, hasMarkerFile } from './data-folder.ts';
 
@@ -139,128 +136,14 @@ function removeNewFolder(data: string, base: string): void {
   }
 }
 
-export interface MonitoredFolder {
-  readonly folder: string;
-  /** For messages: `database`, `journal`. */
-  readonly name: string;
-  /** Whether the last write there failed because the disk was full. */
-  readonly refused?: () => boolean;
-}
-
-export interface MonitorOptions {
-  /** A disk with less free space counts as full. Default 1 MiB: SQLite grows its log by whole pages. */
-  readonly lowBytes?: number;
-  /** A full disk counts as usable again once this many bytes can be written. Default 8 MiB. */
-  readonly reserveBytes?: number;
-  /** Default 500. */
-  readonly everyMs?: number;
-  /** Called when the first folder becomes full, and when none is full any more. */
-  readonly onChange?: (isFull: boolean) => void;
-  readonly disk?: Disk;
-}
-
-export interface Disk {
-  /** Free bytes. */
-  free(folder: string): number;
-  /** Tests whether this many bytes can be written, because the free block count does not reflect quotas. */
-  fits(folder: string, bytes: number): Promise<boolean>;
-}
-
-/**
- * Polls for full disks. A disk counts as full until `reserveBytes` can be written, so that the state does not
- * flap.
- */
-export class DiskSpaceMonitor {
-  readonly #folders: readonly MonitoredFolder[];
-  readonly #options: Required<Omit<MonitorOptions, 'everyMs'>>;
-  readonly #full = new Set<MonitoredFolder>();
-  readonly #stopChecking: () => void;
-  #checking = false;
-  /** The last value passed to `onChange`. `#full` can differ, because `problem` adds to it between checks. */
-  #wasFull = false;
-
-  constructor(folders: readonly MonitoredFolder[], { everyMs = 500, ...options }: MonitorOptions = {}) {
-    this.#folders = folders;
-    this.#options = {
-      lowBytes: MIB,
-      reserveBytes: 8 * MIB,
-      onChange: () => undefined,
-      disk: realDisk,
-      ...options,
-    };
-    this.#stopChecking = repeat(everyMs, () => this.check());
-  }
-
-  /** The problem that a health check reports. Undefined if no disk is full. */
-  get problem(): string | undefined {
-    for (const folder of this.#folders) if (folder.refused?.()) this.#full.add(folder);
-    const [first] = this.#full;
-    return first && `the disk under the ${first.name} is full`;
-  }
-
-  stop(): void {
-    this.#stopChecking();
-  }
-
-  async check(): Promise<void> {
-    if (this.#checking) return;
-    this.#checking = true;
-    for (const folder of this.#folders) {
-      if (await this.#isFull(folder)) this.#full.add(folder);
-      else this.#full.delete(folder);
-    }
-    this.#checking = false;
-    const isFull = this.#full.size > 0;
-    if (isFull === this.#wasFull) return;
-    this.#wasFull = isFull;
-    this.#options.onChange(isFull);
-  }
-
-  async #isFull(folder: MonitoredFolder): Promise<boolean> {
-    const { disk, lowBytes, reserveBytes } = this.#options;
-    const free = disk.free(folder.folder);
-    if (free < lowBytes || folder.refused?.()) return true;
-    if (!this.#full.has(folder)) return false;
-    return free < reserveBytes || !(await disk.fits(folder.folder, reserveBytes));
-  }
-}
-
-const realDisk: Disk = {
-  free(folder) {
-    const { bytes, files } = freeSpace(folder);
-    return files === 0 ? 0 : bytes;
-  },
-  async fits(folder, bytes) {
-    try {
-      await writeUnnamed(join(folder, `space.${randomUUID()}.new`), bytes);
-      return true;
-    } catch {
-      return false;
-    }
-  },
-};
-
 /**
  * 2^32 over the golden ratio (Knuth, TAOCP volume 3, section 6.4): odd, so that its multiples do not repeat.
  */
 const SPREAD = 0x9e3779b1;
 
 /** Zeros take no space on a file system that compresses or leaves holes; words that do not repeat do. */
-function filler(bytes: number): Uint32Array {
+export function filler(bytes: number): Uint32Array {
   const words = new Uint32Array(bytes / 4);
   for (let i = 0; i < words.length; i++) words[i] = Math.imul(i, SPREAD);
   return words;
-}
-
-/** Unlinks the file before it writes to it, so that a kill leaves nothing behind. */
-async function writeUnnamed(path: string, bytes: number): Promise<void> {
-  const file = await open(path, 'wx', 0o600);
-  try {
-    await unlink(path);
-    const chunk = filler(Math.min(bytes, MIB));
-    for (let written = 0; written < bytes; written += chunk.byteLength) await file.writeFile(chunk);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
 }

@@ -7,13 +7,8 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
-import {
-  DiskSpaceMonitor,
-  freeSpace,
-  isReserveLow,
-  SHARE_RATIO,
-  spaceForRows,
-} from '../../base/files/disk-space.ts';
+import { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
+import { freeSpace, isReserveLow, SHARE_RATIO, spaceForRows } from '../../base/files/disk-space.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';

@@ -1,7 +1,7 @@
 /** Connects the monitor with the subsystems of this front. */
 
 import { journalPath } from '../../base/files/data-files.ts';
-import { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
+import { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
 import { operatorSubsystem } from '../operator/index.ts';
 import { diskGauges } from '../operator/monitoring/disks.ts';

@@ -1,6 +1,6 @@
 /** What a front has after each stage of its start. front.ts runs the stages in the order of this file. */
 
-import type { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
+import type { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import type { Region } from '../../base/ids.ts';
 import type { EngineClient } from '../../keys/engine/protocol/client.ts';
 import type { HsmHosts } from '../../keys/hsm-host/hosts.ts';

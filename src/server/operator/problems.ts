@@ -3,7 +3,7 @@
  */
 
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
-import type { DiskSpaceMonitor } from '../../base/files/disk-space.ts';
+import type { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';
 import type { Pipeline } from '../platform/api/pipeline.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';

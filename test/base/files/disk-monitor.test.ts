@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { DiskSpaceMonitor } from '../../../src/base/files/disk-space.ts';
+import { DiskSpaceMonitor } from '../../../src/base/files/disk-monitor.ts';
 
 const MIB = 1024 * 1024;
 
