@@ -1,4 +1,4 @@
-/** What the binding does with faulty tokens and unsuitable keys, with `pkcs11-tool` as a second opinion. */
+/** Tries the binding with faulty tokens and unsuitable keys, with `pkcs11-tool` as a second opinion. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
