@@ -34,7 +34,8 @@ export const reset = ({ rows, running, initialise }: ResetParts) =>
     async run() {
       for (const table of serverTables) await clearTable(table, rows);
       for (const { definition, started } of running)
-        for (const table of definition.tables) {
+        // A bucket goes after its objects, so that its tallies go with it.
+        for (const table of definition.tables.toReversed()) {
           const deleted = await clearTable(table, rows);
           if (table.files !== 'none' && definition.content !== 'none')
             definition.content.free(table, deleted, started);
