@@ -52,7 +52,7 @@ function select(args: readonly string[]) {
 function concurrencyOf(files: readonly string[], option: string | undefined): Concurrency {
   if (option !== undefined) return { min: Number(option), max: Number(option) };
   if (files.every(isPlatformTest)) return { min: 1, max: 1 };
-  return { min: 2 * availableParallelism(), max: 4 * availableParallelism() };
+  return { min: 2 * availableParallelism(), max: 3 * availableParallelism() };
 }
 
 /** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */

@@ -43,12 +43,10 @@ const RUNNER = 'tools/bootstrap/test.mjs';
 const S3 = 'test/server/services/s3';
 
 /**
- * These run only with `--all`, and the rest of `npm run test:platforms` is a step of each release. Without
- * root or namespaces, they are skipped. Only one of them builds the package, so they can overlap.
+ * The README's set-up under systemd runs only with `--all`, and is skipped without root or namespaces. The
+ * rest of `npm run test:platforms` is a step of each release.
  */
-const IMAGE_AND_UNIT = ['image', 'production'].map(
-  (name) => `test/system/platforms/${name}.platform.test.ts`,
-);
+const UNIT = 'test/system/platforms/production.platform.test.ts';
 
 export const stages: readonly Stage[] = [
   { name: 'lint', selects: always, run: () => runTool(bin('biome'), 'check', '--error-on-warnings', '.') },
@@ -72,9 +70,9 @@ export const stages: readonly Stage[] = [
   { name: 'quick tests', selects: always, command: [RUNNER], files: () => filesOfTier('quick') },
   {
     name: 'system tests',
-    selects: (changes, file) => !IMAGE_AND_UNIT.includes(file) && isSelectedBy(changes, file),
+    selects: (changes, file) => file !== UNIT && isSelectedBy(changes, file),
     command: [RUNNER],
-    files: () => [...filesOfTier('system'), ...IMAGE_AND_UNIT],
+    files: () => [...filesOfTier('system'), UNIT],
   },
   {
     // Some tests of S3 run a second time, with the objects in a bucket.
