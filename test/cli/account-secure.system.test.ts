@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { decryptWithIdentities } from '../../src/base/crypto/age.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
@@ -107,7 +108,11 @@ async function addBackDoor(account: string, as: S3Options) {
   );
   succeeded(await call('iam:AttachRolePolicy', { RoleName, PolicyArn }, as));
   const input = { RoleArn: `arn:aws:iam::${account}:role/door`, RoleSessionName: 'thief' };
-  return async () => credentialsFrom('sts:AssumeRole', input, await fence.as('fence'));
+  return async () => {
+    // A session's time has whole seconds, so one of the second in which sessions were ended is ended too.
+    await delay(1000);
+    return credentialsFrom('sts:AssumeRole', input, await fence.as('fence'));
+  };
 }
 
 test('an access key counts as the thief’s although the recovery key of another account led to it', async () => {
