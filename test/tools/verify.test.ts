@@ -37,7 +37,7 @@ describe('a run', () => {
     export const stages = [
       { name: 'check', run: ${job('check')} },
       { name: 'first', command, files: () => ['test/a.test.ts', 'test/b.test.ts', 'test/slow.test.ts'] },
-      { name: 'second', command, files: () => ['test/later.test.ts'] },
+      { name: 'two nodes', command, files: () => ['test/later.test.ts'] },
     ];`,
   );
   // The clone has no program to build, and must not ask a registry.
@@ -88,6 +88,12 @@ describe('a run', () => {
     assert.equal((await verify('--all')).code, 1);
     const { code, ran } = await verify('--failed');
     assert.deepEqual([code, ran], [1, ['later', 'cleanup']]);
+  });
+
+  test('--skip-long leaves out the long jobs, and says so', async () => {
+    const { code, stdout, ran } = await verify('--all', '--skip-long');
+    assert.deepEqual([code, ran], [0, ['check', 'slow', 'a', 'b']]);
+    assert.match(stdout, /Left out, because they are long:\n {2}two nodes\n/);
   });
 
   test('--failed cannot be divided, because the other parts would be forgotten', async () => {

@@ -5,6 +5,7 @@ import { nodeSecurity } from '../release/node-security.ts';
 import { saveDurations } from '../test/durations.ts';
 import { readResults } from '../test/results.ts';
 import { changesSince, findStartOfWork } from './changes.ts';
+import { isLong, LONG_JOBS_NOTE } from './long-jobs.ts';
 import { type Job, readUnpassed, resultsFileOf, selectShard } from './plan.ts';
 import { runStages } from './run-stages.ts';
 import { jobsOf, stages } from './stages.ts';
@@ -14,9 +15,14 @@ const options = new Command('npm run verify --')
     'Runs the checks, the tests that need only Node, and the other tests whose subject has changed.',
   )
   .option('--since <commit>', 'where the changes begin (default: where this branch leaves the remote’s)')
-  .addOption(new Option('--all', 'leave nothing out, as .ci/run does').conflicts('since'))
+  .addOption(new Option('--all', 'leave nothing out').conflicts('since'))
   .addOption(
     new Option('--failed', 'repeat what the last run did not pass').conflicts(['all', 'since', 'shard']),
+  )
+  .addOption(
+    new Option('--skip-long', 'run everything but a few long jobs, as .ci/run does')
+      .implies({ all: true })
+      .conflicts(['since', 'failed', 'saveDurations']),
   )
   .option('--shard <part>', 'run one of several equal parts, such as 2/4')
   .option('--list', 'print what would run, and run nothing')
@@ -55,6 +61,7 @@ To run those too: npm run verify -- --all`;
 }
 
 function select(): Selection {
+  if (options.skipLong) return { jobs: allJobs().filter((job) => !isLong(job)), note: LONG_JOBS_NOTE };
   if (options.all) return { jobs: allJobs(), note: '' };
   if (options.failed) {
     const unpassed = readUnpassed();

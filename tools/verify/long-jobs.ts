@@ -1,0 +1,25 @@
+/**
+ * The jobs that `--skip-long` leaves out, so that a run fits the time of CI on two slow cores. Each one
+ * repeats under load, on another platform or with another client what other tests check, or tests a tool for
+ * developers. The gate selects them as usual, and `--all` alone runs them all, as the shards on GitHub do.
+ */
+import type { Job } from './plan.ts';
+
+const LONG_STAGES = ['two nodes'];
+
+const LONG_FILES = [
+  'test/console/tour.system.test.ts',
+  'test/system/docs/new-service.system.test.ts',
+  'test/system/events/events.system.test.ts',
+  'test/system/examples/terraform.system.test.ts',
+  'test/system/platforms/production.platform.test.ts',
+  'test/tools/cluster/command.system.test.ts',
+];
+
+export const isLong = ({ stage, name }: Job): boolean =>
+  LONG_STAGES.includes(stage) || LONG_FILES.includes(name);
+
+/** The note in the summary of a run without them. */
+export const LONG_JOBS_NOTE = `Left out, because they are long:
+  ${[...LONG_STAGES, ...LONG_FILES].join('\n  ')}
+To run those too: npm run verify -- --all`;
