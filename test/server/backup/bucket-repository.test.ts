@@ -147,3 +147,13 @@ test('a listing cannot fill the memory', async () => {
   const client = { list: () => ({ [Symbol.asyncIterator]: () => ({ next }) }) } as unknown as BucketClient;
   await assert.rejects(listKeys(client, 'points'), /too many objects/);
 });
+
+test('a few copies are listed as one group, and many in several that have each copy once', async () => {
+  const repository = setUp().open();
+  const names = Array.from({ length: 1001 }, (_, i) => copyName(`notes/${i}`));
+  for (const name of names.slice(1)) await putFile(repository, name, '');
+  assert.equal((await repository.list('files')).length, 1);
+  await putFile(repository, copyName('notes/0'), '');
+  assert.equal((await repository.list('files')).length, 64);
+  assert.deepEqual((await Array.fromAsync(listCopies(repository))).sort(), names.sort());
+});

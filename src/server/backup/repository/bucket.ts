@@ -44,6 +44,16 @@ const GROUPS = new Map(
     ];
   }),
 );
+/** Up to this many copies are listed as one group, because each group costs a request. */
+const FEW_COPIES = 1000;
+/** The name of that group, which none of the others has. */
+const ALL_COPIES = 'files/ff';
+
+async function listGroups(client: BucketClient, copies: string): Promise<string[]> {
+  let count = 0;
+  for await (const _ of client.list(`${copies}/`)) if (++count > FEW_COPIES) return [...GROUPS.keys()];
+  return [ALL_COPIES];
+}
 
 /**
  * Returns the generation of the seal that a copy is encrypted for, or NaN if the key is not that of a copy.
@@ -208,8 +218,8 @@ export function bucketRepository(
   const repository: WritableRepository = {
     async list(folder) {
       if (folder === 'partial') return [...uploads.keys()].sort();
-      if (folder === 'files') return [...GROUPS.keys()];
-      if (!GROUPS.has(folder)) return listKeys(client, folder);
+      if (folder === 'files') return listGroups(client, copies);
+      if (folder !== ALL_COPIES && !GROUPS.has(folder)) return listKeys(client, folder);
       const keys = await listKeys(client, copies, GROUPS.get(folder));
       const decrypt = (key: string) =>
         cipher.decryptName(Buffer.from(key.split('/').at(-1) ?? '', 'base64url'));
