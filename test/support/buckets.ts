@@ -3,7 +3,15 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -120,18 +128,44 @@ export async function startSeaweedFs(
     args.push('-s3.config=s3.json');
   }
   const sizes = ['-master.volumeSizeLimitMB=1024', '-volume.max=100', '-master.raftHashicorp'];
-  const child = spawn('weed', [...args, ...ports, ...sizes], {
-    cwd: folder,
-    stdio: 'ignore',
-    env: { ...env, PATH: process.env.PATH, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret },
-  });
-  const exited = once(child, 'exit');
-  process.once('exit', () => child.kill('SIGKILL'));
-  return useStore(`http://127.0.0.1:${port}`, file, async () => {
-    child.kill(kept ? 'SIGTERM' : 'SIGKILL');
+  for (let attempt = 1; ; attempt++) {
+    const child = spawn('weed', [...args, ...ports, ...sizes], {
+      cwd: folder,
+      stdio: 'ignore',
+      env: { ...env, PATH: process.env.PATH, AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret },
+    });
+    const exited = once(child, 'exit');
+    process.once('exit', () => child.kill('SIGKILL'));
+    const store = await useStore(`http://127.0.0.1:${port}`, file, async () => {
+      child.kill(kept ? 'SIGTERM' : 'SIGKILL');
+      await exited;
+      if (!kept) rmSync(folder, { recursive: true, force: true });
+    });
+    // A new attempt begins with an empty folder, which a kept store must not get.
+    if (kept || attempt === WEED_ATTEMPTS || !(await isSpinning(child.pid))) return store;
+    child.kill('SIGKILL');
     await exited;
-    if (!kept) rmSync(folder, { recursive: true, force: true });
-  });
+    for (const name of readdirSync(folder))
+      if (!['credentials', 's3.json'].includes(name)) rmSync(join(folder, name), { recursive: true });
+  }
+}
+
+const WEED_ATTEMPTS = 4;
+
+/**
+ * Whether a process that has no work uses a fifth of a core. On a busy machine, SeaweedFS 4.18 sometimes
+ * starts with an endless exchange between its S3 server and its master, which slows down all other tests.
+ */
+async function isSpinning(pid: number | undefined): Promise<boolean> {
+  const path = `/proc/${pid}/stat`;
+  if (!existsSync(path)) return false;
+  const hundredthsOfCpu = () => {
+    const [user, system] = readFileSync(path, 'utf8').split(' ').slice(13, 15);
+    return Number(user) + Number(system);
+  };
+  const before = hundredthsOfCpu();
+  await sleep(1000);
+  return hundredthsOfCpu() - before >= 20;
 }
 
 /** Returns the flags of `lockholm` for a bucket: `--NAME-endpoint` and so on, without `--NAME` itself. */
