@@ -33,8 +33,8 @@ export const reset = ({ rows, running, initialise }: ResetParts) =>
     audit: [],
     async run() {
       for (const table of serverTables) await clearTable(table, rows);
+      // A bucket goes after its objects, so that its tallies go with it.
       for (const { definition, started } of running)
-        // A bucket goes after its objects, so that its tallies go with it.
         for (const table of definition.tables.toReversed()) {
           const deleted = await clearTable(table, rows);
           if (table.files !== 'none' && definition.content !== 'none')
