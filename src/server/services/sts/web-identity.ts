@@ -143,7 +143,8 @@ export class WebIdentityVerifier {
    * they last up to a day, so they end with the stolen seal, as the sessions that they bought do.
    */
   async #refuseStolen({ iat = 0 }: JWTPayload): Promise<void> {
-    const rotated = (await getTheft(this.#parts.rows))?.rotated;
+    const theft = await getTheft(this.#parts.rows);
+    const rotated = theft?.rotated ?? theft?.formerRotated;
     if (rotated === undefined || iat * 1000 >= rotated) return;
     throw new ServiceError(
       'ExpiredIdentityToken',

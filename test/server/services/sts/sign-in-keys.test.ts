@@ -126,3 +126,12 @@ test('after a theft, a token that the old server may have seen is refused', asyn
     await assert.rejects(authenticate(token, withIssuer), { code: 'ExpiredIdentityToken', message: /theft/ });
   for (const token of fresh) await authenticate(token, withIssuer);
 });
+
+test('the report of a second theft does not revive the tokens of the first', async () => {
+  const rotated = Date.now() - 30_000;
+  const seen = await provider.token({ ...ana, sub: 'cho', iat: Math.floor(rotated / 1000) - 1 });
+  await rows.commit(await reportTheft(rows, rotated - 1000));
+  await recordStolenSealEnded(rows, async () => ({ rotated }));
+  await rows.commit(await reportTheft(rows, rotated + 1000));
+  await assert.rejects(authenticate(seen, {}), { code: 'ExpiredIdentityToken' });
+});
