@@ -120,6 +120,18 @@ test('the endpoint is that of --profile, and not that of AWS_PROFILE', async () 
   await assert.rejects(signIn(env, 'keys'), /ALTNAME_INVALID/);
 });
 
+test("a variable for another service does not send the calls to AWS_PROFILE's endpoint", async () => {
+  const env = { ...trusting, AWS_ENDPOINT_URL: '', AWS_PROFILE: 'lockholm' };
+  assert.equal(await signIn({ ...env, AWS_ENDPOINT_URL_DYNAMODB: 'http://127.0.0.1:1' }, 'near'), 'ROLE');
+  const onlySts = { ...env, AWS_PROFILE: '', AWS_ENDPOINT_URL_STS: 'https://aws.test' };
+  assert.equal(await signIn(onlySts, 'keys'), 'PROFILE');
+});
+
+test('the endpoint of --profile is ignored if the environment says so', async () => {
+  const env = { ...trusting, AWS_ENDPOINT_URL: '', AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'true' };
+  await assert.rejects(signIn(env, 'near'), /ALTNAME_INVALID/);
+});
+
 test('a profile with MFA asks for one code, however many roles it assumes', async (t) => {
   const askCode = t.mock.fn(async () => '123456');
   for (const each of [undefined, role, role])

@@ -62,7 +62,7 @@ export async function openProfile(
   const proxyEnv = proxySettings(env);
   const clientSettings = () => ({
     profile,
-    ...endpointSettings(profile, settings),
+    ...endpointSettings(settings, profiles[env.AWS_PROFILE || 'default']),
     // Kinesis's client would choose HTTP/2, which proxies and other servers rarely speak.
     requestHandler: new NodeHttpHandler({
       connectionTimeout: 10_000,
@@ -100,12 +100,15 @@ export async function openProfile(
 
 /**
  * Whichever profile a client names, the SDK takes `endpoint_url` from that of AWS_PROFILE, or the default
- * one. That is often a Lockholm server's, which would get the calls for AWS. Variables still win.
+ * one. That is often a Lockholm server's, which would get the calls for AWS. So the SDK may choose only if
+ * that mistake has no effect. Otherwise the variables for single services are ignored along with it.
  */
-function endpointSettings(profile: string, { endpoint_url: endpoint }: ProfileSettings = {}) {
+function endpointSettings(own: ProfileSettings = {}, ofSdk: ProfileSettings = {}) {
   const { env } = process;
-  const hasVariable = Object.keys(env).some((name) => name.startsWith('AWS_ENDPOINT_URL') && env[name]);
-  if (hasVariable || profile === (env.AWS_PROFILE || 'default')) return {};
+  const isIgnored = env.AWS_IGNORE_CONFIGURED_ENDPOINT_URLS ?? own.ignore_configured_endpoint_urls;
+  if (isIgnored === 'true') return { ignoreConfiguredEndpointUrls: true };
+  const { endpoint_url: endpoint, services } = own;
+  if (env.AWS_ENDPOINT_URL || (endpoint === ofSdk.endpoint_url && services === ofSdk.services)) return {};
   return { ignoreConfiguredEndpointUrls: true, ...(endpoint && { endpoint }) };
 }
 
