@@ -1,6 +1,6 @@
 /** The gate of `npm run try:aws` passes only reads, whatever a command behind it sends. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -11,8 +11,11 @@ import { STS } from '@aws-sdk/client-sts';
 import { HttpRequest } from '@smithy/core/protocols';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { startGate } from '../../../tools/trials/aws/gate.ts';
+import { lockholm } from '../../support/command-line.ts';
+import { programEnvironment } from '../../support/environment.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
+import { runTool } from '../run-tool.ts';
 import { startRecorder } from './recorder.ts';
 
 // Unlike moto, a Lockholm checks the signatures that the gate makes.
@@ -128,4 +131,25 @@ test('the number of requests, and so their cost, is limited', async () => {
   using gate = await openGate(2);
   await Promise.allSettled([1, 2, 3, 4].map(() => new KMS(gate.client).listKeys()));
   assert.equal(recorder.calls.length, 2);
+});
+
+test("if the profile has its own endpoint, the gate's requests go there too, and not to AWS", async (t) => {
+  // Only the first call passes, which is the script's own, so that both commands end at once.
+  recorder.calls.length = 0;
+  t.mock.method(recorder, 'refuse', () => recorder.calls.length > 1);
+  const created = await lockholm(['account', 'create', '--id=111122223333', '--data', server.data, '--json']);
+  const { AccessKeyId, SecretAccessKey } = JSON.parse(created.stdout).AccessKey;
+  const keys = `aws_access_key_id = ${AccessKeyId}\naws_secret_access_key = ${SecretAccessKey}\n`;
+  const env = {
+    ...programEnvironment,
+    HOME: folder,
+    TMPDIR: folder,
+    AWS_CONFIG_FILE: join(folder, 'config'),
+    AWS_MAX_ATTEMPTS: '1',
+    HTTPS_PROXY: 'http://127.0.0.1:1',
+  };
+  writeFileSync(env.AWS_CONFIG_FILE, `[profile near]\nendpoint_url = ${recorder.endpoint}\n${keys}`);
+  const args = ['--profile', 'near', '--region', region];
+  const { stdout, stderr } = await runTool('tools/trials/aws/main.ts', args, { env });
+  assert.match(stdout, /not AWS.*sts:GetCallerIdentity 400/s, stdout + stderr);
 });

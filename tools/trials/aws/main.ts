@@ -48,12 +48,13 @@ const flags = (name: 'region' | 'only') => values[name].flatMap((value) => [`--$
 const listOf = (items: Iterable<string>): string => [...new Set(items)].sort().join(', ') || 'none';
 
 async function signIn() {
-  const { region, credentials, clientSettings } = await openProfile(
+  const { region, endpoint, credentials, clientSettings } = await openProfile(
     values.profile,
     values.region[0],
     askMfaCode,
   );
-  const standIn = URL.parse(process.env.AWS_ENDPOINT_URL ?? '') ?? undefined;
+  const url = process.env.AWS_ENDPOINT_URL || endpoint;
+  const standIn = url ? new URL(url) : undefined;
   const aws = {
     ...{ ...clientSettings(), region, credentials, ignoreConfiguredEndpointUrls: true },
     ...(standIn && { endpoint: standIn.href, forcePathStyle: true }),

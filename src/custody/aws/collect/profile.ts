@@ -27,6 +27,8 @@ type Session = Awaited<ReturnType<ReturnType<typeof fromEnv>>>;
 
 export interface AwsProfile {
   readonly region: string;
+  /** The profile's own `endpoint_url`. */
+  readonly endpoint: string | undefined;
   /** All clients share one session, so an MFA code is needed only once for each. */
   readonly credentials: () => Promise<Session>;
   /** Returns the settings of a new client. Each has its own sockets, which it closes. */
@@ -95,7 +97,7 @@ export async function openProfile(
     ({ expiration }) => expiration !== undefined && expiration.getTime() - Date.now() < RENEW_BEFORE_MS,
     ({ expiration }) => expiration !== undefined,
   );
-  return { region: home, credentials: () => credentials(), clientSettings };
+  return { region: home, endpoint: settings?.endpoint_url, credentials: () => credentials(), clientSettings };
 }
 
 /**
