@@ -9,6 +9,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { retry } from '../../../../src/base/scheduling/retry.ts';
+import { root } from '../../../house/source.ts';
 
 /** The address of the namespaces' only machine, which containers and pods can reach too. */
 export const MACHINE_ADDRESS = '10.66.0.1';
@@ -17,10 +18,14 @@ export const BRIDGE = 'machine0';
 const OWN_FILES = `
 resolver=$(cat /etc/resolv.conf)
 mount -t tmpfs -o mode=755 run /run
+mkdir /run/clone
+mount --rbind '${root}' /run/clone
 for folder in /etc /opt /var; do
   mkdir -p /run/changes$folder/{upper,work}
   mount -t overlay -o lowerdir=$folder,upperdir=/run/changes$folder/upper,workdir=/run/changes$folder/work overlay $folder
 done
+# The clone may be below one of those folders, and a build must be able to leave its images there.
+mount --move /run/clone '${root}'
 rm /etc/resolv.conf
 echo "$resolver" > /etc/resolv.conf
 export HOME=/run/home TMPDIR=/run/tmp
