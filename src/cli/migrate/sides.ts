@@ -65,7 +65,7 @@ export async function openSides(options: MigrateOptions): Promise<Sides> {
   // The providers of credentials create clients of their own, which would obey these variables.
   for (const name of Object.keys(process.env))
     if (name.startsWith('AWS_ENDPOINT_URL')) delete process.env[name];
-  await revealCredentials(options.from, (await to.endpoint.credentials()).accessKeyId);
+  await revealProfile(options.from, (await to.endpoint.credentials()).accessKeyId);
   const from = await openSource(options.from);
   if (from.endpoint.url?.origin === to.endpoint.url?.origin && from.identity?.account === to.identity.account)
     throw new Failure('The source is the destination. Name the Lockholm account with --profile.', EXIT_USAGE);
@@ -78,7 +78,8 @@ export async function openDestination({
   profile: name,
   endpointUrl,
 }: Omit<ProfileOptions, 'region'>): Promise<Destination> {
-  const profile = await loadProfile({ data, profile: name, endpointUrl });
+  // `openSides` changes the environment for the source, but a renewal must still find this profile.
+  const profile = await loadProfile({ data, profile: name, endpointUrl }, { ...process.env });
   const { endpoint: url, region, ca } = profile;
   const credentials = async () => {
     const { accessKeyId, secretAccessKey, sessionToken } = (await profile.renew?.()) ?? profile.credentials;
@@ -120,17 +121,22 @@ const namesCredentials = (settings: Profiles[string] = {}): boolean =>
   Object.keys(settings).some((key) => /^(?:aws_access_key_id|role_arn|credential_|sso_|login_)/.test(key));
 
 /**
- * `lockholm init` has the user point AWS_SHARED_CREDENTIALS_FILE at the destination's file, which hides
- * ~/.aws/credentials. Unsets that variable if the source's credentials are only in the hidden file.
+ * `lockholm init` has the user point AWS_SHARED_CREDENTIALS_FILE at the destination's file, and a trial
+ * server AWS_CONFIG_FILE too. That hides the files in ~/.aws. Unsets the variables that hide the source.
+ * Its credentials alone would not do: without its endpoint, they would be used at AWS.
  */
-async function revealCredentials(name: string, destinationKeyId: string): Promise<void> {
+async function revealProfile(name: string, destinationKeyId: string): Promise<void> {
   const isUsable = (profiles: Profiles) => {
     const signer = profiles[firstSigner(profiles, name)];
     return namesCredentials(signer) && signer?.aws_access_key_id !== destinationKeyId;
   };
-  const [, filepath] = awsFiles({});
-  if (!isUsable(await parseKnownFiles({})) && isUsable(await parseKnownFiles({ filepath })))
-    delete process.env.AWS_SHARED_CREDENTIALS_FILE;
+  const visible = await parseKnownFiles({});
+  if (isUsable(visible)) return;
+  const [configFilepath, filepath] = awsFiles({});
+  const isConfigHidden = visible[name] === undefined;
+  if (!isUsable(await parseKnownFiles({ filepath, ...(isConfigHidden && { configFilepath }) }))) return;
+  delete process.env.AWS_SHARED_CREDENTIALS_FILE;
+  if (isConfigHidden) delete process.env.AWS_CONFIG_FILE;
 }
 
 async function openSource(name: string): Promise<Source> {

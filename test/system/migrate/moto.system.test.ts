@@ -21,7 +21,7 @@ test('unchanged clients read an account that came from moto, after moto is gone'
   await runStory({ endpoint: moto.endpoint, credentials }, () => moto.stop());
 });
 
-test('a deleted object stays deleted, and the export that init prints does not hide the source', async (t) => {
+test('a deleted object stays deleted, and the exports that init and serve print do not hide the source', async (t) => {
   const [moto, server] = await Promise.all([startMoto(), startServer()]);
   t.after(() => Promise.all([moto.stop(), server.stop()]));
   const source = { endpoint: moto.endpoint, credentials };
@@ -67,4 +67,9 @@ test('a deleted object stays deleted, and the export that init prints does not h
   mkdirSync(join(home.folder, '.aws'));
   writeFileSync(join(home.folder, '.aws', 'credentials'), section('old'));
   await migrate(0, env);
+
+  // The exports of a trial server hide the source's endpoint too, without which its calls would go to AWS.
+  writeFileSync(home.env.AWS_CONFIG_FILE, profile('new', server.endpoint));
+  writeFileSync(join(home.folder, '.aws', 'config'), profile('old', moto.endpoint));
+  await migrate(0, { ...env, HTTPS_PROXY: 'http://127.0.0.1:1' });
 });
