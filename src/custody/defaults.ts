@@ -67,7 +67,7 @@ function assumeRoots(facts: readonly Fact[]): readonly Fact[] {
       ? assume('the operator has a root', { fact: 'party', party, kind: 'root', owner: OPERATOR })
       : []),
     ...bare.flatMap((host = '') =>
-      assume('nobody declared who owns this host, so it counts as the operator’s', {
+      assume('nobody declared who is root here, so that is the operator', {
         fact: 'root',
         party,
         host,

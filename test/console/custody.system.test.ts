@@ -96,7 +96,7 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
 
   await choose(page, 'On whose machine?', 'Our own');
   await page.getByText('These answers are not kept yet').waitFor();
-  await page.getByText('No provider or government can read your data without you').waitFor();
+  await page.getByText('No provider or government can read new data without you').waitFor();
   await answer(page, /^What if: An intruder/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();

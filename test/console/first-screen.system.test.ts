@@ -47,6 +47,6 @@ test('the first screen asks, and only the command on the server keeps the answer
   assert.equal(code, 0, stderr);
   await page.getByRole('button', { name: 'I have run it' }).click();
   await page.getByText('These answers are not kept yet').waitFor({ state: 'detached' });
-  await page.getByText('No provider or government can read your data without you').waitFor();
+  await page.getByText('No provider or government can read new data without you').waitFor();
   await page.getByRole('button', { name: /Who runs this server\?.*We do/ }).waitFor();
 });

@@ -60,7 +60,8 @@ export function registerWho(audit: Command): void {
   defineCommand(audit).action(async (key, { json, ...options }) => {
     const users = await usersOf({ ...options, key });
     if (json) printJson({ Users: users });
-    else if (users.length === 0) print(`There was no call on ${key} in that time.`);
+    else if (users.length === 0)
+      print(`The log has no such call on ${key}. It does not list requests that failed authentication.`);
     else printTable(HEAD, users.map(cells));
   });
 }

@@ -1,4 +1,5 @@
 /** Puts all paths behind an answer into words, for `custody ask --why`. */
+import { isDeepStrictEqual } from 'node:util';
 import type { ExplainCustodyResponse, Path } from '../../base/aws/shapes/lockholm.ts';
 import { joinWords, partyWords } from '../../server/custody/words/party-names.ts';
 import { stepLines } from '../../server/custody/words/proof-steps.ts';
@@ -8,10 +9,10 @@ export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyRespons
   `${Subject}${Stopped ? ', once it is stopped' : ''}: ${asked}: ${Answer}`;
 
 /** Returns a block of lines for each path. */
-export const pathBlocks = ({ Paths, FromNextStart }: ExplainCustodyResponse): readonly Block[] => [
-  ...blocksOf(Paths),
-  ...(FromNextStart === undefined ? [] : [['From the next start:'], ...blocksOf(FromNextStart)]),
-];
+export function pathBlocks({ Paths, FromNextStart = [] }: ExplainCustodyResponse): readonly Block[] {
+  const later = FromNextStart.filter((path) => !Paths.some((known) => isDeepStrictEqual(known, path)));
+  return [...blocksOf(Paths), ...(later.length > 0 ? [['From the next start:'], ...blocksOf(later)] : [])];
+}
 
 type Block = readonly string[];
 
@@ -19,6 +20,6 @@ const blocksOf = (paths: readonly Path[]): readonly Block[] =>
   paths.length === 0
     ? [['Nobody on record can do this.']]
     : paths.map(({ Others, Steps }) => [
-        Others.length === 0 ? 'Alone:' : `With ${joinWords(Others.map(partyWords))}:`,
+        Others.length === 0 ? 'Alone:' : `Only with help from ${joinWords(Others.map(partyWords))}:`,
         ...stepLines(Steps),
       ]);

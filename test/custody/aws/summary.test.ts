@@ -37,7 +37,7 @@ test('a migration is offered before any move, and only if there is a bucket or a
   const demo = await reportWith({});
   const command = /lockholm migrate --from/;
   const summary = awsSummary(demo, 80).join('\n');
-  assert.ok(summary.search(command) > 0 && summary.search(command) < summary.indexOf('Moving'), summary);
+  assert.ok(summary.search(command) > 0 && summary.search(command) < summary.indexOf('moving'), summary);
   assert.match(awsPage(demo).split(MOVES_TITLE)[0] ?? '', command);
   assert.match(awsSummary({ ...demo, resources: [] }, 80).join(), command);
   assert.doesNotMatch(awsSummary({ ...demo, resources: [], keys: [] }, 80).join(), command);

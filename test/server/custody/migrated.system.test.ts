@@ -72,6 +72,22 @@ test('a new object under a migrated key is "No", if the applications have left A
   assert.match(answer.Caveats.join(), /applications no longer run on AWS/);
 });
 
+test('a report opens with the migrated data, and concludes that only new data is safe', async () => {
+  const { stdout } = await server.custody('report');
+  assert.match(stdout, /^ +\d\. Migrated: AWS may have kept [^.]*s3:\/\/moved/m);
+  assert.doesNotMatch((await server.custody('report', 's3://moved/new')).stdout, /Migrated/);
+  const { Conclusion } = await call('lockholm:CompareEncryption');
+  assert.match(Conclusion, /^No provider or government can read new data/);
+});
+
+test('the paths behind a "No" say whose help they need, and none is repeated', async () => {
+  const { stdout } = await server.custody('ask', 'US government', 's3://moved/new', '--why');
+  const paths = stdout.split('\n\n').filter((block) => block.includes('\n1. '));
+  assert.notEqual(paths.length, 0);
+  for (const path of paths) assert.match(path, /^Only with help from /);
+  assert.deepEqual(paths, [...new Set(paths)]);
+});
+
 test('copies, copied parts and rekeys keep the exposure, and pass it to no other object', async () => {
   const from = (name: string) => ({ headers: { 'x-amz-copy-source': `/moved/${name}` } });
   succeeded(await s3('PUT', '/copies/whole', from('old')));

@@ -90,7 +90,7 @@ const allRemedies = (): readonly AwsRemedy[] => [
     becomes: judgeArrangement('in-front').possible,
     price: 'The transfer of data, and a server of your own on which all these objects depend',
     doesNotStop:
-      "It covers only S3, and only if Lockholm and its clients run outside AWS. AWS's services cannot process the data. An intruder on your machine can read it, and your government can order you.",
+      'It covers only S3, and only if Lockholm and its clients run outside AWS. AWS may have kept what it had before, and its services cannot process the data. An intruder on your machine can read it, and your government can order you.',
     page: 'docs/operate/buckets.md',
   },
 ];

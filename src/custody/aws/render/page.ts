@@ -210,7 +210,7 @@ function unencryptedByKind({ resources }: AwsReport): Html {
 
 const remedyCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemedy): Html =>
   html`<div class="card"><h3>${title}</h3><p>${what}</p>
-${becomes ? html`<p>For data that is encrypted again, the answer becomes ${chip(becomes)}</p>` : ''}
+${becomes ? html`<p>For new data, the answer becomes ${chip(becomes)}</p>` : ''}
 <p><b>Price:</b> ${price}.</p><p><b>Limits:</b> ${doesNotStop}</p>
 ${page ? html`<p class="soft">Lockholm's documentation shows how, in ${page}.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
 

@@ -24,7 +24,7 @@ export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
   const onAws =
     keys > 0 ? `${dollars(monthlyUsd)} a month for ${count(keys, 'key')}, plus requests` : 'for transfers';
   const after = levelWords(worstLevel(moves.map(({ becomes }) => becomes)));
-  return `Moving ${what} to "${after}" needs a server of your own, on which all that data then depends. AWS charges ${onAws}.`;
+  return `On AWS, moving ${what} to "${after}" needs a server of your own, on which all that data then depends. AWS charges ${onAws}.`;
 }
 
 /** Returns a sentence for each reason why resources get no move, the most frequent first. */

@@ -60,7 +60,7 @@ function withoutAdvice(standing: Standing): string {
   if (groupOfActor(judged, actor) === 'yours') return 'They act for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
-      ? 'It could still ask the government of another country to order you.'
+      ? 'It could still order an undeclared administrator or a client under its law, or ask another government to order you.'
       : '';
   if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';

@@ -88,7 +88,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who is root on the machine',
-    assumed: 'the operator',
+    assumed: 'the operator, under no other law',
     names: (facts) =>
       assumedOf(facts, 'root').flatMap(({ party, host }) =>
         isThief(party) || !isMachine(host) ? [] : [host],
@@ -107,7 +107,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who the people are',
-    assumed: 'one of the operator’s people or yours for each role',
+    assumed: 'one of the operator’s people or yours for each role, under no other law',
     names: (facts) =>
       assumedOf(facts, 'party').flatMap(({ party, kind }) =>
         // The hosting company is declared with its machine.

@@ -15,6 +15,7 @@ import type { AccessPath } from '../collect/callers/access-path.ts';
 import { isFromFilesTogether } from '../collect/copies/files-together.ts';
 import { THIEF } from '../collect/machines/thief.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
+import { migrationSourcesIn } from '../words/migration-words.ts';
 import { joinWords, namesOf, partyWords } from '../words/party-names.ts';
 import { shortName } from './words.ts';
 
@@ -158,6 +159,12 @@ const checks: readonly Check[] = [
         lineage.some((each) => each.outlivedByBackup),
         'a restore brings back key material of',
       ),
+  },
+  {
+    title: 'Migrated',
+    actor: outsider,
+    find: ({ facts }) =>
+      migrationSourcesIn(facts).map((party) => `${partyWords(party)} may have kept data or data keys of`),
   },
   {
     title: 'Shared snapshot',

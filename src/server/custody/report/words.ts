@@ -112,7 +112,7 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
   unknown.length === 0
     ? []
     : [
-        `Not fully declared, so the worst is assumed: ${namesOf(unknown.map(({ about }) => about))}.`,
+        `Not fully declared, and so assumed: ${namesOf(unknown.map(({ about }) => about))}.`,
         isForTenant
           ? 'Declare your own law with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
           : howToDeclare(missingOptions(unknown)),

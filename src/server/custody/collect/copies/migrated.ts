@@ -12,12 +12,8 @@ import { FORMER_AWS, FORMER_PROVIDER } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
 import { migrationRecordTable } from '../../../services/lockholm/index.ts';
+import { NEW_DATA_KEYS, NEW_OBJECTS } from '../../words/migration-words.ts';
 import type { Question, SubjectExposure } from '../question.ts';
-
-const NEW_DATA_KEYS =
-  'Use a new key and new data keys for what applications encrypt themselves, because what was read stays read. New objects in S3 need no new key.';
-const NEW_OBJECTS =
-  'Ask about a new object: the migration does not expose those, even in the same bucket and under the same key. What was read stays read.';
 
 const dayOf = (time: number): string => toIsoTime(time).slice(0, 10);
 

@@ -197,7 +197,7 @@ export function rootFacts(people: People, host: string): readonly Fact[] {
   return [
     ...(known ? [] : withBasis(assumed('the operator has a root'), party('root', OPERATOR))),
     ...people.of('root').flatMap((name) =>
-      withBasis(assumed('nobody declared who owns this host, so it counts as the operator’s'), {
+      withBasis(assumed('nobody declared who is root here, so that is the operator'), {
         fact: 'root',
         party: name,
         host,
