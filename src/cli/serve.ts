@@ -8,6 +8,7 @@ import { childEnvironment } from '../base/processes/environment.ts';
 import { programFile } from '../base/program-file.ts';
 import type { RunningServer, ServerSummary } from '../server/supervisor/running-server.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
+import { OLD_CLIENTS } from './old-clients.ts';
 import { print, quoteForShell } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { findSettingsFile } from './settings-file.ts';
@@ -120,6 +121,7 @@ function showReady(served: ServerSummary): void {
   const lines = [`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...use];
   const exports = cloneExports(data);
   if (exports !== undefined) lines.push('For the lockholm command, also paste this one:', `  ${exports}`);
+  lines.push(OLD_CLIENTS);
   if (caBundle !== undefined) {
     lines.push(
       '',

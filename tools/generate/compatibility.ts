@@ -127,6 +127,9 @@ that it is up to date.
 
 ## Tested tools
 
+**An old client ignores the endpoint of a profile and \`AWS_ENDPOINT_URL\`, and sends its calls to AWS.** That is so for the \`aws\` command before 2.13 or 1.29,
+and for boto3 before 1.28, which includes those of Debian 12. Upgrade them, or name the endpoint with \`--endpoint-url\` or in the code.
+
 | tool | version | what was run | how |
 |---|---|---|---|
 ${testedTools.map(toolLine).join('\n')}

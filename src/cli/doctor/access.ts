@@ -263,7 +263,7 @@ const custodians: Check = async (checkup) => {
   const prepared = file === undefined ? undefined : filesBeside(file);
   if (prepared === undefined || !existsSync(prepared.rules))
     return note(
-      'Each operator acts alone. If there are several, appoint custodians.',
+      'Each operator acts alone. If there are several, appoint custodians: docs/operate/custodians.md has the RULES.',
       command('custodians', 'set', 'RULES', ...REQUEST),
     );
   const { rules, request } = prepared;

@@ -320,7 +320,7 @@ export const questions: readonly Question[] = [
     key: 'custodians',
     isForProviders: true,
     ...keyFiles(3),
-    text: 'the public SSH keys of custodians, such as ana.pub,ben.pub,cho.pub',
+    text: 'the public SSH keys of custodians, who must approve the operator’s access, such as ana.pub,ben.pub,cho.pub',
   },
   {
     key: 'approvals',

@@ -1,10 +1,12 @@
 /** The steps of `lockholm login`. Nothing is saved unless the person can assume a role. */
+
 import { messageOf } from '../../base/errors.ts';
 import { certificatesIn } from '../../base/files/trust/validity.ts';
 import { caFileOf, warnOfOverrides } from '../account/join-profiles.ts';
 import { awsFiles } from '../api-profile.ts';
 import { confirm } from '../confirm.ts';
 import { Failure } from '../failure.ts';
+import { OLD_CLIENTS } from '../old-clients.ts';
 import { print, printFacts, printNotice, quoteForShell } from '../output.ts';
 import { signInWithBrowser } from './browser.ts';
 import { signInWithCode } from './device.ts';
@@ -147,5 +149,6 @@ function showProfiles({ ca }: Server, profiles: readonly string[]): void {
     // The SDK for JavaScript ignores ca_bundle.
     ['For Node.js', ...(caFile ? [`export NODE_EXTRA_CA_CERTS=${caFile}`] : [])],
   ]);
+  print(OLD_CLIENTS);
   warnOfOverrides([...(ca ? ['AWS_CA_BUNDLE'] : []), 'AWS_ACCESS_KEY_ID']);
 }

@@ -30,7 +30,7 @@ export const testedTools: readonly TestedTool[] = [
   },
   {
     name: 'AWS SDK for JavaScript',
-    version: '3.1164.0',
+    version: '3.1184.0',
     ran: 'KMS',
     test: 'test/system/clients/javascript.test.ts',
   },

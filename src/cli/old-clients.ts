@@ -1,0 +1,3 @@
+/** The server cannot notice such a client, so the commands that hand out an endpoint print this. */
+export const OLD_CLIENTS =
+  'An aws command before 2.13 or 1.29, or boto3 before 1.28, ignores the endpoint and calls AWS.';
