@@ -27,9 +27,7 @@ test('the flags allow nothing but reading the source of an engine', () => {
       join(source, 'src/keys/engine'),
       join(source, 'src/keys/seal/file'),
       join(source, 'package.json'),
-      ...['curves', 'hashes', 'post-quantum', 'ciphers'].map((name) =>
-        join(source, 'node_modules', '@noble', name),
-      ),
+      ...['curves', 'hashes', 'post-quantum'].map((name) => join(source, 'node_modules', '@noble', name)),
     ].map((path) => `--allow-fs-read=${path}`),
   );
 });
