@@ -13,9 +13,9 @@ import {
 } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { isFromFilesTogether } from '../collect/copies/files-together.ts';
+import { migrationSourcesIn } from '../collect/copies/migration-advice.ts';
 import { THIEF } from '../collect/machines/thief.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
-import { migrationSourcesIn } from '../words/migration-words.ts';
 import { joinWords, namesOf, partyWords } from '../words/party-names.ts';
 import { shortName } from './words.ts';
 

@@ -12,8 +12,8 @@ import { FORMER_AWS, FORMER_PROVIDER } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
 import { migrationRecordTable } from '../../../services/lockholm/index.ts';
-import { NEW_DATA_KEYS, NEW_OBJECTS } from '../../words/migration-words.ts';
 import type { Question, SubjectExposure } from '../question.ts';
+import { NEW_DATA_KEYS, NEW_OBJECTS } from './migration-advice.ts';
 
 const dayOf = (time: number): string => toIsoTime(time).slice(0, 10);
 

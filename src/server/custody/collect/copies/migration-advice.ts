@@ -1,5 +1,5 @@
 /** The advice on data that the source of a migration has had. */
-import { type Fact, factsOfKind } from '../../../custody/facts.ts';
+import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 
 export const NEW_DATA_KEYS =
   'Use a new key and new data keys for what applications encrypt themselves, because what was read stays read. New objects in S3 need no new key.';
