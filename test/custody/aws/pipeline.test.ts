@@ -195,6 +195,8 @@ test('unencrypted databases come before an unused key, and no move needs what a 
   assert.equal(report.plan.monthlyUsd, 1);
   const china = await judge(await save({ answers, partition: 'aws-cn' }));
   assert.equal(moves(china), 'logs in-front, payroll in-front');
+  // That is the server's own answer about a migrated bucket.
+  for (const { becomes } of china.plan.moves) assert.equal(becomes, 'not-known');
 });
 
 const shared: Answers = { 'kms:GetKeyPolicy': ({ KeyId }) => openTo(KeyId === keyArn('kms') ? OTHER : OWN) };

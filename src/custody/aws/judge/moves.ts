@@ -84,7 +84,7 @@ export interface MovePlan {
   readonly monthlyUsd: number;
 }
 
-const TO_OWN_SERVER = `Copy it to a Lockholm server outside AWS with ${MIGRATE_COMMAND}, then delete all its versions here.`;
+const TO_OWN_SERVER = `Copy it to a Lockholm server outside AWS with ${MIGRATE_COMMAND}, then delete all its versions here. Only new objects can get "No", because AWS may have kept the others.`;
 
 function planMove(resource: JudgedResource): Move | Unmoved {
   const { kind, name, arn, account, region, protection: from, dataKey, obstacle } = resource;
@@ -97,8 +97,7 @@ function planMove(resource: JudgedResource): Move | Unmoved {
   const move = { kind, name, arn, account, region, from };
   if (offersKeyStore(arn.split(':')[1] ?? '', 'external'))
     return { ...move, to: 'external', step: step.replace('KEY', 'an XKS key'), becomes };
-  if (kind === 'S3 bucket')
-    return { ...move, to: 'in-front', step: TO_OWN_SERVER, becomes: judgeArrangement('in-front').possible };
+  if (kind === 'S3 bucket') return { ...move, to: 'in-front', step: TO_OWN_SERVER, becomes: 'not-known' };
   return { arn, because: 'this partition of AWS has no external key stores' };
 }
 

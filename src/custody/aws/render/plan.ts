@@ -24,7 +24,9 @@ export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
   const onAws =
     keys > 0 ? `${dollars(monthlyUsd)} a month for ${count(keys, 'key')}, plus requests` : 'for transfers';
   const after = levelWords(worstLevel(moves.map(({ becomes }) => becomes)));
-  return `On AWS, moving ${what} to "${after}" needs a server of your own, on which all that data then depends. AWS charges ${onAws}.`;
+  const staysOnAws = moves.some(({ to }) => to === 'external');
+  const moving = staysOnAws ? `On AWS, moving ${what} to "${after}"` : `Migrating ${what}`;
+  return `${moving} needs a server of your own, on which all that data then depends. AWS charges ${onAws}.`;
 }
 
 /** Returns a sentence for each reason why resources get no move, the most frequent first. */
