@@ -5,12 +5,22 @@
  *   --compression N     gzip's level, from 0 to 9; default: 6
  */
 import { createHash } from 'node:crypto';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import ignore from 'ignore';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from '../bootstrap/console.mjs';
-import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
 import { build } from './build.ts';
 import { billOfMaterials, licenceNotices } from './dependencies.ts';
 
@@ -22,6 +32,15 @@ const { platform, arch } = process;
 
 const writeJson = (path: string, value: unknown) =>
   writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
+
+const ignored = ignore().add(readFileSync(inRoot('.gitignore'), 'utf8'));
+
+/**
+ * Running an example leaves files beside it, and some have secrets, such as Terraform's state. This does not
+ * ask git, because the image is built without the repository.
+ */
+const isProjectFile = (path: string): boolean =>
+  !ignored.ignores(relative(root, path) + (statSync(path).isDirectory() ? '/' : ''));
 
 /** Archives the folder. Its manifest has no dependencies and no scripts, so an install only unpacks it. */
 async function pack(folder: string, requirements: object, target: string, level: string) {
@@ -47,7 +66,8 @@ async function writeRelease(folder: string, out: string, level: string) {
     complete: `${release}-${platform}-${arch}.tgz`,
     sbom: `${release}-${platform}-${arch}.cdx.json`,
   };
-  for (const file of files) cpSync(inRoot(file), join(folder, file), { recursive: true });
+  for (const file of files)
+    cpSync(inRoot(file), join(folder, file), { recursive: true, filter: isProjectFile });
   await build(join(folder, 'dist'));
   await ensureConsoleBuilt();
   cpSync(consoleFiles, join(folder, 'console', 'dist'), { recursive: true });

@@ -44,8 +44,12 @@ const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBloc
 const inRelease = (ending: string): string =>
   join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
 
+/** Terraform leaves such a file, with access keys, in a clone whose user has run the example. */
+const leftover = join(root, 'examples', 'terraform', 'terraform.tfstate.of-a-test');
+
 before(() => {
   chmodSync(work, 0o755);
+  writeFileSync(leftover, 'a secret');
   execFileSync('sh', ['-c', `${pack} -- --compression 0 --out "$0"`, release], { cwd: root });
   // These are copies, because the user may be unable to read the clone.
   cpSync(join(root, 'node_modules', 'pnpm'), join(tools, 'lib'), { recursive: true });
@@ -54,7 +58,9 @@ before(() => {
   mkdirSync(noNode);
   writeFileSync(join(noNode, 'node'), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
 });
-after(() => rmSync(work, { recursive: true, force: true }));
+after(() => {
+  for (const path of [work, leftover]) rmSync(path, { recursive: true, force: true });
+});
 
 /**
  * Creates a home folder with an empty project and the release. Returns the options for a process, given its
@@ -119,6 +125,12 @@ test('the package does not contain the folders in which it was built', () => {
     'lockholm-package-',
   ])
     assert.ok(!archive.includes(folder), folder);
+});
+
+test('the package has the examples, but nothing that running them has left in the clone', () => {
+  const names = execFileSync('tar', ['-tzf', inRelease('without-node.tgz')], { encoding: 'utf8' });
+  assert.match(names, /examples\/terraform\/README\.md/);
+  assert.deepEqual(names.match(/tfstate|node_modules/g), null);
 });
 
 test('the bill of materials has every dependency and Node', () => {
