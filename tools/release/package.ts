@@ -36,7 +36,7 @@ const writeJson = (path: string, value: unknown) =>
 const ignored = ignore().add(readFileSync(inRoot('.gitignore'), 'utf8'));
 
 /**
- * Running an example leaves files beside it, and some have secrets, such as Terraform's state. This does not
+ * Running an example leaves files beside it, and some are private, such as Terraform's state. This does not
  * ask git, because the image is built without the repository.
  */
 const isProjectFile = (path: string): boolean =>

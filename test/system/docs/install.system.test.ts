@@ -44,7 +44,7 @@ const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBloc
 const inRelease = (ending: string): string =>
   join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
 
-/** Terraform leaves such a file, with access keys, in a clone whose user has run the example. */
+/** Terraform leaves such a file in a clone whose user has run the example. */
 const leftover = join(root, 'examples', 'terraform', 'terraform.tfstate.of-a-test');
 
 before(() => {
