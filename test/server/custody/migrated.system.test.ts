@@ -72,7 +72,7 @@ test('a new object under a migrated key is "No", if the applications have left A
   assert.match(answer.Caveats.join(), /applications no longer run on AWS/);
 });
 
-test('a report opens with the migrated data, and concludes that only new data is safe', async () => {
+test('a report has a finding on migrated data, and concludes that only new data is safe', async () => {
   const { stdout } = await server.custody('report');
   assert.match(stdout, /^ +\d\. Migrated: AWS may have kept [^.]*s3:\/\/moved/m);
   assert.doesNotMatch((await server.custody('report', 's3://moved/new')).stdout, /Migrated/);
