@@ -24,6 +24,7 @@ export const programs = [
   'server/platform/database/sqlite/worker',
   'server/platform/database/sqlite/erase-worker',
   'server/platform/database/sqlite/checkpoint-worker',
+  'server/platform/database/sqlite/integrity-worker',
 ] as const;
 
 /** Returns the absolute path of an entry point: a `.ts` file in the sources, a JavaScript file in a build. */

@@ -89,6 +89,7 @@ export const processes: readonly Process[] = [
       'server/platform/database/sqlite/worker.ts',
       'server/platform/database/sqlite/erase-worker.ts',
       'server/platform/database/sqlite/checkpoint-worker.ts',
+      'server/platform/database/sqlite/integrity-worker.ts',
       'server/services/s3/content/body-worker.ts',
       'server/custody/thread/worker.ts',
     ],

@@ -239,6 +239,17 @@ export interface Store {
    * before it, and none that are called after it.
    */
   cut(): Promise<StoreCut>;
+  /**
+   * Checks that the database's structure is intact, so that scans find every row. The check begins after
+   * this call, and takes time in proportion to the store. Reads and commits continue meanwhile; erasures
+   * wait. Rejects with StoreError `corrupt` if it finds damage, or with another error if it could not run.
+   */
+  verify(): Promise<void>;
+  /**
+   * Returns the cause of the corruption that a check or a query has found, without reading the database.
+   * The cause survives restarts, until `verify` succeeds. It contains no id or content of a row.
+   */
+  damage(): string | undefined;
   close(): Promise<void>;
 }
 

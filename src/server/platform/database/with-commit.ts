@@ -14,5 +14,7 @@ export const withCommit = (store: Store, commit: Store['commit']): Store => ({
   erase: () => store.erase(),
   eraseAll: () => store.eraseAll(),
   cut: () => store.cut(),
+  verify: () => store.verify(),
+  damage: () => store.damage(),
   close: () => store.close(),
 });

@@ -44,6 +44,8 @@ class HeldReads {
       erase: () => store.erase(),
       eraseAll: () => store.eraseAll(),
       cut: () => store.cut(),
+      verify: () => store.verify(),
+      damage: () => store.damage(),
       close: () => store.close(),
     };
   }

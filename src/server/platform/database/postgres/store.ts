@@ -190,6 +190,16 @@ export class PostgresStore implements Store {
     });
   }
 
+  /**
+   * With data checksums, PostgreSQL verifies each page that it reads, so a damaged page fails the scan and
+   * hides no rows. `lockholm doctor` checks that they are on.
+   */
+  async verify(): Promise<void> {}
+
+  damage(): undefined {
+    return undefined;
+  }
+
   /** Whether the database has standbys, and commits wait for none of them. */
   async isReplicationAsynchronous(): Promise<boolean> {
     const sql = "SELECT FROM pg_stat_replication WHERE current_setting('synchronous_standby_names') = ''";

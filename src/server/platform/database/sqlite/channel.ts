@@ -24,6 +24,8 @@ export class Channel {
   #ended: StoreError | undefined;
   /** Resolves when the worker has opened the store. */
   readonly opened = this.#opening.promise;
+  /** Called with the message of each reply that reports corruption. */
+  onCorruption: ((message: string) => void) | undefined;
 
   constructor(worker: Worker, onRebuild?: RebuildProgress) {
     this.#worker = worker;
@@ -65,6 +67,7 @@ export class Channel {
 
   #settle(reply: Reply): void {
     const call = reply.seq === OPENED ? this.#opening : this.#calls.take(reply.seq);
+    if ('failure' in reply && reply.failure.code === 'corrupt') this.onCorruption?.(reply.failure.message);
     if ('failure' in reply) call?.reject(new StoreError(reply.failure.code, reply.failure.message));
     else call?.resolve(reply.value);
   }

@@ -2,6 +2,7 @@
 
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../../base/program-file.ts';
+import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
 import {
   KEEP_CHANGES,
@@ -13,6 +14,7 @@ import {
   type TableName,
 } from '../contract.ts';
 import { Channel } from './channel.ts';
+import { Integrity } from './integrity.ts';
 import type { BatchPage, CountPage, WorkerOptions } from './messages.ts';
 import type { RebuildProgress } from './rebuild.ts';
 
@@ -29,6 +31,7 @@ export interface SqliteOptions {
  */
 export async function openSqliteStore(path: string, options: SqliteOptions = {}): Promise<SqliteStore> {
   const workerData: WorkerOptions = { path, keepChanges: options.keepChanges ?? KEEP_CHANGES };
+  const integrity = new Integrity(path);
   const channel = new Channel(
     new Worker(programFile('server/platform/database/sqlite/worker'), {
       workerData,
@@ -44,15 +47,18 @@ export async function openSqliteStore(path: string, options: SqliteOptions = {})
     channel.end('the store was not opened');
     throw error;
   }
-  return new SqliteStore(channel);
+  return new SqliteStore(channel, integrity);
 }
 
 export class SqliteStore implements Store {
   readonly #channel: Channel;
+  readonly #integrity: Integrity;
   #closing: Promise<void> | undefined;
 
-  constructor(channel: Channel) {
+  constructor(channel: Channel, integrity: Integrity) {
     this.#channel = channel;
+    this.#integrity = integrity;
+    channel.onCorruption = (message) => integrity.report(message);
   }
 
   async get(table: TableName, id: string) {
@@ -151,6 +157,16 @@ export class SqliteStore implements Store {
       tallies: () => this.#channel.call('readTallies', { cut }),
       close: () => this.#channel.call('closeCut', { cut }),
     };
+  }
+
+  /** The cut makes the worker treat the check as one of its own readers, so erasures wait instead of failing. */
+  readonly verify = coalesceRuns(async () => {
+    const cut = await this.cut();
+    await this.#integrity.check().finally(() => cut.close());
+  });
+
+  damage() {
+    return this.#integrity.damage;
   }
 
   close(): Promise<void> {
