@@ -4,11 +4,12 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { after, test } from 'node:test';
 import { hsmFlags } from '../../../src/base/processes/sandbox.ts';
 import { FATAL_EXIT } from '../../../src/keys/engine/protocol/ipc.ts';
 import { descriptors, HOST_SECRET_SIZE } from '../../../src/keys/hsm/protocol/ipc.ts';
+import { root } from '../../../tools/bootstrap/project.mjs';
 import { HostedHsm } from '../../support/hsm-host.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
 
@@ -29,14 +30,14 @@ test('a running HSM cannot open a file, socket, process, worker or database', as
 test('the flags allow only reading the source of an HSM and of its packages', () => {
   const flags = hsmFlags();
   assert.deepEqual(flags.slice(0, 2), ['--permission', '--no-experimental-sqlite']);
-  const readable = flags.slice(2).map((flag) => flag.replace('--allow-fs-read=', ''));
+  const readable = flags.slice(2).map((flag) => relative(root, flag.replace('--allow-fs-read=', '')));
   for (const path of readable) {
     assert.match(
       path,
-      /\/(?:src\/(?:base|keys\/(?:algorithms|engine|hsm|pkcs11\/constants\.ts))|package\.json|node_modules\/[@a-z0-9/-]+)$/,
+      /^(?:src\/(?:base|keys\/(?:algorithms|engine|hsm|pkcs11\/constants\.ts))|package\.json|node_modules\/[@a-z0-9/-]+)$/,
     );
   }
-  assert.equal(readable.filter((path) => path.includes('/src/')).length, 5);
+  assert.equal(readable.filter((path) => path.startsWith('src/')).length, 5);
 });
 
 test('an HSM ends when its host ends', {
