@@ -9,7 +9,6 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { decryptWithIdentities } from '../../src/base/crypto/age.ts';
 import { loadProfile } from '../../src/cli/api-profile.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -17,6 +16,7 @@ import { approvedRequest, establishCustodians, runApproved } from '../support/cu
 import { freeAddress } from '../support/free-address.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { startServer } from '../support/server.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 await fileNeedsOneServer('rotates the seal');
 const server = await startServer({ args: ['--listen', await freeAddress()] });

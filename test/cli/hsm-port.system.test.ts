@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
 await requirePrograms('bash');

@@ -16,10 +16,10 @@ import { ApiClient } from '../../src/cli/api-client.ts';
 import { parseJoinFile } from '../../src/cli/login/join.ts';
 import { callOperator } from '../../src/cli/operator-client.ts';
 import { joinCodeOf } from '../../src/server/operator/accounts/join-file.ts';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved } from '../support/custodians.ts';
 import { startServer } from '../support/server.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 const server = await startServer();
 const folder = await temporaryFolder();

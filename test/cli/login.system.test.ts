@@ -7,7 +7,6 @@ import { appendFileSync, globSync, readFileSync, statSync, writeFileSync } from 
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { temporaryFolder } from '../server/operator/node.ts';
 import type { Outcome } from '../support/command-line.ts';
 import { launchBrowser } from '../support/console.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../support/documents.ts';
@@ -16,6 +15,7 @@ import { createColleague, createProviderTls, loginLineIn } from '../support/logi
 import { startOidcProvider } from '../support/oidc-provider.ts';
 import { startProductionServer } from '../support/production-server.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 import { aws } from '../system/clients/environment.ts';
 
 await requirePrograms('chromium', 'python-clients', 'bash');

@@ -16,11 +16,11 @@ import { callOperator } from '../../src/cli/operator-client.ts';
 import { joinEffects } from '../../src/server/operator/accounts/joining.ts';
 import type { AwsCredentials } from '../../src/server/platform/bucket/aws-files.ts';
 import { isAllowedAddress } from '../../src/server/services/cloudhsm/machines/machine.ts';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { startServer } from '../support/server.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 const server = await startServer({ args: ['--hsm-allow-list', '0.0.0.0/0,::/0,127.0.0.1,127.0.0.3'] });
 const folder = await temporaryFolder();

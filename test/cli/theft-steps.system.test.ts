@@ -8,12 +8,12 @@ import assert from 'node:assert/strict';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
 await fileNeedsOneServer('rotates the seal');

@@ -4,11 +4,11 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { policyOf } from '../support/any-service.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { checkPage, goTo, startConsole } from '../support/console.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 await requirePrograms('chromium');
 const folder = await temporaryFolder();

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { checkPage, startConsole } from '../support/console.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 await requirePrograms('chromium', 'bash');
 const folder = await temporaryFolder();

@@ -3,11 +3,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { checkPage, goTo, launchBrowser } from '../support/console.ts';
 import { programEnvironment } from '../support/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 
 await requirePrograms('chromium');
 const main = join(import.meta.dirname, '..', '..', 'tools', 'tour', 'main.ts');

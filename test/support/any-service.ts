@@ -4,9 +4,21 @@
  */
 
 import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
 import type { Shape } from '../../src/base/aws/shape.ts';
-import { services } from '../../src/server/services/index.ts';
+import type { ServiceDefinition } from '../../src/server/platform/service/definition.ts';
 import { type Callee, type S3Options, type S3Reply, s3Caller } from '../server/services/s3/s3-raw.ts';
+
+const SHAPES = new URL('../../src/base/aws/shapes/', import.meta.url);
+/** The models that are not named after their service. */
+const MODEL_NAMES: Readonly<Record<string, string>> = {
+  cloudhsm: 'cloudhsmv2',
+  tagging: 'resourcegroupstaggingapi',
+};
+/** The models by file name. The server's list of services has them too, but loads most of the server. */
+const models = new Map<string, ServiceDefinition['model']>();
+for (const file of readdirSync(SHAPES).filter((name) => /^[\w-]+\.ts$/.test(name)))
+  models.set(file, await import(new URL(file, SHAPES).href));
 
 /** `action` is the service and the operation, such as `iam:GetUser`. */
 export type AnyCall = (action: string, input?: object, options?: S3Options) => Promise<S3Reply>;
@@ -15,7 +27,7 @@ export function anyCaller(server: Callee): AnyCall {
   const send = s3Caller(server);
   return (action, input = {}, options = {}) => {
     const [service = '', Action] = action.split(':');
-    const model = services.find(({ name }) => name === service)?.model;
+    const model = models.get(`${MODEL_NAMES[service] ?? service}.ts`);
     const { targetPrefix, apiVersion } = model?.metadata ?? {};
     const members = service === 'ec2' ? ec2Members(input, model?.operations[Action ?? '']?.input) : input;
     const Version = targetPrefix === undefined ? apiVersion : undefined;

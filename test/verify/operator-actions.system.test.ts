@@ -10,10 +10,10 @@ import { credentialsSection } from '../../src/server/operator/accounts/aws-files
 import type { ParsedEvent } from '../../src/verify/log/entry.ts';
 import { type OperatorAction, OperatorActions } from '../../src/verify/tenant/operator-actions.ts';
 import { newOwner } from '../server/operator/custodians/tenant.ts';
-import { temporaryFolder } from '../server/operator/node.ts';
 import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved, testRules } from '../support/custodians.ts';
 import { startServer } from '../support/server.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
 import { approvalBy, checkRecords, ForgedLog, firstRules, laterRules } from './forged-log.ts';
 
 test('the cron line is silent until a takeover is announced or the rules change', async (t) => {

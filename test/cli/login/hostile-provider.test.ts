@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { signInWithBrowser } from '../../../src/cli/login/browser.ts';
 import { connect, LoginEnded, refresh } from '../../../src/cli/login/provider.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const SERVER = 'https://keys.example.com:4566';
 let refusal = 'invalid_grant';

@@ -11,8 +11,8 @@ import { rootCertificates } from 'node:tls';
 import { discover, listRoles } from '../../../src/cli/login/discover.ts';
 import { saveLogin, withLock } from '../../../src/cli/login/state.ts';
 import { registerLogin } from '../../../src/cli/login.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { inThisProcess } from '../../support/command-line.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 
 let document: object = {};

@@ -5,7 +5,7 @@ import { after, beforeEach, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { hostLabel, type Offer, saveProfiles } from '../../../src/cli/login/profiles.ts';
 import { parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const folder = await temporaryFolder();
 after(() => folder.remove());

@@ -27,8 +27,8 @@ import type { StoredImage } from '../../../src/server/services/cloudhsm/images/i
 import { RemoteImages } from '../../../src/server/services/cloudhsm/images/remote-images.ts';
 import { SpareImages } from '../../../src/server/services/cloudhsm/images/spare-images.ts';
 import type { ClusterRecord } from '../../../src/server/services/cloudhsm/index.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import vectors from '../../vectors/hsm-image.json' with { type: 'json' };
 
 test('the image of the vectors needs its recovery key and its unlock code, and has its keys', async () => {

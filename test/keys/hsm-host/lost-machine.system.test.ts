@@ -16,7 +16,6 @@ import { formatSecrets, readSecretsFile } from '../../../src/cli/hsm/secrets-fil
 import { callOperator, callUnchecked } from '../../../src/cli/operator-client.ts';
 import { allPages } from '../../../src/cli/task.ts';
 import { formatCode } from '../../../src/keys/hsm/unlock/code.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { awaitRotation } from '../../server/rotation/commands.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
@@ -26,6 +25,7 @@ import { freeAddress } from '../../support/free-address.ts';
 import { type HsmMachine, startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 await requirePrograms('bash');
 const folder = await temporaryFolder();

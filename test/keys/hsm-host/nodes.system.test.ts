@@ -9,7 +9,6 @@ import { ApiClient } from '../../../src/cli/api-client.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { HistoryFile } from '../../../src/server/recovery/history/history-file.ts';
 import { keyInStore } from '../../server/custody/key-in-store.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { HsmUser, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
@@ -17,6 +16,7 @@ import { startNodes } from '../../support/nodes.ts';
 import { startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import type { TestServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 await requirePrograms('postgres');
 const folder = await temporaryFolder();

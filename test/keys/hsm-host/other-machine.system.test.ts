@@ -16,10 +16,10 @@ import { newKey, selfSigned } from '../../../src/keys/hsm/certificates.ts';
 import { unlock } from '../../../src/keys/hsm/client/unlock.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { keyInStore } from '../../server/custody/key-in-store.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { connectByIdentity, HsmUser, refusedWith, waitFor, ZONES } from '../../support/cloudhsm.ts';
 import { type HsmMachine as Machine, startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 
 const Plaintext = Buffer.from('attack at dawn');

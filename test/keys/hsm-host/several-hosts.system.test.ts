@@ -15,11 +15,11 @@ import { unlock } from '../../../src/keys/hsm/client/unlock.ts';
 import type { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
 import { keyInStore } from '../../server/custody/key-in-store.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { connectByIdentity, HsmUser, SUBNETS, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startHsmMachine } from '../../support/hsm-machine.ts';
 import { startServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 
 const folder = await temporaryFolder();

@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 allowLoneSnapshots();
 

@@ -20,8 +20,8 @@ import type { Status } from '../../../src/server/operator/operations/get-status.
 import { ADMIN, cloudHsmClient, HsmUser, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { kmsClient } from '../../system/clients/environment.ts';
-import { temporaryFolder } from '../operator/node.ts';
 
 allowLoneSnapshots();
 

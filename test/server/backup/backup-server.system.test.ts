@@ -16,7 +16,7 @@ import {
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmMain } from '../../support/environment.ts';
 import { allowLoneSnapshots, startServer, type TestServer } from '../../support/server.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 allowLoneSnapshots();
 

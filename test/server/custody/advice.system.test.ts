@@ -13,8 +13,8 @@ import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { allowLoneSnapshots, startServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { clientEnvironment, readCredentials } from '../../system/clients/environment.ts';
-import { temporaryFolder } from '../operator/node.ts';
 import { startRunning } from './running.ts';
 
 allowLoneSnapshots();

@@ -8,7 +8,7 @@ import type { Declared } from '../../../src/server/custody/records/declarations.
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { importing } from '../services/kms/importing.ts';
 import { declare, type Given, reporterOf, withCredential } from './collected.ts';
 

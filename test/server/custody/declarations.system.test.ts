@@ -16,7 +16,7 @@ import { alone, both } from '../../custody/verdicts.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';
 import { startServer } from '../../support/server.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { backupAt, declare, HOST, machine, reporterOf, withCredential } from './collected.ts';
 import { assertAlone, reportedCells } from './running.ts';
 

@@ -22,7 +22,7 @@ import { succeeded } from '../../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { allowLoneSnapshots } from '../../support/server.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { importing } from '../services/kms/importing.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
 import {

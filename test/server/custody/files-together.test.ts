@@ -11,7 +11,7 @@ import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { describedSeal } from '../../support/seal.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { backupAt, declare, type Given, reporterOf, withCredential } from './collected.ts';
 
 const kms = await startKms();

@@ -10,7 +10,7 @@ import { DisconnectCustomKeyStoreCommand } from '@aws-sdk/client-kms';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { ADMIN, HsmUser } from '../../support/cloudhsm.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { commandOnly, startRunning } from './running.ts';
 

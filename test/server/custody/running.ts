@@ -14,7 +14,7 @@ import { unpackReport } from '../../../src/server/custody/report/packed.ts';
 import type { Access } from '../../custody/verdicts.ts';
 import { inThisProcess, lockholm, type Outcome } from '../../support/command-line.ts';
 import { startServer } from '../../support/server.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 /** Staff may run nothing but the command: else it is the server's user. */

@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { canCreateMachines, createTwoMachines, type Machine } from './two-machines.ts';
 
 await requirePrograms('python-clients', 'bash', 'age');

@@ -18,8 +18,8 @@ import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { bucketFlags, searchBucket, startLockholmStore } from '../../support/buckets.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startProcess, startServer, type TestServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
-import { temporaryFolder } from '../operator/node.ts';
 
 const words: Readonly<Record<string, string>> = {
   ever: 'Yes, for ever',

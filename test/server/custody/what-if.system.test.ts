@@ -14,7 +14,7 @@ import type {
 import { anyCaller, policyOf, succeeded } from '../../support/any-service.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { commandOnly, type RunningServer, startRunning } from './running.ts';

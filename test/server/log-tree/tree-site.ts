@@ -20,7 +20,8 @@ import { HistoryFile } from '../../../src/server/recovery/history/history-file.t
 import { inThisProcess } from '../../support/command-line.ts';
 import { startEngines } from '../../support/engines.ts';
 import { openJournal } from '../../support/journal.ts';
-import { ACCOUNT, type NodeOptions, REGION, startNode, temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { ACCOUNT, type NodeOptions, REGION, startNode } from '../operator/node.ts';
 
 export const [folder, engines] = await Promise.all([temporaryFolder(), startEngines({ domain: false })]);
 // One pair of engines has one domain state, so every test begins with a copy of this folder.

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { machineOf } from '../../../src/server/operator/custody/machine.ts';
 import { describedSeal } from '../../support/seal.ts';
-import { temporaryFolder } from './node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 before(async () => {

@@ -1,8 +1,7 @@
 /** The parts of a front around real engines, store and journal in a temporary data folder; no network. */
 
 import { randomUUID } from 'node:crypto';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Call, Caller, CallRecord, Operation, Service } from '../../../src/base/aws/call.ts';
 import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
@@ -53,16 +52,12 @@ import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { TestJournal, type TestJournalOptions } from '../../support/journal.ts';
 import { noClusters } from '../../support/kms.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 export const REGION = assertDefined(parseRegion('eu-central-1'), 'Region');
 export const ACCOUNT = assertDefined(parseAccountId('111122223333'), 'account');
 const PLACE = { account: ACCOUNT, region: REGION };
 const NODE = 'node-1';
-
-export async function temporaryFolder(): Promise<{ readonly path: string; remove(): Promise<void> }> {
-  const path = await mkdtemp(join(tmpdir(), 'lockholm-operator-'));
-  return { path, remove: () => rm(path, { recursive: true, force: true }) };
-}
 
 export interface TestNode {
   readonly data: string;

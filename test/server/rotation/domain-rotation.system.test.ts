@@ -16,6 +16,7 @@ import { materialTable } from '../../../src/server/services/kms/materials.ts';
 import { rotateMaterial } from '../../../src/server/services/kms/rules/rotation.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { overwriteRow } from '../../support/rows.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import {
   ACCOUNT,
   createKey,
@@ -24,7 +25,6 @@ import {
   eventually,
   startNode,
   type TestNode,
-  temporaryFolder,
 } from '../operator/node.ts';
 
 async function tokensByDomainKey(node: TestNode): Promise<Record<number, number>> {

@@ -12,6 +12,7 @@ import { encodeState, readState } from '../../../src/server/rotation/domain-keys
 import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { overwriteRow } from '../../support/rows.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import {
   ACCOUNT,
   createKey,
@@ -20,7 +21,6 @@ import {
   eventually,
   startNode,
   type TestNode,
-  temporaryFolder,
 } from '../operator/node.ts';
 
 async function stateEvents(node: TestNode) {

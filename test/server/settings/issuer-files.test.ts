@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { withIssuerKeys } from '../../../src/server/settings/issuer-files.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const folder = await temporaryFolder();
 after(() => folder.remove());

@@ -3,7 +3,7 @@ import { chownSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { findSettingsFile } from '../../../src/cli/settings-file.ts';
-import { temporaryFolder } from '../operator/node.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const FILE = 'lockholm.yaml';
 

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import {
   lockholmFunction,
   runShell,
@@ -12,6 +11,7 @@ import {
   shellBlocks,
 } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 const PAGE = 'docs/operate/backup.md';
 

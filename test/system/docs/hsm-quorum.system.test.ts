@@ -13,7 +13,6 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { loadProfile } from '../../../src/cli/api-profile.ts';
 import { formatSecrets, readSecretsFile } from '../../../src/cli/hsm/secrets-file.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import {
   expectPut,
   expectRefusal,
@@ -29,6 +28,7 @@ import { freeAddress } from '../../support/free-address.ts';
 import { startHsmMachine } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 // Subjects: src/keys/hsm/ src/cli/hsm src/cli/key-store
 await requirePrograms('bash', 'python-clients');

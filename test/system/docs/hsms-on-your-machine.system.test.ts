@@ -14,7 +14,6 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/api-client.ts';
 import { loadProfile } from '../../../src/cli/api-profile.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
@@ -22,6 +21,7 @@ import { freeAddress } from '../../support/free-address.ts';
 import { type HsmMachine, spawnHsmMachine } from '../../support/hsm-machine.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { root } from '../clients/environment.ts';
 
 // Subjects: src/keys/hsm-host/ src/cli/hsm src/cli/key-store src/server/services/cloudhsm/

@@ -4,7 +4,6 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { EncryptCommand, GetKeyPolicyCommand, PutKeyPolicyCommand } from '@aws-sdk/client-kms';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { s3Caller } from '../../server/services/s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
@@ -12,6 +11,7 @@ import { lockholmFunction, runShell, shellBlocks } from '../../support/documents
 import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { clientEnvironment, kmsClient, root } from '../clients/environment.ts';
 

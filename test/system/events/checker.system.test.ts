@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { Checker } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { createRootKey } from '../../support/nodes.ts';
 import { startProcess } from '../../support/server.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 test('the checker finds what is lost when a data folder is put back', async () => {
   await using started = new AsyncDisposableStack();

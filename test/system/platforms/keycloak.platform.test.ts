@@ -12,7 +12,6 @@ import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
 import { fetchWithCa } from '../../../src/base/net/fetch-with-ca.ts';
-import { temporaryFolder } from '../../server/operator/node.ts';
 import type { Outcome } from '../../support/command-line.ts';
 import { launchBrowser } from '../../support/console.ts';
 import { runShell } from '../../support/documents.ts';
@@ -20,6 +19,7 @@ import { reservePorts } from '../../support/free-address.ts';
 import { createColleague, createProviderTls, loginLineIn } from '../../support/login.ts';
 import { startProductionServer } from '../../support/production-server.ts';
 import { keycloakArchive, requirePrograms } from '../../support/programs.ts';
+import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { root } from '../clients/environment.ts';
 
 await requirePrograms('bash', 'chromium', 'java', 'keycloak', 'tar', 'terraform');

@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import type { Statement } from '../../../../src/verify/approvals/actions.ts';
 import { lockholm } from '../../../support/command-line.ts';
-import { temporaryFolder } from '../node.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
 
 const folder = await temporaryFolder();
 after(() => folder.remove());

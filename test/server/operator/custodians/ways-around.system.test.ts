@@ -17,7 +17,7 @@ import {
   signedBy,
 } from '../../../support/custodians.ts';
 import { allowLoneSnapshots, startServer } from '../../../support/server.ts';
-import { temporaryFolder } from '../node.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { eventsOf, kmsClient, newOwner } from './tenant.ts';
 
 allowLoneSnapshots();

@@ -14,8 +14,8 @@ import { draft, establishCustodians, runApproved, runFile, signedBy } from '../.
 import { CLUSTER_ISSUER, type ClusterKey, newClusterKey } from '../../../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { startServer } from '../../../support/server.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { allow, verdictOf } from '../../custody/partners.ts';
-import { temporaryFolder } from '../../operator/node.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 
 await fileNeedsOneServer('it reloads and restarts one server');

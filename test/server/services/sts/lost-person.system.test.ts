@@ -10,7 +10,7 @@ import { inThisProcess } from '../../../support/command-line.ts';
 import { startOidcIssuer } from '../../../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { startServer } from '../../../support/server.ts';
-import { temporaryFolder } from '../../operator/node.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { flipped, followRecover, openDatabase, rowsIn, scrub, writeRow } from '../../scrub/estate.ts';
 import { ARN } from '../iam/calls.ts';
 

@@ -6,9 +6,9 @@ import { after, before, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
 import { lockholm } from '../../../support/command-line.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
 import { type AnyCredentials, credentialsIn, query } from '../../../system/clients/query.ts';
-import { temporaryFolder } from '../../operator/node.ts';
 
 const folder = await temporaryFolder();
 const data = `${folder.path}/data`;

@@ -9,8 +9,8 @@ import { freeAddress } from '../../../support/free-address.ts';
 import { startNodes } from '../../../support/nodes.ts';
 import { startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
 import { certificateFor } from '../../../support/xks-proxy.ts';
-import { temporaryFolder } from '../../operator/node.ts';
 
 await requirePrograms('postgres');
 

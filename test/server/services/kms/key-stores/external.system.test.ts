@@ -14,10 +14,10 @@ import { programEnvironment } from '../../../../support/environment.ts';
 import { freeAddress } from '../../../../support/free-address.ts';
 import { needsOneServer } from '../../../../support/one-server.ts';
 import { allowLoneSnapshots, startServer } from '../../../../support/server.ts';
+import { temporaryFolder } from '../../../../support/temporary-folder.ts';
 import { certificateFor, FakeProxy } from '../../../../support/xks-proxy.ts';
 import { until } from '../../../backup/site.ts';
 import { commandOnly, type RunningServer, startRunning } from '../../../custody/running.ts';
-import { temporaryFolder } from '../../../operator/node.ts';
 
 allowLoneSnapshots();
 

@@ -7,9 +7,9 @@ import { DisableKeyCommand, EnableKeyCommand, RotateKeyOnDemandCommand } from '@
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { lockholm } from '../../../../support/command-line.ts';
 import { freeAddress } from '../../../../support/free-address.ts';
+import { temporaryFolder } from '../../../../support/temporary-folder.ts';
 import { certificateFor } from '../../../../support/xks-proxy.ts';
 import { commandOnly, type RunningServer, startRunning } from '../../../custody/running.ts';
-import { temporaryFolder } from '../../../operator/node.ts';
 
 test('objects are readable only while the second server’s key is enabled', async () => {
   await using closing = new AsyncDisposableStack();
