@@ -85,7 +85,7 @@ test('the first steps lead to an object under a key in HSMs, and its custody ans
   assert.equal(body.toString(), 'attack at dawn');
   const KeyId = String(headers['x-amz-server-side-encryption-aws-kms-key-id']);
   assert.equal((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata?.CloudHsmClusterId, clusterId);
-  assert.equal(shown.match(/^Can they read it without you\? Yes, for ever/gm)?.length, 2, shown);
+  assert.equal(shown.match(/declare who hosts this server/g)?.length, 2, shown);
   assert.equal(shown.match(/CAN READ IT/g)?.length, 1, shown);
   const { password = '', unlockCode = '' } = readSecretsFile(secretsFile()) ?? {};
   assert.equal(statSync(secretsFile()).mode & 0o777, 0o600);
@@ -172,7 +172,7 @@ test('material is not imported into an empty key that another client has named',
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
   const shown = await run(shellScript('docs/use/hsm-to-kms.md'));
-  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*without you\? Yes, for ever/);
+  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*declare who hosts/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
   assert.match(await run(again, 2), /You give up[\s\S]*Nothing was exported/);
@@ -198,7 +198,7 @@ lockholm hsm key generate-file --filter attr.label=${name} --path -`);
     });
     assert.equal(KeyUsage, usage);
     assert.ok(shown.includes(pemOfSpki(PublicKey)), shown);
-    assert.match(shown, /without you\? Yes, for ever[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
+    assert.match(shown, /You give up[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
   }
 });
 
@@ -394,4 +394,14 @@ test('a data folder that another user has planted in a shared folder is not used
   const list = 'cd shared; unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE; lockholm key-store list';
   assert.match(await run(list, 2), /belongs to another user/);
   await run(`${list} --data data`);
+});
+
+test('a new key gets a custody verdict only once the hosting is declared', async () => {
+  const create = (name: string) =>
+    run(`lockholm key create ${name}\nopenssl rand 32 | lockholm key import ${name}-imported -`);
+  const undeclared = await create('undeclared');
+  assert.doesNotMatch(undeclared, /Can they read/);
+  assert.match(undeclared, /Keep your copy.*\n.*: lockholm custody declare$/m);
+  await run('lockholm custody declare --provider nobody');
+  assert.equal((await create('declared')).match(/^Can they read it without you\? Yes/gm)?.length, 2);
 });

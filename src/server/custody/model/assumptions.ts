@@ -26,6 +26,11 @@ interface Topic extends Omit<Assumption, 'names' | 'declare'> {
 }
 
 const ABOUT_LAWS = 'who is under which law';
+const ABOUT_HOSTING = 'who rents the machine out';
+
+/** Whether a report had to assume the hosting provider of `host`, because none is declared. */
+export const isHostingAssumed = (all: readonly Assumption[], host: string): boolean =>
+  all.some(({ about, names }) => about === ABOUT_HOSTING && names.includes(host));
 
 /**
  * Returns the options of `lockholm custody declare` that the main parties still need, the most important
@@ -96,7 +101,7 @@ const topics: readonly Topic[] = [
     declare: (host) => declareCommand('--machine', host, '--root', 'NAME'),
   },
   {
-    about: 'who rents the machine out',
+    about: ABOUT_HOSTING,
     assumed: 'a hosting company, which is under every law',
     names: (facts) => {
       const declared = factsOfKind(facts, 'provider').filter(({ basis }) => basis.basis !== 'assumed');
