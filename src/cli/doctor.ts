@@ -67,9 +67,7 @@ export async function runChecks(
     const found = await Promise.try(check, checkup).catch((error: unknown) =>
       fault(`This could not be checked: ${messageOf(error)}`, `sudo ${checkup.command('doctor')}`),
     );
-    const findings = [found].flat().filter((each) => each !== false);
-    if (findings.length === 0) all.push({ Check, Level: 'ok' });
-    for (const each of findings) {
+    for (const each of [found].flat()) {
       const named = { Check, ...each };
       all.push(
         canBeAccepted(named) && accepted.includes(nameOf(named)) ? { ...named, Level: 'accepted' } : named,
@@ -88,6 +86,9 @@ function showFindings(findings: readonly NamedFinding[], problems: number): void
         .join(', ') || 'nothing'
     }.`,
   );
+  if (at('skipped').length > 0) print('\nNot checked:');
+  for (const { Check, Detail, Command } of at('skipped'))
+    printLines([`  ${Check}: ${Detail}`, ...(Command === undefined ? [] : [`    ${Command}`])]);
   for (const { Level, Check, Detail, Command } of [...at('note'), ...at('accepted'), ...at('problem')])
     printLines(['', `${Level.toUpperCase()} ${Check}: ${Detail}`, `  ${Command}`]);
   const acceptable = new Set(findings.filter(canBeAccepted).map(nameOf));

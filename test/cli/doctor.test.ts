@@ -1,6 +1,6 @@
 /** Single checks of `doctor`. init.test.ts runs all of them on a stopped server. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -91,4 +91,14 @@ test('a declaration that the server has not loaded is a problem', async (t) => {
   }));
   assert.equal(await levels('facts', { Facts }), 'ok');
   assert.equal(await levels('facts', { Facts: Facts.slice(0, -1) }, ['facts']), 'problem');
+});
+
+test('a check that has nothing to examine is skipped, and does not pass', async (t) => {
+  const { cwd, levels } = await setUp(t, 'tls: auto');
+  rmSync(join(cwd, 'safe/seal'));
+  assert.equal(await levels('recovery'), 'skipped', 'an empty mount point');
+  rmSync(join(cwd, 'safe'), { recursive: true });
+  for (const check of 'timer recovery pulled-copy service clock disks credentials tls sign-in'.split(' '))
+    assert.equal(await levels(check), 'skipped', check);
+  assert.equal(await levels('hsm-backup', { HsmClusters: [], KeyStores: [] }), 'skipped');
 });

@@ -169,6 +169,6 @@ test('doctor names an expired sign-in-ca, and an issuer whose other clients need
   const { stdout } = await lockholm(['doctor', '--json', '--data', join(folder, 'stopped')], { env });
   const findings: { Check: string; Level: string }[] = JSON.parse(stdout).Findings;
   const levels = findings.filter(({ Check }) => Check === 'sign-in').map(({ Level }) => Level);
-  // The first note says that the account can be checked only while the server runs.
-  assert.deepEqual(levels, ['note', 'problem', 'note']);
+  // The account can be checked only while the server runs.
+  assert.deepEqual(levels, ['skipped', 'problem', 'note']);
 });

@@ -17,7 +17,17 @@ import { parseSignedFile } from '../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { filesBeside } from '../init/layout.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, fault, needsServer, note, problem } from './check.ts';
+import {
+  type Check,
+  type Checkup,
+  fault,
+  NEEDS_SERVER,
+  note,
+  PASSED,
+  passUnless,
+  problem,
+  skipped,
+} from './check.ts';
 
 const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   const folders = [
@@ -28,10 +38,13 @@ const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   for (const folder of folders)
     for (const name of await listIfExists(folder))
       if (name.startsWith('credentials')) paths.push(join(folder, name));
-  return paths.map((path) =>
-    problem(
-      `${path} has a root access key in clear, on the disk of the data.`,
-      `mv ${quoteForShell(path)} /REMOVABLE-DISK/`,
+  return passUnless(
+    !existsSync(data) && skipped(`${data} does not exist.`),
+    ...paths.map((path) =>
+      problem(
+        `${path} has a root access key in clear, on the disk of the data.`,
+        `mv ${quoteForShell(path)} /REMOVABLE-DISK/`,
+      ),
     ),
   );
 };
@@ -53,22 +66,22 @@ const tls: Check = (checkup) => {
 /** The server renews the certificate of `tls: auto`, so only its authority can expire. */
 function checkExpiry({ settings: { tlsCert, data }, command, set }: Checkup) {
   const path = tlsCert ?? authorityPath(data);
-  if (tlsCert === null && !existsSync(path)) return false;
+  if (tlsCert === null && !existsSync(path)) return skipped(`The CA certificate ${path} does not exist yet.`);
   const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
   const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
   const mend = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');
-  return reason !== undefined && fault(`Renew ${path}: ${reason}.`, mend);
+  return passUnless(reason !== undefined && fault(`Renew ${path}: ${reason}.`, mend));
 }
 
 const signIn: Check = (checkup) => {
   const { settings, set } = checkup;
   const { signIn: issuer, signInCa, webIdentityIssuers } = settings;
-  if (issuer === null) return false;
+  if (issuer === null) return skipped('Single sign-on is not configured.');
   const ca = signInCa === null ? undefined : new X509Certificate(Buffer.from(signInCa, 'base64'));
   const validity = ca && new Validity(ca.toString(), 'authorities');
   const reason = validity?.problem(Date.now()) ?? validity?.warning(Date.now());
   const others = webIdentityIssuers.filter((each) => providerName(each) !== providerName(issuer));
-  return [
+  return passUnless(
     checkAccount(checkup, issuer),
     reason !== undefined &&
       fault(`Renew sign-in-ca, or no one can sign in: ${reason}.`, set('sign-in-ca=NEW-DER-IN-BASE64')),
@@ -77,7 +90,7 @@ const signIn: Check = (checkup) => {
         `Through other clients of ${issuer}, colleagues can get sessions that name no person and last 12 hours. Unless applications need those clients:`,
         set(`web-identity-issuers=${others.join(',')}`),
       ),
-  ];
+  );
 };
 
 /** The provider and the roles are rows of the account, which its administrators can delete. */
@@ -106,7 +119,7 @@ function checkAccount(checkup: Checkup, issuer: string) {
         init,
       );
     default:
-      return needsServer(checkup);
+      return NEEDS_SERVER;
   }
 }
 
@@ -116,9 +129,9 @@ export const isWide = (network: string): boolean =>
 
 const proxies: Check = ({ settings, status, set }) => {
   const wide = [...settings.trustedProxies, ...(status?.Access?.TrustedProxies ?? [])].find(isWide);
-  return (
+  return passUnless(
     wide !== undefined &&
-    problem(`Every client in ${wide} can claim any address, and HTTPS.`, set('trusted-proxies=ADDRESS'))
+      problem(`Every client in ${wide} can claim any address, and HTTPS.`, set('trusted-proxies=ADDRESS')),
   );
 };
 
@@ -126,22 +139,21 @@ const s3Domain: Check = ({ settings, set }) => {
   const { publicUrl, listen, trustedProxies } = settings;
   const isLocal = isLoopback(listen.host) && trustedProxies.length === 0;
   const [name] = publicUrl === null && !isLocal ? ['SERVER-NAME'] : hostNameOf(publicUrl);
-  return (
-    settings.s3Domain.length === 0 &&
-    name !== undefined &&
-    name !== 'localhost' &&
-    note(
-      `S3 clients that put the bucket in the host name, as most do, cannot use this server. If clients also reach it as ALIAS.${name}, add those names after commas.`,
-      set(`s3-domain=${name}`),
-    )
+  if (settings.s3Domain.length > 0) return PASSED;
+  if (name === undefined || name === 'localhost') return skipped('The server has no public DNS name.');
+  return note(
+    `S3 clients that put the bucket in the host name, as most do, cannot use this server. If clients also reach it as ALIAS.${name}, add those names after commas.`,
+    set(`s3-domain=${name}`),
   );
 };
 
 const anonymous: Check = ({ settings, status, command, set }) =>
-  Math.max(settings.anonymousRequests, status?.Access?.AnonymousRequests ?? 0) > 0 &&
-  problem(
-    'Buckets can be made public. If you want that, add --accept anonymous.',
-    `${set('anonymous-requests=0')} && ${command('admin', 'reload')}`,
+  passUnless(
+    Math.max(settings.anonymousRequests, status?.Access?.AnonymousRequests ?? 0) > 0 &&
+      problem(
+        'Buckets can be made public. If you want that, add --accept anonymous.',
+        `${set('anonymous-requests=0')} && ${command('admin', 'reload')}`,
+      ),
   );
 
 const dev: Check = (checkup) => {
@@ -151,7 +163,7 @@ const dev: Check = (checkup) => {
       'This server was created with --dev, which checks no signature. Set up a new one.',
       'lockholm init',
     );
-  return access === undefined && needsServer(checkup);
+  return access === undefined ? NEEDS_SERVER : PASSED;
 };
 
 /** From this version on, Landlock keeps a process from the sockets of service managers. */
@@ -161,11 +173,11 @@ const SANDBOX_PAGE = `less ${quoteForShell(join(programFolder, '..', 'docs/opera
 const sandbox: Check = (checkup) => {
   const { settings, status, manager, command, set } = checkup;
   const found = status?.Sandbox;
-  // The check `dev` reports a server for tests, which has no sandbox.
-  if (settings.dev || status?.Access?.Dev) return false;
+  if (settings.dev || status?.Access?.Dev)
+    return skipped('A server that was created with --dev has no sandbox.');
   if (settings.sandbox === 'off' || found?.State === 'off')
     return problem('The sandbox is off, so a flaw in the server could reveal the seal.', set('sandbox=on'));
-  if (found === undefined) return needsServer(checkup);
+  if (found === undefined) return NEEDS_SERVER;
   if (found.State !== 'on')
     return note(
       'This system offers no Landlock, so a flaw in the server could reveal the seal.',
@@ -174,7 +186,7 @@ const sandbox: Check = (checkup) => {
   const [setting, secret] =
     settings.keyHost === null ? ['seal', settings.seal] : ['key-host-key', settings.keyHostKey];
   const mayReachManager = manager.length > 0 || statSync(settings.data).uid === 0;
-  return [
+  return passUnless(
     ...found.Readable.map((path) =>
       problem(
         `The sandbox cannot hide ${path}. Stop the server, and give the seal and its copies a folder outside data, backup and lone-snapshots.`,
@@ -208,7 +220,7 @@ const sandbox: Check = (checkup) => {
         'On this kernel, the sandbox holds only in a container, or for a user without a login or root’s rights.',
         SANDBOX_PAGE,
       ),
-  ];
+  );
 };
 
 /** The custody report uses the facts that the server has loaded, and may flatter without the others. */
@@ -216,12 +228,12 @@ const facts: Check = ({ settings, status, command }) => {
   const missing = missingFacts(settings.facts);
   const saved = new Set(settings.facts.map(({ fact, about }) => factText(fact, about)));
   const loaded = status && new Set(status.Facts.map(({ Fact, About }) => factText(Fact, About)));
-  return [
+  return passUnless(
     missing !== '' && problem(`The custody report does not know ${missing}.`, command('custody', 'declare')),
     loaded !== undefined &&
       saved.symmetricDifference(loaded).size > 0 &&
       fault('The declared facts are not in force.', command('admin', 'reload')),
-  ];
+  );
 };
 
 /** Rows of a database need not keep the order of members. */
@@ -250,15 +262,15 @@ const REQUEST = ['--request', 'FILE', '--by', 'NAME', '--reason', 'TEXT'];
 
 const custodians: Check = async (checkup) => {
   const { settings, status, file, command } = checkup;
-  if (status === undefined) return needsServer(checkup);
+  if (status === undefined) return NEEDS_SERVER;
   const found = await fetchCustodians(settings.data);
   if (found !== null)
-    return (
+    return passUnless(
       !(Date.parse(status.SealState.Rotated ?? '') > found.established) &&
-      note(
-        'With the present seal, a backup from before the custodians starts without them.',
-        command('seal', 'rotate', ...REQUEST),
-      )
+        note(
+          'With the present seal, a backup from before the custodians starts without them.',
+          command('seal', 'rotate', ...REQUEST),
+        ),
     );
   const prepared = file === undefined ? undefined : filesBeside(file);
   if (prepared === undefined || !existsSync(prepared.rules))

@@ -14,9 +14,10 @@ import { findSettingsFile, SYSTEM_FILE } from '../settings-file.ts';
 
 export interface Finding {
   /**
-   * A `note` is what could not be determined, or depends on the operator's situation. Only a `problem` fails.
+   * `ok` means that the check ran and found nothing, and `skipped` that it did not run. A `note` is advice
+   * that depends on the operator's situation. Only a `problem` fails the command.
    */
-  readonly Level: 'ok' | 'note' | 'accepted' | 'problem';
+  readonly Level: 'ok' | 'skipped' | 'note' | 'accepted' | 'problem';
   readonly Detail?: string;
   /** A line for a shell. The operator replaces words in capitals. */
   readonly Command?: string;
@@ -43,8 +44,24 @@ export const fault = (Detail: string, Command: string): Finding => ({
 });
 export const note = (Detail: string, Command: string): Finding => ({ Level: 'note', Detail, Command });
 
-/** `false` stands for no finding. */
-type Findings = Finding | false | readonly (Finding | false)[];
+/** The result of a check that did not run. `Detail` gives the reason, and `Command` a remedy, if any. */
+export const skipped = (Detail: string, Command?: string): Finding => ({
+  Level: 'skipped',
+  Detail,
+  ...(Command !== undefined && { Command }),
+});
+
+/** The result of a check that ran and found nothing. */
+export const PASSED: Finding = { Level: 'ok' };
+
+/** Returns the candidates that are not `false`, or `PASSED` if there are none. */
+export function passUnless(...candidates: readonly (Finding | false)[]): Findings {
+  const [first = PASSED, ...others] = candidates.filter((each) => each !== false);
+  return [first, ...others];
+}
+
+/** A result cannot be empty, so a check that returns early has to state whether it passed or was skipped. */
+type Findings = Finding | readonly [Finding, ...Finding[]];
 export type Check = (checkup: Checkup) => Findings | Promise<Findings>;
 
 /** The code of the server that the command needs. */
@@ -130,9 +147,8 @@ async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage
   );
 }
 
-/** The finding of a check that only a running server can answer. */
-export const needsServer = ({ command }: Checkup): Finding =>
-  note('This can be checked only while a server of this release runs.', command('doctor'));
+/** The result of a check that only a running server can answer. */
+export const NEEDS_SERVER = skipped('No server of this release is available.');
 
 function query(program: string, ...args: readonly string[]): string | undefined {
   const { status, stdout } = spawnSync(program, args, { encoding: 'utf8', timeout: 10_000 });

@@ -12,10 +12,20 @@ import { findHarm, readAsRestored } from '../init/outdated-copy.ts';
 import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../init/recovery-folder.ts';
 import { copiesSeal } from '../init/service.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, fault, needsServer, note, problem } from './check.ts';
+import {
+  type Check,
+  type Checkup,
+  fault,
+  NEEDS_SERVER,
+  note,
+  PASSED,
+  passUnless,
+  problem,
+  skipped,
+} from './check.ts';
 
 const DRILL_DAYS = 90;
-const ON_FIRST_NODE = note(
+const ON_FIRST_NODE = skipped(
   'Only the node that runs drills can check this.',
   'lockholm doctor  # on that node',
 );
@@ -45,7 +55,7 @@ const seal: Check = ({ seals, settings, command, set }) => {
     ...otherSeals(state),
   ]);
   const paths = new Set(files.filter(({ Slots }) => Slots.some(opensAlone)).map(({ Path }) => Path));
-  return [...paths].map((path) => {
+  const findings = [...paths].map((path) => {
     const folder = findDataBeside(path, settings);
     const isPresent = seals.some(({ Path }) => Path === path);
     const mend = isPresent
@@ -60,6 +70,7 @@ const seal: Check = ({ seals, settings, command, set }) => {
       )
     );
   });
+  return passUnless(...findings);
 };
 
 const sealCopy: Check = (checkup) => {
@@ -79,11 +90,11 @@ const sealCopy: Check = (checkup) => {
   const secrets = `find ${quoteForShell(folder)} -maxdepth 1 -type f ! -name ca.pem`;
   const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
   const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
-  return [
+  return passUnless(
     !readFileSync(copy).equals(readFileSync(path)) && fault(`${copy} differs from the present seal.`, renew),
     beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
     isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move, 'in-memory'),
-  ];
+  );
 };
 
 /** Asks for a new copy of the settings only if a restore would otherwise fail or be less safe. */
@@ -99,21 +110,25 @@ function judgeSettingsCopy(copy: string, path: string, renew: string) {
 /** `lockholm init --restore` needs these copies. They can be compared only while their disk is connected. */
 const recoveryCopies: Check = ({ settings, file }) => {
   const { recoveryFolder: folder } = settings;
+  if (folder === null) return skipped('No recovery folder is configured.');
   // The weekly check runs as the service's user, who cannot enter the folder even while it is connected.
-  if (folder === null || !existsSync(`${folder}/.`)) return false;
-  if (!(copiesSeal(settings) ? existsSync(join(folder, SEAL_COPY)) : findSettingsCopy(folder))) return false;
+  if (!existsSync(`${folder}/.`)) return skipped(`${folder} is not connected, or this user cannot read it.`);
+  if (!(copiesSeal(settings) ? existsSync(join(folder, SEAL_COPY)) : findSettingsCopy(folder)))
+    return skipped(`${folder} has no recovery files. Its disk may not be connected.`);
   const settingsCopy = settingsCopyFor(settings.servers.zones);
   const files = [...(file ? [{ copy: settingsCopy, path: file }] : []), ...recoveryFiles(settings)];
-  return files.map(({ copy: name, path }) => {
+  if (files.length === 0) return skipped('There is no configuration file to compare.');
+  const findings = files.map(({ copy: name, path }) => {
     const copy = join(folder, name);
     const renew = `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
-    if (!existsSync(path)) return false;
+    if (!existsSync(path)) return skipped(`${path} is missing, so its copy cannot be compared.`);
     if (!existsSync(copy))
       return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew, name);
     if (readFileSync(path).equals(readFileSync(copy))) return false;
     if (name === settingsCopy) return judgeSettingsCopy(copy, path, renew);
     return fault(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
   });
+  return passUnless(...findings);
 };
 
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
@@ -122,34 +137,39 @@ const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
 /** The copy belongs in a safe. Then only a drill with it shows that it is current. */
 async function checkAbsentCopy({ settings, seals, command }: Checkup, copy: string, renew: string) {
   const last = await readLastDrill(settings.data);
-  if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return false;
+  if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return PASSED;
   const prove = command('backup', 'drill', '--seal', copy);
   return seals.some(hasChanged)
     ? fault('The seal has changed, and its copy may be outdated. Connect its disk:', `${renew} && ${prove}`)
-    : note(`${copy} is not connected, and the last drill did not prove it.`, prove);
+    : skipped(`${copy} is not connected, and the last drill did not prove it.`, prove);
 }
 
 const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
   const mend = `lockholm backup init /OTHER-DISK/backup && ${set('backup=/OTHER-DISK/backup')}`;
   if (path === null) return problem('There is no backup.', mend, 'none');
-  if (isBucketUrl(path)) return false;
+  if (isBucketUrl(path))
+    return skipped('The backup is in a bucket, so its disks cannot be compared with the server’s.');
   if (isInMemory(path)) return problem(`${path} is in memory, and a reboot erases it.`, mend, 'in-memory');
-  return store === null && shareDisk(path, data) && problem(`${path} is on the same disk as the data.`, mend);
+  if (store === null && shareDisk(path, data))
+    return problem(`${path} is on the same disk as the data.`, mend);
+  return existsSync(path) ? PASSED : skipped(`${path} does not exist, or this user cannot read it.`);
 };
 
 /** The server cannot see the machine that pulls, so this is a question, which a declaration answers. */
-const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) =>
-  path !== null &&
-  holdersIn(facts).length === 0 &&
-  note(
+const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
+  if (path === null) return skipped('There is no backup to copy off-site.');
+  if (holdersIn(facts).length > 0) return PASSED;
+  return note(
     'Root on this machine can erase the data and its backup. Does another machine pull a copy? Set that up by docs/operate/pulled-copy.md, and declare who has it:',
     command('custody', 'declare', '--pulled-copy', 'NAMES'),
   );
+};
 
 /** These are notes, because only the owner of the HSMs can mend them. */
 const hsmBackup: Check = (checkup) => {
-  if (checkup.status === undefined) return needsServer(checkup);
-  const { HsmClusters, KeyStores } = checkup.status;
+  if (checkup.status === undefined) return NEEDS_SERVER;
+  const { HsmClusters, KeyStores, Backup } = checkup.status;
+  if (HsmClusters.length === 0) return skipped('There are no HSM clusters.');
   const unsent = HsmClusters.flatMap(({ ClusterId, NotSent }) => {
     const store = KeyStores.find((each) => each.ClusterId === ClusterId);
     const name = store
@@ -161,7 +181,10 @@ const hsmBackup: Check = (checkup) => {
     ({ CustomKeyStoreName, AccountId }) =>
       `The key store ${CustomKeyStoreName} of ${AccountId} cannot take new keys, which needs two active HSMs in different zones.`,
   );
-  return [...unsent, ...full].map((text) => note(text, checkup.command('status')));
+  return passUnless(
+    Backup.Repository === undefined && skipped('The server has no backup.'),
+    ...[...unsent, ...full].map((text) => note(text, checkup.command('status'))),
+  );
 };
 
 const drill: Check = async ({ settings, seals, command, isAnotherNode }) => {
@@ -174,22 +197,21 @@ const drill: Check = async ({ settings, seals, command, isAnotherNode }) => {
   if (Math.abs(Date.now() - last.time) > DRILL_DAYS * DAY_MS)
     return again(`There was no drill in the last ${DRILL_DAYS} days.`);
   const isOutdated = seals.some(({ Rotated }) => Rotated !== undefined && Date.parse(Rotated) > last.time);
-  return isOutdated && again('The seal was rotated after the last drill.', 'rotated');
+  return passUnless(isOutdated && again('The seal was rotated after the last drill.', 'rotated'));
 };
 
 const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) => {
-  if (!existsSync(data))
-    return (
-      store === null &&
-      (backup === null
-        ? fault(`${data} does not exist.`, 'lockholm init')
-        : fault(
-            `${data} does not exist. Mount its disk, or if that is lost, restore the backup.`,
-            command('backup', 'restore', backup, '--data', data),
-          ))
-    );
+  if (!existsSync(data)) {
+    if (store !== null) return skipped(`${data} does not exist yet.`);
+    return backup === null
+      ? fault(`${data} does not exist.`, 'lockholm init')
+      : fault(
+          `${data} does not exist. Mount its disk, or if that is lost, restore the backup.`,
+          command('backup', 'restore', backup, '--data', data),
+        );
+  }
   const path = quoteForShell(data);
-  return [
+  return passUnless(
     (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),
     store === null &&
       isInMemory(data) &&
@@ -198,7 +220,7 @@ const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) 
         `mv ${path} /DISK/data && ${set('data=/DISK/data')}`,
         'in-memory',
       ),
-  ];
+  );
 };
 
 export const dataChecks = {

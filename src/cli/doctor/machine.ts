@@ -20,11 +20,12 @@ import { declareOwnMachine, isSameMachine } from '../machine/tenant/add.ts';
 import { quoteForShell } from '../output.ts';
 import { describeSeal, sealAdvice } from '../seal/show.ts';
 import { isWide } from './access.ts';
-import { type Check, type Checkup, fault, note, problem } from './check.ts';
+import { type Check, type Checkup, fault, note, passUnless, problem, skipped } from './check.ts';
 import { dataChecks } from './data.ts';
 import { operationChecks, startLine } from './operation.ts';
 
 const RESTORE = 'lockholm init --restore RECOVERY-FOLDER';
+const NEEDS_KEY_HOST = skipped('The key host is not running.');
 
 const kindOf = ({ kind }: Checkup) => machineKinds[assertDefined(kind, 'kind of machine')];
 
@@ -40,10 +41,10 @@ const running: Check = async (checkup) => {
   if (!outage?.isRunning) return fault(`The ${title} does not run.`, startLine(checkup, 'serve'));
   const { Connections } = await describeMachine(settings.data);
   // The check `account` says why a tenant's server is not connected.
-  return (
+  return passUnless(
     owner === 'operator' &&
-    Connections.length === 0 &&
-    note('No server is connected.', 'lockholm machine list  # on the server')
+      Connections.length === 0 &&
+      note('No server is connected.', 'lockholm machine list  # on the server'),
   );
 };
 
@@ -53,7 +54,7 @@ const folder: Check = (checkup) => {
   const path = quoteForShell(data);
   if (!existsSync(data)) return fault(`${data} does not exist. Mount its disk, or if that is lost:`, RESTORE);
   const isForeign = (findFolderUser(data) ?? link) !== link;
-  return [
+  return passUnless(
     isForeign && fault(`${data} is not the data folder of this ${title}.`, checkup.set('data=/DISK/data')),
     (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),
     isInMemory(data) &&
@@ -62,16 +63,18 @@ const folder: Check = (checkup) => {
         `mv ${path} /DISK/data && ${checkup.set('data=/DISK/data')}`,
         'in-memory',
       ),
-  ];
+  );
 };
 
 const addresses: Check = ({ settings, file }) => {
   const allowed = settings.servers.allow;
   const edit = `editor ${quoteForShell(file ?? 'lockholm.yaml')}  # list the servers in allow, and restart the service`;
   if (allowed === null) return problem('A stolen pre-shared key works from every address.', edit);
-  return allowed
-    .filter(isWide)
-    .map((network) => problem(`A stolen pre-shared key works from all of ${network}.`, edit, network));
+  return passUnless(
+    ...allowed
+      .filter(isWide)
+      .map((network) => problem(`A stolen pre-shared key works from all of ${network}.`, edit, network)),
+  );
 };
 
 /** Only the running key host has tried the programs of its slots. */
@@ -80,7 +83,8 @@ const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, com
   const state = await describeSeal(settings.data).catch(() => stored);
   const level = state.Slots.some(({ Problem }) => Problem !== undefined) ? fault : note;
   const advice = sealAdvice(state).map((text) => level(`${text}.`, command('seal', 'show')));
-  if (!outage?.isRunning || !state.Sealed) return advice;
+  if (!outage?.isRunning) return [NEEDS_KEY_HOST, ...advice];
+  if (!state.Sealed) return passUnless(...advice);
   const { Address } = await describeMachine(settings.data);
   const KeyHost = { Address, KeyId: '', IsLocal: true };
   return [fault(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')), ...advice];
@@ -92,20 +96,25 @@ const sealCopy: Check = (checkup) => {
   const copy = settings.recoveryFolder === null ? undefined : join(settings.recoveryFolder, SEAL_COPY);
   return copy === undefined || existsSync(copy)
     ? dataChecks['seal-copy'](checkup)
-    : note(`${copy} is not connected. After each change of the seal, connect it and run:`, command('doctor'));
+    : skipped(
+        `${copy} is not connected. After each change of the seal, connect it and run:`,
+        command('doctor'),
+      );
 };
 
 const useRecord: Check = async ({ settings, outage, command }) => {
-  if (!outage?.isRunning) return note('This can be checked only while the key host runs.', command('doctor'));
+  if (!outage?.isRunning) return NEEDS_KEY_HOST;
   const { RecordProblem } = await callKeyHost(settings.data, 'DescribeKeyHost');
-  return RecordProblem !== undefined && fault(RecordProblem, command('doctor'));
+  return passUnless(RecordProblem !== undefined && fault(RecordProblem, command('doctor')));
 };
 
 const hsmBackup: Check = async (checkup) =>
-  (await readBackupTarget(checkup.settings.data)).kind === 'none' &&
-  problem(
-    'No backup has the keys of these HSMs, so they are lost with this machine.',
-    initLine(checkup, kindOf(checkup).owner === 'tenant' ? '--recovery-key FILE' : '--backup-to-server'),
+  passUnless(
+    (await readBackupTarget(checkup.settings.data)).kind === 'none' &&
+      problem(
+        'No backup has the keys of these HSMs, so they are lost with this machine.',
+        initLine(checkup, kindOf(checkup).owner === 'tenant' ? '--recovery-key FILE' : '--backup-to-server'),
+      ),
   );
 
 /** Asks the server what the tenant's account knows about this machine. */
@@ -122,7 +131,7 @@ const account: Check = async (checkup) => {
     if (own === undefined) return fault('The account lacks this machine. Each start adds it again.', list);
     if (own.GivenUp !== undefined)
       return fault('This machine was given up, and the server refuses it.', list);
-    return [
+    return passUnless(
       !own.Connected && fault(own.Problem ?? 'The server is not connected.', list),
       !own.OnServer &&
         own.Provider === undefined &&
@@ -131,7 +140,7 @@ const account: Check = async (checkup) => {
           declareOwnMachine(own.MachineId, profile),
         ),
       ...(own.Connected ? await findInactiveHsms(own, { data, profile }) : []),
-    ];
+    );
   } catch (error) {
     return fault(messageOf(error), list);
   }

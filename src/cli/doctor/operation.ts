@@ -12,7 +12,17 @@ import { hostAndPort } from '../../server/startup/endpoint.ts';
 import { CHECKS, filesBeside } from '../init/layout.ts';
 import { enableChecksLine } from '../init/routine-checks.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, type Checkup, fault, note, problem } from './check.ts';
+import {
+  type Check,
+  type Checkup,
+  fault,
+  NEEDS_SERVER,
+  note,
+  PASSED,
+  passUnless,
+  problem,
+  skipped,
+} from './check.ts';
 
 /** Returns the properties of a unit. They are empty without systemd. */
 function showUnit(
@@ -32,11 +42,13 @@ export const startLine = (checkup: Checkup, ...words: readonly string[]): string
 const server: Check = (checkup) => {
   const { status, outage, command } = checkup;
   if (status !== undefined)
-    return status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
-      (Level === 'unready' ? fault : problem)(
-        `${Kind} (${Detail}). ${Advice}`,
-        /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status'),
-        Kind,
+    return passUnless(
+      ...status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
+        (Level === 'unready' ? fault : problem)(
+          `${Kind} (${Detail}). ${Advice}`,
+          /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status'),
+          Kind,
+        ),
       ),
     );
   if (outage?.isRunning) return fault(outage.reason, command('status'));
@@ -66,7 +78,7 @@ const settings: Check = (checkup) => {
     keyHost === null
       ? status?.Seal.Path === seal
       : status?.SealState.KeyHost?.Address === hostAndPort(keyHost);
-  return [
+  return passUnless(
     ...atStart,
     status !== undefined &&
       (!hasSameSeal || (status.Backup.Repository ?? null) !== backup) &&
@@ -74,7 +86,7 @@ const settings: Check = (checkup) => {
         'The running server has another seal or backup than the settings. Restart it.',
         systemctl(checkup, 'restart lockholm'),
       ),
-  ];
+  );
 };
 
 const service: Check = (checkup) => {
@@ -84,7 +96,7 @@ const service: Check = (checkup) => {
   const unit = isOfUser && file ? quoteForShell(join(dirname(file), 'lockholm.service')) : 'lockholm';
   const enable = systemctl(checkup, `enable --now ${unit}`);
   if (MainPID === undefined)
-    return note(
+    return skipped(
       'systemd does not answer. Have your service manager start lockholm serve with the machine. With systemd:',
       enable,
     );
@@ -92,10 +104,10 @@ const service: Check = (checkup) => {
     return problem('The running server is not the service.', `kill ${status.ProcessId} && ${enable}`);
   if (UnitFileState !== 'enabled')
     return problem('The service does not start with the machine.', enable, 'disabled');
-  return (
+  return passUnless(
     isOfUser &&
-    query('loginctl', 'show-user', processUser(), '--property=Linger', '--value') !== 'yes' &&
-    problem('The service stops when you log out.', 'loginctl enable-linger', 'logout')
+      query('loginctl', 'show-user', processUser(), '--property=Linger', '--value') !== 'yes' &&
+      problem('The service stops when you log out.', 'loginctl enable-linger', 'logout'),
   );
 };
 
@@ -103,8 +115,10 @@ const service: Check = (checkup) => {
 const timer: Check = (checkup) => {
   const { file, manager, status } = checkup;
   const { ActiveState } = showUnit(checkup, `${CHECKS}.timer`);
-  // The checks `server` and `service` report a stopped server, and a machine without systemd.
-  if (ActiveState === undefined || file === undefined || status === undefined) return false;
+  if (ActiveState === undefined) return skipped('systemd does not answer.');
+  if (file === undefined) return skipped('The server has no configuration file from lockholm init.');
+  // The timer starts with the server.
+  if (status === undefined) return NEEDS_SERVER;
   const layout = filesBeside(file);
   if (!existsSync(layout.checkTimer))
     return note(
@@ -114,23 +128,25 @@ const timer: Check = (checkup) => {
         : `${checkup.command('audit', 'verify')} && ${checkup.command('doctor')}  # from cron`,
     );
   if (ActiveState !== 'active') return problem('The weekly checks do not run.', enableChecksLine(layout));
-  return (
+  return passUnless(
     showUnit(checkup, `${CHECKS}.service`).ActiveState === 'failed' &&
-    problem(
-      `The last weekly check failed. Mend what ${['journalctl', ...manager].join(' ')} --unit ${CHECKS} shows, and repeat it:`,
-      systemctl(checkup, `start ${CHECKS}`),
-      'failed',
-    )
+      problem(
+        `The last weekly check failed. Mend what ${['journalctl', ...manager].join(' ')} --unit ${CHECKS} shows, and repeat it:`,
+        systemctl(checkup, `start ${CHECKS}`),
+        'failed',
+      ),
   );
 };
 
 const clock: Check = ({ query }) => {
   const answer = query('timedatectl', 'show', '--property=NTPSynchronized', '--value');
-  const mend = 'timedatectl set-ntp true';
-  if (answer === undefined) return note('It is not known whether the clock is synchronised.', mend);
-  return (
+  if (answer === undefined) return skipped('timedatectl does not report whether the clock is synchronised.');
+  return passUnless(
     answer !== 'yes' &&
-    problem('The clock is not synchronised. Signatures, locks and deletions depend on it.', mend)
+      problem(
+        'The clock is not synchronised. Signatures, locks and deletions depend on it.',
+        'timedatectl set-ntp true',
+      ),
   );
 };
 
@@ -151,19 +167,23 @@ const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
   if (status === undefined ? adminListen === null : status.AdminEndpoint === undefined)
     return problem('No metrics are served, so no alert can fire.', mend);
   const open = [adminListen?.host, status?.Access?.AdminHost].find((host) => host && !isPrivate(host));
-  return (
+  return passUnless(
     open !== undefined &&
-    problem(`Metrics have no authentication, and ${open} is not a private address.`, mend, 'public')
+      problem(`Metrics have no authentication, and ${open} is not a private address.`, mend, 'public'),
   );
 };
 
 /** A running server also knows the disks of its database and its hosts. */
 const disks: Check = async ({ settings, kind, status }) => {
   const folders = kind === undefined ? writtenFolders(settings) : [{ id: 'data', folder: settings.data }];
+  const gauge = new DiskGauge(() => measureFolders(folders));
   const low =
     status?.Problems.find(({ Kind }) => Kind === 'DiskLow')?.Detail ??
-    describeLowDisks(await new DiskGauge(() => measureFolders(folders)).refresh(10_000));
-  if (low === undefined) return false;
+    describeLowDisks(await gauge.refresh(10_000));
+  if (low === undefined)
+    return gauge.disks.some(({ id }) => id === 'data' || id === 'database')
+      ? PASSED
+      : skipped('The disk of the data folder could not be measured.');
   const lowIds = low.split(', ').flatMap((each) => (each.includes(' has ') ? each.split(' ', 1) : []));
   const paths = folders.filter(({ id }) => `, ${low}`.includes(`, ${id} has`)).map(({ folder }) => folder);
   return problem(

@@ -5,14 +5,14 @@ import { assertDefined } from '../../base/ids.ts';
 import { SEAL_COPY } from '../init/recovery-folder.ts';
 import { isThisMachine } from '../machine/this-machine.ts';
 import { quoteForShell } from '../output.ts';
-import { type Check, fault, note, problem } from './check.ts';
+import { type Check, fault, passUnless, problem, skipped } from './check.ts';
 import { findDataBeside } from './data.ts';
 
 const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set }) => {
   const { keyHost, keyHostKey } = settings;
   const { host } = assertDefined(keyHost ?? undefined, 'key host');
   const folder = findDataBeside(keyHostKey, settings);
-  return [
+  return passUnless(
     sealProblem !== undefined && fault(sealProblem, 'lockholm doctor  # on the key host'),
     (await isThisMachine(host)) &&
       problem(
@@ -31,7 +31,7 @@ const sealOfServer: Check = async ({ settings, seals, sealProblem, command, set 
         `${keyHostKey} is on the same disk as ${folder}, so a copy of that disk has both.`,
         `mv ${quoteForShell(keyHostKey)} /OTHER-DISK/ && ${set('key-host-key=/OTHER-DISK/key-host-key')}`,
       ),
-  ];
+  );
 };
 
 /** The copy of a seal that was moved may have stayed in the server's recovery folder. */
@@ -43,7 +43,7 @@ const sealCopyOfServer: Check = ({ settings: { recoveryFolder } }) => {
         `mv ${quoteForShell(copy)} /REMOVABLE-DISK/seal-before-move`,
         'on-server',
       )
-    : note('Only the key host can check the copy of its seal.', 'lockholm doctor  # on the key host');
+    : skipped('Only the key host can check the copy of its seal.', 'lockholm doctor  # on the key host');
 };
 
 /** These replace the checks of the same names on a server that has a key host. */

@@ -227,7 +227,7 @@ test('doctor finds no problem on any machine, also once its advice has rewritten
     systemctl restart lockholm`);
   await unlockDevice();
   await followDoctor('recovery');
-  assert.deepEqual(await notesOf(server), ['seal-copy', 'custodians']);
+  assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);
   assert.deepEqual(await notesOf(tenant, await logIn(tenant, 'root')), []);
 });
