@@ -256,10 +256,8 @@ async function programFor(words: readonly string[]): Promise<Command> {
 /** tools/generate/commands.ts reads the tree of commands from this. */
 export const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
-if (isServe) process.exitCode = await runProgram(program, argv, env);
-else {
+if (!isServe) {
   const { resolveAccountNames } = await import('./cli/id-arguments.ts');
-  const { refuseReplaced } = await import('./cli/replaced-commands.ts');
   resolveAccountNames(program, () => import('./cli/operator-client.ts'));
-  process.exitCode = await runProgram(program, argv, env, refuseReplaced);
 }
+process.exitCode = await runProgram(program, argv, env);

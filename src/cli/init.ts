@@ -145,7 +145,6 @@ function refuseOtherOptions(options: MachineOptions, kind: KindName | undefined)
 }
 
 function refuseArguments([first]: readonly string[]): void {
-  if (first === 'check') throw new Failure('This is now: lockholm serve --check --init FILE', EXIT_USAGE);
   if (first !== undefined)
     throw new Failure(`${first} belongs to no flag. Separate the items of a list with commas.`, EXIT_USAGE);
 }

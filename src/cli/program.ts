@@ -112,12 +112,10 @@ export async function runProgram(
   program: Command,
   argv: readonly string[],
   env: Readonly<NodeJS.ProcessEnv>,
-  checkArguments?: (args: readonly string[]) => void,
 ): Promise<number> {
   exitOnBrokenPipe();
   try {
     requireNode(process.versions.node);
-    checkArguments?.(argv.slice(2));
     await program.parseAsync([...argv]);
     return Number(process.exitCode ?? 0);
   } catch (error) {

@@ -60,9 +60,6 @@ test('help exits with 0, and an invalid command line with 2', async () => {
   const help = await run('--help');
   assert.equal(help.code, 0);
   assert.ok((help.stdout.match(/^ {2}[a-z]/gm) ?? []).length <= 24);
-  await fails(2, /is now: lockholm admin storage$/m, ...'storage erase --yes'.split(' '));
-  await fails(2, /is now: lockholm serve --as hsm-host$/m, ...'hsm-host --listen :1'.split(' '));
-  await fails(2, /is now: lockholm status$/m, 'admin', 'domain', 'show');
   await fails(2, /--proxy and --proxy-file/, ...'key-store create a --proxy https://a.example'.split(' '));
   await fails(
     2,

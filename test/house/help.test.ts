@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import type { CommandUnknownOpts as Command } from 'commander';
 import { addExamples, examples } from '../../src/cli/help/add-examples.ts';
 import { FOR_PROVIDERS } from '../../src/cli/help/layout.ts';
-import { REPLACED_COMMANDS, refuseReplaced } from '../../src/cli/replaced-commands.ts';
 
 // The entry runs when it is imported. With this flag it registers every command, and runs none.
 process.argv.splice(2, Infinity, '--version');
@@ -94,14 +93,4 @@ test('what concerns only providers is the last list of a help', () => {
       FOR_PROVIDERS,
       name,
     );
-});
-
-test('a former command names one that exists, and hides none', () => {
-  for (const [former, replacement] of REPLACED_COMMANDS) {
-    const [name = ''] = /^(?:[a-z][a-z-]*(?: |$))*/.exec(replacement) ?? [];
-    assert.ok(replacement === '--version' || commands.has(name.trim()), former);
-  }
-  for (const { line } of examples) assert.doesNotThrow(() => refuseReplaced(argumentsOf(line)), line);
-  assert.throws(() => refuseReplaced(['account', 'join', 'shop.join']), /is now: lockholm login FILE$/);
-  assert.throws(() => refuseReplaced(['audit', 'repair', '--from', 'restored']), /now: lockholm admin scrub/);
 });

@@ -155,7 +155,7 @@ test('wrong secrets for a lost machine give one sentence, and change nothing', a
     await cp(path('safe'), path('wrong'), { recursive: true });
     await writeFile(path('wrong', name), formatSecrets({ ...right, [member]: content }));
     const { output } = await run('second', `${restore} wrong --yes`);
-    assert.match(output.replace(/^This command is now: .*\n/, ''), message);
+    assert.match(output, message);
   }
   assert.match(
     (await run('second', `${restore} safe`)).output,

@@ -102,7 +102,7 @@ async function bootstrapOf(
   if (state !== 'ACTIVE')
     throw invalidRequest(
       `The cluster ${id} is in state ${state}: it has one HSM until it is initialized and activated (lockholm hsm ` +
-        'activate).',
+        'cluster activate).',
     );
   // A zeroized HSM has no keys, and no administrator can log in to approve another one.
   const whole = hsms.filter((hsm) => host.state(hsm.id) !== 'zeroized');
