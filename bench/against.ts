@@ -44,9 +44,6 @@ export async function checkOut(commit: string): Promise<string> {
   return folder;
 }
 
-/** The second is that of 0.3.0. */
-const BUILD_SCRIPTS = ['tools/release/build.ts', 'tools/build.mjs'];
-
 /** Like `checkOut`, and builds the bundle that the commit ships. */
 export async function buildCommit(commit: string): Promise<string> {
   const folder = await checkOut(commit);
@@ -56,8 +53,8 @@ export async function buildCommit(commit: string): Promise<string> {
   mkdirSync(dirname(node), { recursive: true });
   rmSync(node, { force: true });
   symlinkSync(process.execPath, node);
-  const script = BUILD_SCRIPTS.map((path) => join(folder, path)).find(existsSync);
-  if (script === undefined) throw new UsageError(`${commit} has no bundle to compare with.`);
+  const script = join(folder, 'tools/release/build.ts');
+  if (!existsSync(script)) throw new UsageError(`${commit} has no bundle to compare with.`);
   await runToEnd(process.execPath, [script]);
   return folder;
 }

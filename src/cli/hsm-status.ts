@@ -14,7 +14,6 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       `  ${HsmId} at ${Address}: ${Command === undefined && Problem !== undefined ? `${State}. ${Problem}` : State}`,
       ...(Command === undefined ? [] : [`    ${Command}`]),
     ]),
-    ...new Set(cluster.Hsms.flatMap(({ Lacks }) => (Lacks === undefined ? [] : `  ${Lacks}`))),
     ...(cluster.CertificateExpires === undefined
       ? []
       : [`  certificate until ${cluster.CertificateExpires}`]),

@@ -86,9 +86,6 @@ async function announceNeed(requestPage: RequestPage): Promise<void> {
       marker = text('NextMarker');
       progress.show(`Counting: ${readableSize(bytes)}`);
     } while (marker !== undefined);
-  } catch (error) {
-    // A server of 0.4.0 makes no estimate.
-    if (!(error instanceof ApiFailure && error.code === 'NotImplemented')) throw error;
   } finally {
     progress.end();
   }

@@ -204,7 +204,7 @@ function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
 
 function sandboxText({ Sandbox }: Status): readonly string[] {
   if (Sandbox === undefined) return [];
-  const { State, Abi, Readable, Writable, ExposedHsms = [], Refused } = Sandbox;
+  const { State, Abi, Readable, Writable, ExposedHsms, Refused } = Sandbox;
   if (State === 'off') return ['OFF: a flaw in the server could reveal the seal'];
   if (State !== 'on') return ['NONE: this system offers no Landlock (docs/operate/sandbox.md)'];
   const gaps = [

@@ -95,7 +95,7 @@ for (const name of kindNames.filter((each) => machineKinds[each].admission === '
 test('the files of a key host of version 0.4.0 are accepted, and left as they are', async (t) => {
   const { at, init, faults, text, write } = setUp(t);
   const earlier = (name: string) =>
-    read(`test/vectors/0.4.0/key-host-init/${name}`).replaceAll('DIR', at('host'));
+    read(`test/vectors/inherited/key-host-init/${name}`).replaceAll('DIR', at('host'));
   const names = ['lockholm.yaml', 'lockholm.service'];
   for (const name of names) write(`host/${name}`, earlier(name));
   write('host/data/VERSION', '');

@@ -46,7 +46,6 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'server/platform/database/postgres/address.ts',
   ],
   'The input is what the server itself has stored. The tests of each format damage it.': [
-    'server/convert/',
     'keys/engine/algorithms/key-pair.ts#parseTokenKeyPair',
     'keys/hsm/files/',
     'server/platform/audit/',

@@ -24,7 +24,6 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'platform/database/',
     'platform/jobs/',
     'platform/audit/',
-    'convert/',
     'platform/auth/',
     'platform/api/',
     'platform/bucket/',

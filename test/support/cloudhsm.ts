@@ -226,6 +226,7 @@ async function identityAt(shown: string): Promise<Uint8Array> {
   const socket = connect({
     ...parseAddress(shown),
     rejectUnauthorized: false,
+    // The commands of 0.5.0 offer only this name here, so an HSM must accept it.
     ALPNProtocols: ['lockholm-hsm/1'],
   });
   await new Promise((resolve, reject) => socket.once('secureConnect', resolve).once('error', reject));

@@ -1,11 +1,11 @@
-/** The package of version 0.4.0, built from its commit by its own command, for the tests of an upgrade. */
+/** The package of version 0.5.0, built from its commit by its own command, for the tests of an upgrade. */
 import { execFile } from 'node:child_process';
 import { copyFileSync, existsSync, globSync, mkdirSync, mkdtempDisposableSync, renameSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 
-export const EARLIER_COMMIT = '7515f546';
+export const EARLIER_COMMIT = '65b0df3d';
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '..', '..');

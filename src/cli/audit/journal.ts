@@ -5,11 +5,11 @@
 
 import { journalPath, journalTokenPath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { refuseEarlierFiles } from '../../server/convert/earlier-folder.ts';
-import { findRestoredLog, readRestoredLog } from '../../server/convert/restored-log.ts';
+import { findRestoredLog, readRestoredLog } from '../../server/backup/restore/restored-log.ts';
 import type { JournalPage, JournalQuery } from '../../server/log-tree/operations/read-journal.ts';
-import { type JournalEntry, JournalError } from '../../server/platform/audit/contract.ts';
+import type { JournalEntry } from '../../server/platform/audit/contract.ts';
 import { JournalFiles, type ReadOptions } from '../../server/platform/audit/journal/read-files.ts';
+import { refuseOldFolder } from '../../server/platform/database/old-folder.ts';
 import { eventId } from '../../verify/log/entry.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -45,12 +45,10 @@ export const firstRetained = async (data: string): Promise<number> =>
 async function openJournal(data: string): Promise<JournalSource> {
   const ask = await findNode(data);
   if (ask !== undefined) return throughNode(ask);
-  await refuseEarlierFiles(data);
+  await refuseOldFolder(data);
   const folder = journalPath(data);
   // If the folder cannot be read, the reader of the blocks reports that.
-  const restored = await findRestoredLog(folder).catch((error) =>
-    error instanceof JournalError ? Promise.reject(error) : undefined,
-  );
+  const restored = await findRestoredLog(folder).catch(() => undefined);
   return restored ? inRestored(folder, restored.first) : inBlocks(await JournalFiles.open(folder));
 }
 

@@ -8,7 +8,6 @@ import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts
 import { actAsOwner } from '../../base/files/folder-owner.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../base/ids.ts';
-import { refuseEarlierFolder } from '../../server/convert/earlier-folder.ts';
 import { createEncoder } from '../../server/platform/audit/event.ts';
 import type { Head } from '../../server/platform/audit/journal/format.ts';
 import { isIntact, repairSegment } from '../../server/platform/audit/journal/local/repair.ts';
@@ -20,6 +19,7 @@ import {
 } from '../../server/platform/audit/journal/local/segments.ts';
 import { JournalFiles } from '../../server/platform/audit/journal/read-files.ts';
 import { lockholmEvent } from '../../server/platform/audit/lockholm-event.ts';
+import { refuseOldFolder } from '../../server/platform/database/old-folder.ts';
 import { ENTRY_LOST } from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { OptionsOf } from '../options.ts';
@@ -51,7 +51,7 @@ export function registerRepair(audit: Command): void {
     if (!existsSync(journalPath(data)))
       throw new Failure(`${data} has no audit log in files. Name the server's data folder with --data.`);
     using _owner = actAsOwner(data);
-    await refuseEarlierFolder(data);
+    await refuseOldFolder(data);
     using locks = new DisposableStack();
     for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));
     const { head } = await JournalFiles.open(journalPath(data));

@@ -1,10 +1,10 @@
 /** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
 import { existsSync } from 'node:fs';
 import { storePath } from '../../base/files/data-files.ts';
-import { refuseEarlierFiles } from '../../server/convert/earlier-folder.ts';
 import { readTile } from '../../server/log-tree/tree/bundle.ts';
 import { bundlesInFolder } from '../../server/log-tree/tree/bundle-store.ts';
 import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../server/platform/audit/tree-rows.ts';
+import { refuseOldFolder } from '../../server/platform/database/old-folder.ts';
 import { RULES_ROW, rulesTable } from '../../server/platform/service/custodians/rules.ts';
 import type { StoredLog } from '../../verify/log/whole-log.ts';
 import { Failure } from '../failure.ts';
@@ -38,7 +38,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
     throw new Failure(
       `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
     );
-  await refuseEarlierFiles(data);
+  await refuseOldFolder(data);
   const { openUnverifiedRows } = await import('../../server/platform/database/sqlite/inspect.ts');
   const rows = openUnverifiedRows(storePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;

@@ -7,7 +7,6 @@ import { isPulledRun, oldestTimeIn } from '../../server/backup/repository/pulled
 import type { VerifyResult } from '../../server/backup/verify.ts';
 import { verifyRepository, withProgress } from '../../server/backup/verify.ts';
 import { verifyBucket, verifyCiphertext } from '../../server/backup/verify-bucket.ts';
-import { refuseEarlierBackup } from '../../server/convert/earlier-folder.ts';
 import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { printFacts, printJson, printNotice } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
@@ -105,7 +104,6 @@ function showCiphertext(
     ]);
 }
 
-async function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<VerifyResult> {
-  refuseEarlierBackup(folder);
+function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<VerifyResult> {
   return verifyRepository(withProgress(folderRepository(folder), progress));
 }

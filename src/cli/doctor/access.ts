@@ -203,8 +203,7 @@ const sandbox: Check = (checkup) => {
         'writable',
       ),
     ),
-    // A server of 0.4.0 does not report this.
-    ...(found.ExposedHsms ?? []).map((path) =>
+    ...found.ExposedHsms.map((path) =>
       problem(
         `The sandbox cannot hide the HSMs in ${path}. Name a lasting folder outside data, backup and lone-snapshots, and restart: that moves them.`,
         set('hsm-files=HSM-FOLDER'),

@@ -2,7 +2,7 @@
 import type { CutOff, KeyHostState } from '../../server/key-host/operator.ts';
 import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts';
 import type { MachineState } from '../../server/supervisor/machine-socket.ts';
-import { callUnchecked, OperatorFailure } from '../operator-client.ts';
+import { callUnchecked } from '../operator-client.ts';
 
 interface Answers {
   readonly DescribeKeyHost: KeyHostState;
@@ -19,8 +19,4 @@ export const callKeyHost = <Name extends keyof Answers>(
 
 /** Describes the machine of any kind that runs on the folder `data`. Rejects like `callOperator`. */
 export const describeMachine = (data: string): Promise<MachineState> =>
-  callUnchecked<MachineState>(data, 'DescribeMachine', {}).catch((error: unknown) => {
-    // A key host of version 0.4.0 may still run after the program was upgraded.
-    if (error instanceof OperatorFailure) return callKeyHost(data, 'DescribeKeyHost');
-    throw error;
-  });
+  callUnchecked<MachineState>(data, 'DescribeMachine', {});

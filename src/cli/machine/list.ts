@@ -50,7 +50,7 @@ async function listOwn(options: TaskOptions): Promise<void> {
       'The account has no machine. To add one, run there: lockholm init --as tenant-hsm-host --profile NAME',
     );
   printFacts(
-    Machines.map(({ MachineId, Address, Port, Zones, State, Problem, AddedBy, Added, Provider, Lacks }) => [
+    Machines.map(({ MachineId, Address, Port, Zones, State, Problem, AddedBy, Added, Provider }) => [
       MachineId,
       `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
       (State === 'not-connected' && Problem) || State.replace('-', ' '),
@@ -58,7 +58,6 @@ async function listOwn(options: TaskOptions): Promise<void> {
       Provider === OWN_HARDWARE
         ? 'your own'
         : `rented from ${Provider ?? 'an unknown company, until you declare it'}`,
-      ...(Lacks === undefined ? [] : [Lacks]),
     ]),
   );
 }

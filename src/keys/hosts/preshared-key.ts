@@ -21,8 +21,6 @@ export interface HostKind {
   readonly mark: string;
   /** The version of its messages. */
   readonly version: number;
-  /** The versions of earlier releases that it speaks too, the newest first. */
-  readonly earlierVersions: readonly number[];
 }
 
 export const HSM_HOST: HostKind = {
@@ -30,7 +28,6 @@ export const HSM_HOST: HostKind = {
   noun: 'HSM',
   mark: 'hsm-host-id',
   version: 6,
-  earlierVersions: [3],
 };
 
 export const KEY_HOST: HostKind = {
@@ -38,7 +35,6 @@ export const KEY_HOST: HostKind = {
   noun: 'key',
   mark: 'uses.db',
   version: 1,
-  earlierVersions: [],
 };
 
 /**

@@ -40,9 +40,7 @@ export const tlsOptionsFor = (kind: HostKind) =>
   ({
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
-    ALPNProtocols: [kind.version, ...kind.earlierVersions].map((version) =>
-      protocolName({ ...kind, version }),
-    ),
+    ALPNProtocols: [protocolName(kind)],
   }) satisfies TlsOptions;
 
 const HANDSHAKE_MS = 10_000;

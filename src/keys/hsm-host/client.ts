@@ -5,11 +5,10 @@ import type { Term } from '../../base/scheduling/term.ts';
 import type { FieldType } from '../../base/wire/codec.ts';
 import { routesOf } from '../../base/wire/link.ts';
 import type { Commits } from '../hosts/last-commit.ts';
-import { agreedVersion } from '../hosts/tls.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { HsmLink } from '../hsm/protocol/link.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';
-import { type HsmStatus, hasVersion6, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
+import { type HsmStatus, leaderMessages, type PeerRoute, toFront, toHost } from './messages.ts';
 
 type ToHost = typeof toHost;
 export type HostMessageName = keyof ToHost;
@@ -48,8 +47,6 @@ const DEADLINE_MS = 120_000;
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 15_000;
 const NO_TARGET = { kind: 'none', recipient: '' } as const;
-/** Version 3 of the messages, which Lockholm 0.3.0 speaks, lacks these features that matter to a tenant. */
-const FEATURES_SINCE_6 = ['backups of new keys off the machine', 'a quorum for exports'] as const;
 const MACHINE_ID = /^[0-9a-z-]{1,64}$/;
 
 /**
@@ -78,7 +75,6 @@ export class HostClient {
   #events: HostEvents | undefined;
   #link: HsmLink<ToHost> | undefined;
   #claim: { readonly term: Term; readonly made: Promise<unknown> } | undefined;
-  #version = 0;
   #isRequested = false;
   #closed = false;
   #areClientsPaused = false;
@@ -94,12 +90,6 @@ export class HostClient {
   /** The id of the host's machine; undefined if it is the server's own, or not connected. */
   get machineId(): string | undefined {
     return this.#machineId;
-  }
-
-  /** A sentence on what the connected machine lacks, if it runs an earlier release. */
-  get lacks(): string | undefined {
-    if (this.#machineId === undefined || hasVersion6(this.#version)) return undefined;
-    return `The machine runs an earlier Lockholm. Until it is upgraded, it lacks ${FEATURES_SINCE_6.join(', and ')}.`;
   }
 
   get isClosed(): boolean {
@@ -142,17 +132,15 @@ export class HostClient {
       closed: () => this.#lost(link),
     });
     this.#link = link;
-    this.#version = agreedVersion(socket);
-    const hasImages = hasVersion6(this.#version);
-    if (this.machine !== undefined) return void this.#identify(link, hasImages);
+    if (this.machine !== undefined) return void this.#identify(link);
     // The host may have outlasted a front with another state. This precedes every `run`.
     this.pauseClients(this.#areClientsPaused).catch(() => undefined);
     this.#events?.attached();
   }
 
-  /** Returns nothing unless the host is on another machine, is connected, and knows the message. */
+  /** Returns nothing unless the host is on another machine, and is connected. */
   async measureDisks(): Promise<readonly DiskSpace[]> {
-    if (this.#machineId === undefined || !hasVersion6(this.#version)) return [];
+    if (this.#machineId === undefined) return [];
     return (await this.call('measureDisks', {})).disks;
   }
 
@@ -224,12 +212,12 @@ export class HostClient {
   }
 
   /** Learns the id of the machine, and then repeats the question as a ping until the link is closed. */
-  async #identify(link: HsmLink<ToHost>, hasImages: boolean): Promise<void> {
-    if (hasImages && this.#machineId === undefined) await this.#askForTarget(link);
+  async #identify(link: HsmLink<ToHost>): Promise<void> {
+    if (this.#machineId === undefined) await this.#askForTarget(link);
     const reply = await link.call('identify', {}, PING_DEADLINE_MS).catch(() => undefined);
     if (this.#link !== link) return;
     if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
-    setTimeout(() => void this.#identify(link, hasImages), PING_MS).unref();
+    setTimeout(() => void this.#identify(link), PING_MS).unref();
     const id = this.options.added?.id ?? reply.machine;
     const isRefused = this.givenUp.has(id);
     if (isRefused)

@@ -12,7 +12,6 @@ import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { type Route, routesOf } from '../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
-import { agreedVersion } from '../hosts/tls.ts';
 import { identityFingerprint } from '../hsm/protocol/chain.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { HsmLink } from '../hsm/protocol/link.ts';
@@ -24,7 +23,7 @@ import { type Device, deviceDigest } from './devices.ts';
 import { eraseHsmFiles, hsmBackupsPath, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
 import { Images } from './images.ts';
-import { type HsmStatus, hasVersion6, leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
+import { type HsmStatus, leaderMessages, type RunRequest, toFront, toHost } from './messages.ts';
 import { PeerSockets } from './peer-sockets.ts';
 import { RollbackMarks } from './rollback-marks.ts';
 
@@ -75,8 +74,8 @@ export class Host {
    * again.
    */
   readonly #removed = new Set<string>();
-  /** The connections of the server's nodes, with the `agreedVersion` of each. */
-  readonly #nodes = new Map<HsmLink<typeof toFront>, number>();
+  /** The connections of the server's nodes. */
+  readonly #nodes = new Set<HsmLink<typeof toFront>>();
   /** The one that made the latest claim. */
   #leader: HsmLink<typeof toFront> | undefined;
   #areClientsPaused = false;
@@ -103,13 +102,12 @@ export class Host {
 
   /** Serves the requests of one node of the server. */
   attach(socket: Socket): void {
-    const version = agreedVersion(socket);
     const routes = routesOf(toHost, {
       run: (request) => this.#run(request),
       describe: async ({ hsmId }) => {
         const hsm = this.#require(hsmId);
         await hsm.refresh();
-        return statusFor(version, hsm);
+        return hsm.status();
       },
       initialize: async ({ hsmId, certificate, trustAnchor }) => {
         const hsm = this.#require(hsmId);
@@ -147,7 +145,7 @@ export class Host {
       },
       report: ({ hsmId }) => {
         const hsm = this.#hsms.get(hsmId);
-        if (hsm !== undefined) sendStatus(link, statusFor(version, hsm));
+        if (hsm !== undefined) sendStatus(link, hsm.status());
         return {};
       },
       pauseClients: async ({ isPaused }) => {
@@ -173,7 +171,7 @@ export class Host {
       failed: (error) => this.#options.log('host-request-failed', errorOrigin(error)),
       closed: () => this.#nodes.delete(link),
     });
-    this.#nodes.set(link, version);
+    this.#nodes.add(link);
   }
 
   /** Passes the connection of the HSM `from` on another host to the HSM `hsmId`. */
@@ -280,7 +278,7 @@ export class Host {
   #changed(hsm: HostedHsm): void {
     // The HSM is still being constructed, or was removed.
     if (this.#hsms.get(hsm.id) !== hsm) return;
-    for (const [node, version] of this.#nodes) sendStatus(node, statusFor(version, hsm));
+    for (const node of this.#nodes) sendStatus(node, hsm.status());
     hsm.remotePeers.update();
     const members = this.#membersWith(hsm);
     this.#peers.update(members);
@@ -364,7 +362,3 @@ export class Host {
 function sendStatus(node: HsmLink<typeof toFront>, status: HsmStatus): void {
   node.call('status', status).catch(() => node.close());
 }
-
-/** A server before version 6 cannot decode a quorum. Version 0 is the server that started this host. */
-const statusFor = (version: number, hsm: HostedHsm): HsmStatus =>
-  version > 0 && !hasVersion6(version) ? { ...hsm.status(), quorum: undefined } : hsm.status();

@@ -66,7 +66,7 @@ const backup = { backupId: id('backup') } as const;
  * - `saved`: the value of `changes` at its last backup.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
  * - `fileBytes`: the size of its files at the last health check.
- * - `quorum`: absent if the cluster has none, if the HSM does not run, and before version 6 of the messages.
+ * - `quorum`: absent if the cluster has none, or if the HSM does not run.
  */
 const status = {
   ...hsm,
@@ -178,7 +178,6 @@ export const toHost = {
    */
   pauseClients: define(15, struct({ isPaused: flag }), empty),
 
-  // The following messages exist from version 6 on. An earlier host closes the connection if it gets one.
   /** `kind` indexes backupTargets. `recipient` is the public half of the recovery key, or empty. */
   backupTarget: define(16, empty, target),
   /**
@@ -194,7 +193,7 @@ export const toHost = {
    */
   writeBackup: define(19, struct({ ...backup, size: imageSize, offset: u32, part: bytes }), empty),
 
-  /** Returns the space under each folder that the host writes to. It exists from version 6 on. */
+  /** Returns the space under each folder that the host writes to. */
   measureDisks: define(20, empty, diskReport),
 } as const;
 
@@ -217,6 +216,3 @@ export const toFront = {
 } as const;
 
 export type RunRequest = FieldType<(typeof toHost)['run']['request']>;
-
-/** Whether the other end has what version 6 added. The only earlier version that is spoken is 3. */
-export const hasVersion6 = (agreedVersion: number): boolean => agreedVersion >= 6;

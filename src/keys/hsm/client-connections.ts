@@ -37,10 +37,10 @@ import { HsmLink } from './protocol/link.ts';
 import {
   ALPN,
   FIRST_APPLICATION_CODE,
+  FORMER_ALPN,
   MAX_FRAME_BEFORE_LOGIN,
   type MessageName,
   messages,
-  QUORUM_ALPN,
   type ReplyOf,
   type RequestOf,
 } from './protocol/messages.ts';
@@ -136,7 +136,7 @@ export class ClientConnections {
     const secured = new TLSSocket(socket, {
       isServer: true,
       secureContext: context,
-      ALPNProtocols: [QUORUM_ALPN, ALPN],
+      ALPNProtocols: [ALPN, FORMER_ALPN],
     });
     if (!this.#limit.add(secured, source)) return;
     this.#open.add(secured);

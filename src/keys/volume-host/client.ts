@@ -6,7 +6,6 @@ import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import { FairQueue } from '../../base/scheduling/fair-queue.ts';
 import { currentParty } from '../../base/scheduling/party.ts';
 import { Link } from '../../base/wire/link.ts';
-import { agreedVersion } from '../hosts/tls.ts';
 import type { VolumeErrorCode } from './errors.ts';
 import { VolumeError, volumeErrors } from './errors.ts';
 import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequest } from './messages.ts';
@@ -62,7 +61,6 @@ export class VolumeClient {
   readonly #blockRequests = new FairQueue(BLOCK_REQUESTS_AT_ONCE, { slots: BLOCK_REQUESTS_AT_ONCE / 2 });
   #link: VolumeLink | undefined;
   #prepare: Prepare | undefined;
-  #version = 0;
   #isWanted = false;
   #isClosed = false;
 
@@ -122,7 +120,7 @@ export class VolumeClient {
     });
     // Just after a crash, the socket may still lead to the old host.
     this.#identify(link).then(
-      () => this.#adopt(link, agreedVersion(socket)),
+      () => this.#adopt(link),
       () => link.close(),
     );
   }
@@ -148,9 +146,9 @@ export class VolumeClient {
     return this.#inTurn(name, async () => ((await isDue()) ? link.call(name, request) : undefined));
   }
 
-  /** Returns nothing unless the host is on another machine, is connected, and knows the message. */
+  /** Returns nothing unless the host is on another machine, and is connected. */
   async measureDisks(): Promise<readonly DiskSpace[]> {
-    if (this.#link === undefined || this.#version < 3) return [];
+    if (this.#link === undefined || this.#remote === undefined) return [];
     return (await this.call('measureDisks', {})).disks;
   }
 
@@ -178,11 +176,10 @@ export class VolumeClient {
     }
   }
 
-  #adopt(link: VolumeLink, version: number): void {
+  #adopt(link: VolumeLink): void {
     if (this.#isClosed || this.#link !== undefined) link.close();
     if (link.closed) return;
     this.#link = link;
-    this.#version = version;
     this.problem = undefined;
     if (this.#remote !== undefined) ping(link, this.#remote);
     for (const notify of [...this.#waiting, ...this.#listeners]) notify();

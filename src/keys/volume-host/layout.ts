@@ -42,5 +42,4 @@ export const VOLUME_HOST: HostKind = {
   noun: 'volume',
   mark: 'volumes/host.id',
   version: 3,
-  earlierVersions: [2],
 };

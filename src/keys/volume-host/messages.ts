@@ -195,7 +195,7 @@ export const toVolumeHost = {
   /** Replaces what earlier requests have reported about an account. */
   updateWriter: define(26, writer, empty),
 
-  /** Returns the space under each folder that the host writes to. It exists from version 3 on. */
+  /** Returns the space under each folder that the host writes to. */
   measureDisks: define(27, empty, diskReport),
 } as const;
 

@@ -4,8 +4,9 @@ import { messageOf } from '../../base/errors.ts';
  * `damaged`: the backup changed after it was written. `newer`: a later version of Lockholm wrote it.
  * `target`: the destination cannot be used. `behind`: the repository has states that the server never had.
  * `unavailable`: an input cannot be read. `seal`: it is encrypted for another seal.
+ * `older`: the recovery point is from before the previous release.
  */
-export type BackupErrorCode = 'damaged' | 'newer' | 'target' | 'behind' | 'unavailable' | 'seal';
+export type BackupErrorCode = 'damaged' | 'older' | 'newer' | 'target' | 'behind' | 'unavailable' | 'seal';
 
 /** A backup cannot be created, read or restored. The message is meant for the operator. */
 export class BackupError extends Error {

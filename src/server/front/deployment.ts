@@ -23,8 +23,8 @@ import type { FrontRows } from '../platform/database/rows-contract.ts';
 import type { Domain } from '../rotation/domain-keys/domain.ts';
 import type { RotationGuard } from '../rotation/rotate-at-start.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import type { ConvertingFront } from './convert.ts';
 import type { Membership } from './membership.ts';
+import type { ImportingFront } from './restored-log.ts';
 import type { CommonSettings, Engines, OpenFront, Opening, StoreAndJournal } from './stages.ts';
 
 export interface Deployment {
@@ -68,7 +68,7 @@ export interface OpenDatabase {
   /** From now on, commits fail once another front has ended this generation of the seal. */
   fenceSeal(generation: number): void;
   /** Moves the journal that a restore has left into the journal's store. */
-  importRestoredLog(front: ConvertingFront): Promise<void>;
+  importRestoredLog(front: ImportingFront): Promise<void>;
   /** Keeps the cached rows and the domain state up to date with the changes of other fronts. */
   followOthers(freshRows: FreshRows, rows: FrontRows, domain: Domain): void;
   /** `ownRoots` are the attestation roots that this front was given, in PEM. */

@@ -1,7 +1,6 @@
 /** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
 
 import { setFlagsFromString } from 'node:v8';
-import { EarlierFormError } from '../../base/earlier-form.ts';
 import { ServiceError } from '../../base/errors.ts';
 import { DataFolderError } from '../../base/files/data-folder.ts';
 import { diskFull, releaseStartReserve } from '../../base/files/disk-space.ts';
@@ -47,7 +46,6 @@ const REFUSALS = [
   JournalError,
   RowError,
   DomainError,
-  EarlierFormError,
   ListenError,
   TlsError,
   InitError,

@@ -7,7 +7,6 @@ import { rm } from 'node:fs/promises';
 import { journalPath, nodePath } from '../../base/files/data-files.ts';
 import type { Log } from '../../base/log.ts';
 import { SharedBacklog } from '../backup/nodes/shared-backlog.ts';
-import { refuseEarlierRows } from '../convert/earlier-rows.ts';
 import { followJournal } from '../log-tree/check-rows.ts';
 import { offerJournal } from '../log-tree/journal-token.ts';
 import { bundlesInDatabase } from '../log-tree/tree/bundle-store.ts';
@@ -20,12 +19,12 @@ import { lockRotation, rotationAmongNodes } from '../rotation/rotate-at-start.ts
 import type { Settings } from '../settings/settings.ts';
 import { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
-import { importRestoredLog } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { passGate } from './gate.ts';
 import { joinNodes } from './node-membership.ts';
 import { newNodeName } from './node-name.ts';
 import { connectToPostgres, isWorthWaiting, waitForDatabase, waitingFor } from './postgres.ts';
+import { importRestoredLog } from './restored-log.ts';
 
 export function node(url: string, settings: Settings, log: Log): Deployment {
   return {
@@ -69,7 +68,6 @@ async function openPostgres(
     lockRotation: (seal) => lockRotation(rotating, seal, closing),
     async admit(front, wasServing) {
       gap = await passGate(front, postgres, wasServing);
-      await refuseEarlierRows(postgres, 'the database');
     },
     fenceSeal: rotating.fenceSeal,
     async importRestoredLog(front) {

@@ -10,7 +10,6 @@ import { HostClient } from '../../keys/hsm-host/client.ts';
 import { replaceData } from '../backup/replace-data.ts';
 import { endRestore } from '../backup/restore/finish.ts';
 import { LocalBacklog } from '../backup/write/local-backlog.ts';
-import { refuseEarlierRows } from '../convert/earlier-rows.ts';
 import { saveRowStates } from '../log-tree/check-rows.ts';
 import { bundlesInFolder } from '../log-tree/tree/bundle-store.ts';
 import { prepareClients } from '../operator/accounts/first-account.ts';
@@ -23,15 +22,15 @@ import type { Settings } from '../settings/settings.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { answerProbes } from '../startup/probes.ts';
 import { singleServerBackup } from './backup-deployments.ts';
-import { importRestoredLog } from './convert.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import { holdSingleServer } from './held.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
 import { nodeName } from './node-name.ts';
 import { waitForRestore } from './postgres.ts';
+import { importRestoredLog } from './restored-log.ts';
 import type { OpenFront } from './stages.ts';
 
-const REBUILDING = 'the database is being upgraded';
+const REBUILDING = 'the database is being rebuilt';
 
 const nothing = (): undefined => undefined;
 const done = async (): Promise<undefined> => undefined;
@@ -76,7 +75,6 @@ async function openFolder(context: StartContext): Promise<OpenDatabase> {
   const { data } = settings;
   await replaceData(data);
   const sqlite = closing.adopt(await openStore(context), (open) => open.close());
-  await refuseEarlierRows(sqlite, 'the database');
   await waitForRestore(undefined, settings, log);
   return {
     store: sqlite,

@@ -2,7 +2,6 @@
  * The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal.
  */
 
-import { earlierTables } from '../convert/earlier-tables.ts';
 import { derivedTable } from '../platform/audit/follower/snapshots.ts';
 import { bundleTable, tileTable, treeTable } from '../platform/audit/tree-rows.ts';
 import type { Store } from '../platform/database/contract.ts';
@@ -23,7 +22,7 @@ declare module '../platform/service/operator/api.ts' {
 }
 
 export const logSubsystem: Subsystem<WatchedLog & { readonly tables: Tables; readonly store: Store }> = {
-  tables: [...earlierTables, derivedTable, treeTable, tileTable, bundleTable],
+  tables: [derivedTable, treeTable, tileTable, bundleTable],
   problems: logProblems,
   jobs: ({ rows, tables, store }) => ({ [INDEX_JOB]: indexJob(rows, tables, store) }),
   operatorOperations,

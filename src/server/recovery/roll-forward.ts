@@ -30,7 +30,7 @@ import { replaceRows } from '../platform/database/postgres/loader.ts';
 import { decodeRow } from '../platform/database/row-content.ts';
 import type { Tables } from '../platform/database/table.ts';
 import { eventAt } from './history/history.ts';
-import { entryReader } from './point-entries.ts';
+import { entriesOfRecord } from './point-entries.ts';
 
 export interface RollParts {
   readonly inside: InsideGate;
@@ -95,7 +95,6 @@ export async function applyPoints(parts: RollParts, { base, points }: MissedPoin
   let unnumbered: EncodedEvent[] = [];
   for (const point of points) {
     const rows: Row[] = [];
-    const entriesOf = entryReader();
     unnumbered = [];
     for await (const [head, body] of readRecords(repository, point)) {
       if (head[0] === 'row') {
@@ -103,7 +102,7 @@ export async function applyPoints(parts: RollParts, { base, points }: MissedPoin
         if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
       }
       unnumbered.push(...unnumberedIn(head, body));
-      for await (const { beginsSegment, events } of entriesOf(head, body)) {
+      for await (const { beginsSegment, events } of entriesOfRecord(head, body)) {
         if (beginsSegment) journal.beginSegment();
         await journal.add(events);
       }
@@ -129,10 +128,9 @@ export async function mayLeave(
   const missing = new Set<string>();
   const note = (event: EncodedEvent) => isRowsChanged({ ...event, index: 0 }) && missing.add(event.id);
   for (const point of points) {
-    const entriesOf = entryReader();
     for await (const [head, body] of readRecords(repository, point)) {
       unnumberedIn(head, body).forEach(note);
-      for await (const { events } of entriesOf(head, body)) events.forEach(note);
+      for await (const { events } of entriesOfRecord(head, body)) events.forEach(note);
     }
   }
   for (const { id } of journal.unnumbered) missing.delete(id);

@@ -28,7 +28,7 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
   const checks: readonly (() => unknown)[] = [
     () => checkEveryStart(settings),
     () => store === null && requireWholeFolder(data),
-    () => store === null && requireSpaceForUpgrade(storePath(data)),
+    () => store === null && requireSpaceForCopy(storePath(data)),
     () => checkSeal(settings),
     () => checkServerFiles(settings),
     () => checkRepository(settings),
@@ -43,7 +43,7 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
  * Throws StoreError `full` if the next start must copy the store, and lacks the space. A store that is
  * missing or unreadable passes, because the start explains that.
  */
-function requireSpaceForUpgrade(path: string): void {
+function requireSpaceForCopy(path: string): void {
   try {
     using db = openReadOnly(path, true);
     if (needsRebuild(db)) requireSpaceForRebuild(db, path);

@@ -8,9 +8,9 @@ import { isWithin } from '../../base/files/disks.ts';
 import { createLog } from '../../base/wire/process-log.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { findHsmHome, wantedHsmHome } from '../../keys/hsm-host/home.ts';
-import { moveHsmFiles } from '../convert/hsm-files.ts';
 import type { Settings } from '../settings/settings.ts';
 import { isSandboxed } from './front-sandbox.ts';
+import { moveHsmFiles } from './hsm-files.ts';
 
 export interface HsmHome extends Disposable {
   readonly path: string;

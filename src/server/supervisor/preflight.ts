@@ -19,8 +19,8 @@ import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { isReplacing } from '../backup/replace-data.ts';
 import { folderReader } from '../backup/repository/folder-reader.ts';
 import { readIdentity } from '../backup/repository/identity.ts';
-import { refuseEarlierFolder } from '../convert/earlier-folder.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
+import { refuseOldFolder } from '../platform/database/old-folder.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from '../startup/endpoint.ts';
@@ -37,7 +37,7 @@ export async function checkEveryStart(
   findTemporaryFolder();
   const initFiles = settings.init === null ? [] : await checkInit(settings.init);
   if (settings.store !== null) checkNodeStart(settings);
-  await refuseEarlierFolder(settings.data);
+  await refuseOldFolder(settings.data);
   if (isNewServer(settings)) {
     // A folder that cannot be entered, as after a restore by root, only seems to be empty.
     if (existsSync(settings.data) && !existsSync(`${settings.data}/.`))
@@ -178,4 +178,4 @@ const missing = (path: string, advice: string): DataFolderError =>
   new DataFolderError('foreign', `${path} is missing. ${advice}. Nothing was changed`);
 
 const holdsEvents = (journal: string): boolean =>
-  existsSync(journal) && readdirSync(journal).some((name) => /\.(?:blocks|log)$/.test(name));
+  existsSync(journal) && readdirSync(journal).some((name) => name.endsWith('.blocks'));

@@ -1,4 +1,4 @@
-/** A server that 0.4.0 wrote with its seal and a key store in a device, which then becomes slow. */
+/** A server whose seal and key store still use AES-GCM in a device, which then becomes slow. */
 import assert from 'node:assert/strict';
 import { globSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,14 +12,14 @@ import { tokenPrograms } from '../../support/tokens.ts';
 import { kmsClient } from '../../system/clients/environment.ts';
 import { unpack } from '../../system/fixtures/archive.ts';
 import { run } from '../../system/fixtures/site.ts';
-import fixture from '../../vectors/0.4.0/device.json' with { type: 'json' };
+import fixture from '../../vectors/inherited/device.json' with { type: 'json' };
 import { CONTEXT, PLAINTEXT, settingsIn } from './earlier.ts';
 
 // Subjects: src/keys/ src/server/services/kms/key-stores/ src/base/scheduling/adaptive-queue.ts
 await requirePrograms('cc', ...tokenPrograms);
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-devices-'));
-await unpack(join(import.meta.dirname, '../../vectors/0.4.0/device.tar.zst'), folder);
+await unpack(join(import.meta.dirname, '../../vectors/inherited/device.tar.zst'), folder);
 const site = settingsIn(folder);
 const faulty = faultyModule(site.token);
 const server = await site.start(faulty.settings);

@@ -5,29 +5,23 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { createIdentity, decryptBytes } from '../../../src/base/crypto/age.ts';
-import { makePair } from '../../../src/base/processes/socket-pair.ts';
-import { routesOf } from '../../../src/base/wire/link.ts';
 import { HSM_HOST, serverIdentity } from '../../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost } from '../../../src/keys/hosts/tls.ts';
 import { formatBackupHeader } from '../../../src/keys/hsm/backup/header.ts';
 import { checkBackup, checkBackupHeader } from '../../../src/keys/hsm/client/backup.ts';
 import { headerOfBackup } from '../../../src/keys/hsm/client/backup-header.ts';
-import { HsmLink } from '../../../src/keys/hsm/protocol/link.ts';
 import { BackupFiles } from '../../../src/keys/hsm-host/backup-files.ts';
 import { readBackupTarget, writeBackupTarget } from '../../../src/keys/hsm-host/backup-target.ts';
-import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import type { HostedHsm } from '../../../src/keys/hsm-host/hosted-hsm.ts';
 import type { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
 import { Images } from '../../../src/keys/hsm-host/images.ts';
-import { toFront, toHost } from '../../../src/keys/hsm-host/messages.ts';
 import { imageRepository } from '../../../src/server/backup/image-repository.ts';
 import type { Backup } from '../../../src/server/backup/write/backup.ts';
 import type { StoredImage } from '../../../src/server/services/cloudhsm/images/image.ts';
 import { RemoteImages } from '../../../src/server/services/cloudhsm/images/remote-images.ts';
 import { SpareImages } from '../../../src/server/services/cloudhsm/images/spare-images.ts';
 import type { ClusterRecord } from '../../../src/server/services/cloudhsm/index.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import vectors from '../../vectors/hsm-image.json' with { type: 'json' };
 
@@ -93,29 +87,16 @@ test('a file of the backup folder is not replaced by another cluster with the sa
   assert.deepEqual(await readFile(join(folder.path, clusterId)), backupOf('the tenant’s', 'two keys'));
 });
 
-test('a host that speaks only version 3 is not asked for its target', async (t) => {
+test('a host with an older protocol version is refused, and the error says why', async (t) => {
   const key = Buffer.alloc(32, 1);
-  const [near, far] = await makePair();
-  const { identify } = toHost;
-  const routes = routesOf({ identify }, { identify: () => ({ machine: 'earlier' }) });
-  const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
-  const kind = { ...HSM_HOST, version: 3, earlierVersions: [] };
-  const listener = new ServerListener({
-    kind,
-    key,
-    log: () => undefined,
-    requestPair: () => listener.join(near),
-  });
+  const kind = { ...HSM_HOST, version: 3 };
+  const listener = new ServerListener({ kind, key, log: () => undefined, requestPair: () => assert.fail() });
   const port = await listener.listen({ host: '127.0.0.1', port: 0 });
-  const client = new HostClient({ requestPair: () => undefined, machine: 'tenants' });
-  t.after(() => {
-    for (const each of [client, host, listener]) each.close();
-  });
-  client.attach(
-    await connectToHost({ host: '127.0.0.1', port }, { psk: key, identity: serverIdentity('server') }),
+  t.after(() => listener.close());
+  await assert.rejects(
+    connectToHost({ host: '127.0.0.1', port }, { psk: key, identity: serverIdentity('server') }),
+    /version of Lockholm that is not compatible/,
   );
-  assert.equal(await waitFor('the machine', async () => client.machineId), 'earlier');
-  assert.equal(client.backupTarget.kind, 'none');
 });
 
 /** A cluster on a machine with a recovery key, whose host answers every request with `call`. */

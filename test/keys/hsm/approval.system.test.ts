@@ -136,7 +136,7 @@ test('a member with an older version of the protocol is refused with a message',
   const peer = new UntrustedPeer(SECOND, first.plan.clusterId);
   await approve(cluster, first, SECOND, peer.identity);
   await peer.connect(first);
-  assert.equal(await refusal(peer.meet(0)), 'refused');
+  assert.equal(await refusal(peer.meet(1)), 'refused');
   assert.equal(await refusal(peer.meet(2)), 'done');
 });
 

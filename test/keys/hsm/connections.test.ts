@@ -167,7 +167,7 @@ test('an HSM that is not approved is disconnected before any message', async (t)
   const { peer, attach, revoke } = linksWithPeer(t);
   revoke();
   await attach();
-  await assert.rejects(peer.meet(0), CLOSED);
+  await assert.rejects(peer.meet(1), CLOSED);
 });
 
 test('a peer must name the expected HSM and cluster, and prove that it has joined this one', async (t) => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Field, Reader } from '../../../src/base/wire/codec.ts';
-import { pendingRequests, requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
+import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
 import { kinds } from '../../../src/keys/hsm/files/objects.ts';
 import { readSuperblock } from '../../../src/keys/hsm/files/superblock.ts';
 import { quorumOperations } from '../../../src/keys/hsm/operations/quorum.ts';
@@ -133,16 +133,11 @@ test('a further request is refused if all pending ones have approvals', async ()
   await assert.rejects(attempt('bob'), { code: 'full' });
 });
 
-test('a quorum is not changed beside an outdated member, and a member that missed it is named', async (t) => {
+test('a member that missed a change of the quorum is named', async (t) => {
   const active = await withQuorum();
   const { hsm } = active;
   const setQuorum = async (size: number) => quorumOperations(active).setQuorum({ size }, active.session);
   const size = () => hsm.vault.get('quorum', 'quorum')?.size;
-  const outdated = t.mock.getter(hsm.parts.peers, 'outdated', () => ['hsm-old']);
-  await assert.rejects(setQuorum(1), { code: 'refused', message: /upgrade them first: hsm-old$/ });
-  assert.equal(size(), 2);
-
-  outdated.mock.restore();
   const commit = hsm.commit.bind(hsm);
   t.mock.method(hsm, 'commit', (...args: Parameters<typeof commit>) =>
     commit(...args).then(() => ['hsm-away']),
@@ -152,7 +147,6 @@ test('a quorum is not changed beside an outdated member, and a member that misse
   assert.deepEqual(await setQuorum(1), {}, 'the same size needs no other member');
 });
 
-test('a client finds requests neither in other errors nor on an HSM of version 0.3.0', async () => {
+test('a client finds no request in other errors', () => {
   assert.equal(requestIdOf(new HsmError('refused', 'request 0123456789ab has expired')), undefined);
-  assert.deepEqual(await pendingRequests({ hasQuorums: false, call: assert.fail }), []);
 });

@@ -134,7 +134,7 @@ test('an old store and its audit log can be opened', async () => {
 });
 
 test('a backup of version 1, which has no MAC, is refused', () => {
-  assert.throws(() => readBackupHeader(bytes(kept.backup.earlierBlob), () => undefined), /Lockholm 0\.3\.0/);
+  assert.throws(() => readBackupHeader(bytes(kept.backup.earlierBlob), () => undefined), /supported format/);
 });
 
 test('the vector of a backup can be restored', async () => {

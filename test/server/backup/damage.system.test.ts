@@ -192,14 +192,6 @@ test('a symbolic link in place of an upload is not written through', async (t) =
   await assert.rejects(folder.append({ id: 'partial/upload', name: '' }, 1, Buffer.from('x')), /ELOOP/);
 });
 
-test('a point can write only files of the journal', async (t) => {
-  const { forgeArchive, restore } = await withPoints(t, 2);
-  for (const path of ['../outside', '/outside', 'seal', 'secrets/seal', 'tls/ca.pem']) {
-    await forgeArchive(pointName(2), ['range', path, 0]);
-    await assert.rejects(restore(), /invalid path/);
-  }
-});
-
 test('a range of the wrong size counts as missing', async (t) => {
   const { change, save, folder, forgeArchive, restore } = await withPoints(t, 0);
   await change(FIRST_BYTES);

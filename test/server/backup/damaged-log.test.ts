@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
 import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
 import { encodeLogFrame, readLogFrames } from '../../../src/server/platform/audit/journal/backup-frames.ts';
-import { entryReader } from '../../../src/server/recovery/point-entries.ts';
+import { entriesOfRecord } from '../../../src/server/recovery/point-entries.ts';
 import { failWith, ignore } from './in-memory.ts';
 
 const frameOf = (data: Buffer) => encodeLogFrame({ first: 0, count: 1, beginsSegment: false, data });
@@ -13,7 +13,7 @@ const frameOf = (data: Buffer) => encodeLogFrame({ first: 0, count: 1, beginsSeg
 test('a block that cannot be decoded is reported as damage to its point', async () => {
   const block = Buffer.from('not a block');
   const damaged = { code: 'damaged', message: /damaged block of the audit log/ };
-  await assert.rejects(Array.fromAsync(entryReader()(['block'], frameOf(block))), damaged);
+  await assert.rejects(Array.fromAsync(entriesOfRecord(['block'], frameOf(block))), damaged);
   assert.throws(() => unnumberedIn(['unnumbered'], block), damaged);
 });
 

@@ -11,7 +11,7 @@ import { listPoints } from '../../../src/server/backup/repository/repository.ts'
 import { unnumberedIn } from '../../../src/server/backup/repository/unnumbered.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
-import { entryReader } from '../../../src/server/recovery/point-entries.ts';
+import { entriesOfRecord } from '../../../src/server/recovery/point-entries.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { processesOf } from '../../support/processes.ts';
 import { oaep } from '../../support/wrapping.ts';
@@ -27,10 +27,9 @@ async function eventsIn(name: string): Promise<string> {
   const repository = folderRepository(path(name));
   const found: EncodedEvent[] = [];
   for (const point of await listPoints(repository, 0)) {
-    const entriesOf = entryReader();
     for await (const [head, body] of readRecords(repository, await openPoint(repository, point))) {
       found.push(...unnumberedIn(head, body));
-      for await (const { events } of entriesOf(head, body)) found.push(...events);
+      for await (const { events } of entriesOfRecord(head, body)) found.push(...events);
     }
   }
   return Buffer.concat(found.flatMap(({ envelope, body }) => [envelope, body])).toString('latin1');

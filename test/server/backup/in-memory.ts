@@ -101,7 +101,7 @@ export function memoryServer() {
     const next = async (since?: string) =>
       since === undefined ? all.splice(0) : changes.splice(Number(since));
     return {
-      cut: { schema: 13, position, feedStart: '0', next, close: ignore },
+      cut: { schema: 15, position, feedStart: '0', next, close: ignore },
       unnumbered: [],
       extent: { first: 0, size: 0, lastEvent: '' },
       segments: new Set(),

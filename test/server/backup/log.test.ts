@@ -6,8 +6,8 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { listCopies } from '../../../src/server/backup/repository/repository.ts';
+import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
 import { listSnapshots } from '../../../src/server/backup/write/prune.ts';
-import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
 import type { EncodedEvent } from '../../../src/server/platform/audit/contract.ts';
 import {
   encodeLogFrame,

@@ -7,10 +7,10 @@ import { after, type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { accessThrough, repositoryProcess } from '../../../src/server/backup/repository/access.ts';
 import { putFile } from '../../../src/server/backup/repository/repository.ts';
+import { importJournal } from '../../../src/server/backup/restore/import-log.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
+import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
 import { cutInstant } from '../../../src/server/backup/write/log-copy.ts';
-import { convertJournal } from '../../../src/server/convert/journal.ts';
-import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import type { BlockJournal } from '../../../src/server/platform/audit/journal/journal.ts';
 import { startPostgres } from '../../support/postgres.ts';
@@ -104,7 +104,7 @@ test('nodes continue the journal of a server on SQLite, in its repository', asyn
     await save(withSnapshot);
   }
   await restoreBackup({ backup: site.file(''), data, tables: [] });
-  await convertJournal({
+  await importJournal({
     folder: join(data, 'journal'),
     store: journalStore(),
     authenticator,

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { EarlierFormError } from '../../../src/base/earlier-form.ts';
 import { laterCallsPath, pendingRestorePath } from '../../../src/base/files/data-files.ts';
 import { numberedName, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { endRestore } from '../../../src/server/backup/restore/finish.ts';
@@ -72,14 +71,12 @@ test('a restore that was killed can be run again', async (t) => {
 });
 
 test('a backup for another seal, or of a later or an earlier version, is refused', async (t) => {
-  const { refuses, point, folder } = await backupOf(t);
+  const { refuses, point } = await backupOf(t);
   await refuses({ checkSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
   await point(1, { schema: 1000 });
   await refuses({}, { code: 'newer' });
-  await point(1, {}, [row('last-usage', 'position/a', {})]);
-  await refuses({}, EarlierFormError);
-  await writeFile(join(folder, 'manifest.json'), '{}');
-  await refuses({ backup: folder }, EarlierFormError);
+  await point(1, { schema: 14 });
+  await refuses({}, { code: 'older', message: /Lockholm 0\.5\.0 \(commit 65b0df3d\) first/ });
 });
 
 test('nodes refuse a backup with anything that needs a disk, except the tiles of the log', async (t) => {
@@ -110,16 +107,20 @@ test('a snapshot that is exchanged during the restore fails it', async (t) => {
   await own.refuses({ repository, chosen }, { message: `${name} is damaged` });
 });
 
-test('if a segment of 0.3.0 is lost, the restored log begins after it', async (t) => {
-  const { restore, point, copy, data } = await backupOf(t);
-  const segments = [SEGMENT, 'journal/000000000005.log', 'journal/000000000008.log'];
-  for (const path of [SEGMENT, 'journal/000000000008.log']) await copy(path);
-  await point(1, {
-    segments,
-    journal: { first: 0, size: 9, lastEvent: '', last: { first: 9, log: 0, bodies: 0 } },
-  });
-  assert.match((await restore()).losses.join(), /lacks its entries 0 to 7$/);
-  assert.deepEqual(await readdir(join(data, 'journal')), ['000000000008.log', 'kept.json', 'restored.json']);
+test('a point cannot write a file outside the journal', async (t) => {
+  const { refuses, restore, point, data } = await backupOf(t);
+  const paths = ['../outside', 'seal', 'secrets/seal', 'tls/ca.pem'];
+  for (const path of paths) {
+    await point(1, { segments: [path] });
+    await refuses({}, /invalid path/);
+  }
+  await point(
+    1,
+    {},
+    paths.map((path) => [['range', path, 0], 'planted']),
+  );
+  await restore();
+  for (const path of paths) assert.ok(!existsSync(join(data, path)), path);
 });
 
 test('a row cannot plant a seal or a certificate authority', async (t) => {
@@ -164,7 +165,7 @@ test('only the ranges that rows name are restored, and reading stops once all ar
 for (const [what, later] of Object.entries({
   'need another seal': { seal: 2 },
   'have lost part of the journal': {
-    journal: { first: 5, size: 5, lastEvent: '', last: { first: 5, log: 0, bodies: 0 } },
+    journal: { first: 5, size: 5, lastEvent: '' },
   },
 }))
   test(`a rollback does not list the undone calls if the later points ${what}`, async (t) => {

@@ -23,11 +23,13 @@ import {
   snapshotName,
   startName,
 } from '../../../src/server/backup/repository/repository.ts';
+import { writeUnnumbered } from '../../../src/server/backup/repository/unnumbered.ts';
 import { hasPoint, readOwnHead } from '../../../src/server/backup/write/own-head.ts';
 import { listSnapshots, Pruner } from '../../../src/server/backup/write/prune.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { deleteRow } from '../../support/rows.ts';
+import { event } from '../platform/audit/sample.ts';
 import { ignore, memoryServer, rowOf, VALID_MAC } from './in-memory.ts';
 
 const FORGED_MAC = Buffer.alloc(33);
@@ -161,16 +163,22 @@ test('a copy of the data folder does not continue the repository of its original
 });
 
 test('a journal covers a point only if it has the last event and the unnumbered events of that point', async () => {
-  const { plant, first, repository } = await setUp();
+  const { first, repository } = await setUp();
   const journal = { ...first.journal, size: 1, lastEvent: 'last' };
-  const point = await plant({ journal }, VALID_MAC, ['outbox', 'unnumbered', 0]);
+  const unnumbered = event();
+  const archive = new ArchiveWriter(repository, pointName(2));
+  await writeUnnumbered(archive, [unnumbered]);
+  const point = await archive.publish(
+    { ...first, number: 2, journal },
+    { authenticate: async () => [VALID_MAC] },
+  );
   const has = (...ids: string[]) =>
     hasPoint(repository, point, '0', {
       first: 0,
       read: () => ids.map((id, index) => ({ id, index })) as never,
     });
-  assert.equal(await has('last', 'unnumbered'), true);
-  assert.equal(await has('other', 'unnumbered'), false);
+  assert.equal(await has('last', unnumbered.id), true);
+  assert.equal(await has('other', unnumbered.id), false);
   assert.equal(await has('last', 'other'), false);
 });
 

@@ -94,6 +94,14 @@ function saveAtOnce(
   return shared.save().finally(() => mock.restore());
 }
 
+test('a node ignores changes of a table that only an older version had', async (t) => {
+  const changes = async () => [{ position: '1', table: 'last-usage', id: 'a', version: 0 }];
+  const node = await setUpNode(t, { changes });
+  t.mock.method(node.parts.source, 'tableNamed', () => assert.fail('there is no such table'));
+  await node.shared.start();
+  assert.equal(await saveAtOnce(t, node), true);
+});
+
 test('a commit does not count as saved before the start, in an outage, or because another repository has it', async (t) => {
   const node = await setUpNode(t);
   const { shared } = node;

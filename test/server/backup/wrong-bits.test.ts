@@ -20,9 +20,9 @@ import { guardRemovals } from '../../../src/server/backup/repository/removals.ts
 import { copyName, listCopies, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { verifyRestored } from '../../../src/server/backup/restore/pending-restore.ts';
 import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
+import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
 import { KnownDamage } from '../../../src/server/backup/write/damage.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
-import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
 import type { Row } from '../../../src/server/platform/database/contract.ts';
 import type { RowAuthenticator } from '../../../src/server/platform/database/rows-contract.ts';
 import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';

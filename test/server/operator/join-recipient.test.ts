@@ -6,7 +6,7 @@ import { recipientOf } from '../../../src/server/operator/accounts/get-join-code
 import type { ApprovedAction } from '../../../src/verify/approvals/actions.ts';
 
 const { recipient, row }: { recipient: string; row: ApprovedAction } = JSON.parse(
-  await readFile(new URL('../../vectors/0.4.0/approved-access-key.json', import.meta.url), 'utf8'),
+  await readFile(new URL('../../vectors/inherited/approved-access-key.json', import.meta.url), 'utf8'),
 );
 
 test('a row of 0.4.0 has its recipient, and not the one in the name that its requester chose', () => {

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { createHmac, hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
-import { EarlierFormError } from '../../../src/base/earlier-form.ts';
 import { type DomainState, openDomainState, sealDomainState } from '../../../src/keys/engine/domain-state.ts';
 import { loadSeal, openByFile } from '../../../src/keys/seal/file/file.ts';
 import { encodeSession } from '../../../src/server/platform/auth/session.ts';
@@ -81,5 +80,5 @@ test('a state from before the journal knew the rows is refused', async () => {
   const { hasRowLog: _, ...earlier } = steal();
   const blob = sealDomainState(rootKey, { ...earlier, epoch }, randomBytes(12));
   await store.commit({ put: [encodeState({ epoch, blob }, domain.inForce.version + 1)] });
-  await assert.rejects(restart(false), EarlierFormError);
+  await assert.rejects(restart(false), { code: 'earlier-schema' });
 });

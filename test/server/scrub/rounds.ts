@@ -17,7 +17,7 @@ import { addPastCalls } from '../../../bench/filler.ts';
 import { messageOf } from '../../../src/base/errors.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { readRestoredLog } from '../../../src/server/convert/restored-log.ts';
+import { readRestoredLog } from '../../../src/server/backup/restore/restored-log.ts';
 import { stateOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';
 import { findFrames } from '../../../src/server/platform/audit/journal/local/frames.ts';
 import type { Row } from '../../../src/server/platform/database/contract.ts';

@@ -8,7 +8,7 @@ import type { Call } from '../../../src/base/aws/call.ts';
 import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
 import { allTables, tables } from '../../../src/server/operator/subsystems.ts';
 import type { Rows } from '../../../src/server/platform/database/rows-contract.ts';
-import { FIRST_SCHEMA, newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
+import { newestSchema, OLDEST_SCHEMA } from '../../../src/server/platform/database/sqlite/migrate.ts';
 import { buildService } from '../../../src/server/platform/service/build.ts';
 import type { OperationRow, ServiceCall } from '../../../src/server/platform/service/operation.ts';
 import { created, existing } from '../../../src/server/platform/service/resolvers.ts';
@@ -169,7 +169,7 @@ test('a new table has a migration that names it, so that an older Lockholm refus
     .map((file) => readFileSync(join(folder, file), 'utf8'));
   for (const { name, sinceSchema } of services.flatMap(({ tables }) => tables))
     assert.ok(
-      migrations[sinceSchema - FIRST_SCHEMA]?.split(/[\s,.]+/).includes(name),
+      migrations[Math.max(0, sinceSchema - OLDEST_SCHEMA)]?.split(/[\s,.]+/).includes(name),
       `give ${name} sinceSchema ${newestSchema() + 1}, and run npm run generate`,
     );
 });

@@ -1,6 +1,6 @@
 /**
- * Runs docs/operate/upgrading.md on the chart, from the real package of 0.4.0 and with that version's
- * settings. A tenant's HSM machine runs beside the cluster, and stays on 0.4.0. All objects are under a key
+ * Runs docs/operate/upgrading.md on the chart, from the real package of 0.5.0 and with that version's
+ * settings. A tenant's HSM machine runs beside the cluster, and stays on 0.5.0. All objects are under a key
  * in that machine's device. There is no key host, because the chart cannot use one. The tests run in their
  * order.
  */
@@ -40,7 +40,7 @@ const blockWith = (text: string): string =>
 
 async function installEarlier(): Promise<void> {
   await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier`);
-  const { 's3-domain': _, ...settings } = parse(inFolder('values.yaml')).settings;
+  const { settings } = parse(inFolder('values.yaml'));
   writeValues({ settings: { ...settings, 'hsm-allow-list': POD_NETWORK, 'journal-retention-days': 400 } });
   await install(
     INSTALL.replace(/^lockholm/m, EARLIER).replace(/packaging\S*/, `earlier/$& --set image=${EARLIER_IMAGE}`),
@@ -61,12 +61,12 @@ async function addTenantMachine(): Promise<void> {
       region=us-east-1 endpoint_url=https://lockholm.example.com:4566 > ~/.aws/credentials`);
   const host = 'hsm host --profile shop --data hsms --provider nobody --devices devices.yaml';
   startDaemon('bash', ['-c', `cd '${folder}'; exec ${EARLIER} ${host}`]);
-  await eventually(() => run(`${EARLIER} hsm machine list --profile shop --json | grep '"Connected": true'`));
+  await eventually(() => run(`${EARLIER} machine list --profile shop --json | grep '"Connected": true'`));
   await run(`${EARLIER} key-store create safe --device safe --pin-file '${token.pinFile}' --profile shop
     ${EARLIER} key create payroll --key-store safe --profile shop`);
 }
 
-test('version 0.4.0 serves with a device on a tenant’s machine', async () => {
+test('version 0.5.0 serves with a device on a tenant’s machine', async () => {
   await installEarlier();
   await addTenantMachine();
   const service = await clientsOf('service');
@@ -81,17 +81,10 @@ test('version 0.4.0 serves with a device on a tenant’s machine', async () => {
   await write(service);
 });
 
-test('the upgrade can be rolled back until `admin upgrade`, and no write fails meanwhile', async () => {
-  await underWriter(() => run(`${blockWith('helm upgrade')}\nhelm rollback lockholm --wait`));
-  assert.equal(await podsField('spec.containers[0].image'), `${EARLIER_IMAGE} ${EARLIER_IMAGE}`);
-  await assertEachPodReadsAll();
-});
-
 test('the upgrade loses no write that was acknowledged', async (t) => {
-  await run(blockWith('helm upgrade'));
   let longestMs = 0;
   await underWriter(
-    () => run(blockWith('kubectl exec')),
+    () => run(blockWith('helm upgrade')),
     async (service) => {
       const began = performance.now();
       await eventually(() => write(service));

@@ -1,7 +1,7 @@
 /**
- * Runs docs/operate/upgrading.md under systemd, from the real package of 0.4.0, which is set up by its own
- * guides. The server has a key host, and a key store in a device. A second key store is on the tenant's
- * machine. The tests run in their order.
+ * Runs docs/operate/upgrading.md under systemd, from the real package of 0.5.0. The server has a key host,
+ * and a key store in a device. A second key store is on the tenant's machine. The setup uses former names of
+ * settings and commands, which 0.5.0 accepts. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -115,7 +115,7 @@ safe: {module: ${module}, token: lockholm, account: "000000000000", environment:
 END`);
 }
 
-test('version 0.4.0 serves with a key host, a device and a tenant’s machine', async () => {
+test('version 0.5.0 serves with a key host, a device and a tenant’s machine', async () => {
   for (const machine of [server, keyHost, tenant]) {
     await machine.run(
       'mkdir /opt/lockholm; tar -xz --strip-components 1 -C /opt/lockholm; ln -s /opt/lockholm/bin/lockholm /usr/local/bin',
@@ -139,7 +139,7 @@ test('version 0.4.0 serves with a key host, a device and a tenant’s machine', 
       --law DE --provider nobody --self-hosted yes --hsm-allow-list 10.0.0.0/8 \\
       --devices /etc/lockholm/devices.yaml --journal-retention-days 400
     chown -R lockholm: /var/lib/softhsm
-    systemctl enable --now lockholm`);
+    systemctl enable --now lockholm lockholm-check.timer`);
   await server.run(
     `lockholm key-store create safe --device safe --pin-file pin.txt
     lockholm key create device --key-store safe
@@ -156,42 +156,27 @@ test('version 0.4.0 serves with a key host, a device and a tenant’s machine', 
     lockholm key create tenant --key-store vault --profile shop
     s3 $url/papers --request PUT
     lockholm audit verify --profile shop`);
-  await server.run('lockholm backup drill; lockholm doctor');
+  await server.run('lockholm backup drill');
 });
 
-test('the check names missing space while 0.4.0 still runs', async () => {
-  await server.run(
-    'cd /var/lib/lockholm; fallocate --length $(($(df --output=avail . | tail -1) - 3000))K full',
-  );
-  const { code, stderr } = await unpack(server);
-  await server.run('rm /var/lib/lockholm/full');
-  assert.equal(code, 2, stderr);
-  assert.match(stderr, /needs \d+ MiB, and its disk has \d+ MiB free/);
-});
-
-test('after a first start that fails, 0.4.0 serves again with its HSMs, and nothing is lost', async (t) => {
-  // The database cannot be replaced while another program has it open.
-  const reader = `import sqlite3, time
-db = sqlite3.connect("/var/lib/lockholm/data/lockholm.db")
-db.execute("SELECT * FROM meta").fetchall()
-time.sleep(600)`;
+test('after a first start that fails, 0.5.0 serves again with its HSMs, and nothing is lost', async (t) => {
+  assert.equal((await unpack(server)).code, 0);
   await underWriters(t, async () => {
-    await server.run(`systemd-run --quiet --collect --unit=reader --uid=lockholm python3 -c '${reader}'`);
+    await server.run('mv /opt/lockholm-new/dist/main.js .');
     await server.run(`${blockWith('> /opt/lockholm/stopped-at').trim()} --no-block`);
-    await server.waitFor('journalctl --unit lockholm | grep "another process"');
-    await server.run(`systemctl stop reader\n${blockWith('lockholm.db.new')}`);
+    await server.run(blockWith('mv -T /opt/lockholm-0.5.0 /opt/lockholm'));
+    await server.run('mv main.js /opt/lockholm-new/dist');
     await unlockDevice();
   });
-  assert.match(await server.run('lockholm --version'), /0\.4\.0/);
+  assert.match(await server.run('lockholm --version'), /0\.5\.0/);
 });
 
-test('the server’s upgrade loses nothing, while its key host and the tenant’s machine run 0.4.0', async (t) => {
+test('the server’s upgrade loses nothing, while its key host and the tenant’s machine run 0.5.0', async (t) => {
   await underWriters(t, async () => {
     await swap(server);
     await unlockDevice();
   });
-  await server.run(blockWith('lockholm init\n'));
-  await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-0.4.0; systemctl start lockholm-check');
+  await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-0.5.0; systemctl start lockholm-check');
 });
 
 test('both key stores take new keys, and the tenant’s earlier command verifies the log', async () => {
@@ -215,12 +200,15 @@ test('the tenant’s upgrade makes its machine a service, and loses nothing', as
   await underWriters(t, async () => {
     await tenant.run('systemctl stop host; rm -r /opt/lockholm /usr/local/bin/lockholm');
     await tenant.install();
-    await tenant.run(blockWith('tenant-hsm-host'), session);
+    await tenant.run(
+      `lockholm init --as tenant-hsm-host --profile shop --data hsms
+      lockholm key-store restore vault --profile shop`,
+      session,
+    );
   });
 });
 
-test('doctor finds no problem on any machine, also once its advice has rewritten the settings', async () => {
-  await followDoctor('s3-domain');
+test('doctor finds no problem on any machine, also after the settings are rewritten', async () => {
   await server.run(`
     lockholm admin set audit-retention-days=500
     lockholm custody declare --pulled-copy Ann
@@ -232,11 +220,7 @@ test('doctor finds no problem on any machine, also once its advice has rewritten
   assert.deepEqual(await notesOf(tenant, await logIn(tenant, 'root')), []);
 });
 
-test('version 0.4.0 refuses the upgraded data, and restores all that it had acknowledged', async () => {
-  await server.run('systemctl stop lockholm');
-  const serve = '/opt/lockholm-0.4.0/bin/lockholm serve --config /etc/lockholm.yaml-0.4.0';
-  const refused = await server.attempt(serve, { user: 'lockholm' });
-  assert.match(refused.stderr, /has schema \d+, this Lockholm knows schemas up to 14/);
+test('version 0.5.0 restores all that it had acknowledged', async () => {
   await server.run(blockWith('backup restore'));
   const [promote = '', resume = ''] = blockWith('backup promote').split('\n');
   // It asks to be repeated if the first backup is slow.
@@ -249,12 +233,11 @@ test('version 0.4.0 refuses the upgraded data, and restores all that it had ackn
   await assertReadable('written');
 });
 
-test('version 0.4.0 then works with the upgraded machines, which can go back too', async (t) => {
+test('version 0.5.0 then works with the upgraded machines, which can go back too', async (t) => {
   await underWriters(t, () =>
     keyHost.run(`
       systemctl stop lockholm
-      mv /opt/lockholm /opt/lockholm-new; mv /opt/lockholm-0.4.0 /opt/lockholm
-      mv /var/lib/lockholm/data/uses.db* .
+      mv /opt/lockholm /opt/lockholm-new; mv /opt/lockholm-0.5.0 /opt/lockholm
       systemctl start lockholm`),
   );
   await server.run('lockholm backup drill');

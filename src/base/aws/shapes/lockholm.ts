@@ -533,7 +533,6 @@ export interface HsmMachine {
   readonly Connected: boolean;
   readonly Problem?: string | undefined;
   readonly Provider?: string | undefined;
-  readonly Lacks?: string | undefined;
   readonly GivenUp?: number | undefined;
   readonly Clusters?: readonly MachineCluster[] | undefined;
 }
@@ -1592,7 +1591,6 @@ const hsmMachine: StructureShape = {
     Connected: flag,
     Problem: text,
     Provider: hostName,
-    Lacks: text,
     GivenUp: time,
     Clusters: machineClusters,
   },

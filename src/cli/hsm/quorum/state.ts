@@ -1,12 +1,11 @@
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 
-/** Whether the cluster has a quorum. An HSM of version 0.3.0 has none. The user MUST be logged in. */
+/** Whether the cluster has a quorum. The user MUST be logged in. */
 export const hasQuorum = async (connection: HsmConnection): Promise<boolean> =>
-  connection.hasQuorums && (await connection.call('describeQuorum', {})).size > 1;
+  (await connection.call('describeQuorum', {})).size > 1;
 
 /** Returns a further line for a command that has set the password of `user`, or else an empty text. */
 export async function ownPasswordAdvice(connection: HsmConnection, user: string): Promise<string> {
-  if (!connection.hasQuorums) return '';
   const { size, administrators } = await connection.call('describeQuorum', {});
   return size > 1 && administrators.some((each) => each.user === user && !each.hasOwnPassword)
     ? `\n${user} can approve only after choosing a password:\n  ${changePasswordCommand(user)}`

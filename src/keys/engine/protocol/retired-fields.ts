@@ -1,6 +1,6 @@
 /**
  * Until version 0.4.0, engines numbered the uses of keys, and some messages had fields for that. The frames
- * keep those fields, because a server and its key host exchange them, and either may still run 0.4.0. This
+ * keep those fields, because a server and its key host exchange them, and either may still run 0.5.0. This
  * version sends constants in them, and ignores what it receives (docs/internals/formats/engine-frames.md).
  */
 import { type Field, flag, optional, text, u64 } from '../../../base/wire/codec.ts';
@@ -26,7 +26,7 @@ export const withCounter = followedBy(u64, 0);
 /** Appends what was the request to give a use no number. */
 export const withUncounted = followedBy<boolean | undefined>(optional(flag), undefined);
 
-/** Prepends what was the session in which uses were numbered. A server of 0.4.0 journals it with each use. */
+/** Prepends what was the session in which uses were numbered. */
 export const withSession = <T>(fields: Field<T>): Field<T> => ({
   ...fields,
   write(writer, value) {

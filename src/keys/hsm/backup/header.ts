@@ -4,7 +4,6 @@
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
-import { earlierFormMessage } from '../../../base/earlier-form.ts';
 import {
   bytes,
   type FieldType,
@@ -51,8 +50,11 @@ export function readBackupHeader<T>(
     if (!blob.subarray(0, MAGIC.length).equals(MAGIC)) throw new FrameError('no backup');
     const reader = new Reader(blob, MAGIC.length);
     const signed = header.read(reader);
-    if (signed.version === 1) throw new HsmError('refused', earlierFormMessage('this backup of an HSM'));
-    if (signed.version !== VERSION) throw new FrameError('another version');
+    if (signed.version !== VERSION)
+      throw new HsmError(
+        'refused',
+        `this is not a backup of an HSM in a supported format (${signed.version})`,
+      );
     const mac = Buffer.from(bytes.read(reader));
     const read = { header: { ...signed, mac }, rest: rest(reader) };
     reader.end();

@@ -10,8 +10,6 @@ import {
   KEY_PAIR_DEADLINE_MS,
   type MessageName,
   messages,
-  QUORUM_ALPN,
-  quorumMessages,
   type ReplyOf,
   type RequestOf,
 } from '../protocol/messages.ts';
@@ -31,20 +29,16 @@ export interface HsmConnectionOptions {
 }
 
 const DEADLINE_MS = 10_000;
-const NO_QUORUMS = 'this HSM runs a version of Lockholm without quorums: upgrade its machine first';
 
 /** An authenticated connection on which calls may run concurrently. It does not reconnect. */
 export class HsmConnection {
   /** The verified identity of the HSM. */
   readonly peer: HsmPeer;
-  /** False for an HSM of version 0.3.0. The messages about quorums then reject with `refused`. */
-  readonly hasQuorums: boolean;
   readonly #link: HsmLink<typeof messages>;
   #open = true;
 
   private constructor(socket: TLSSocket, peer: HsmPeer, options: HsmConnectionOptions) {
     this.peer = peer;
-    this.hasQuorums = socket.alpnProtocol === QUORUM_ALPN;
     this.#link = new HsmLink(socket, messages, {
       pauseWhenBlocked: false,
       deadlineMs: options.deadlineMs ?? DEADLINE_MS,
@@ -80,8 +74,6 @@ export class HsmConnection {
    * HsmError.
    */
   call<N extends MessageName>(name: N, request: RequestOf<N>): Promise<ReplyOf<N>> {
-    if (!this.hasQuorums && quorumMessages.has(name))
-      return Promise.reject(new HsmError('refused', NO_QUORUMS));
     const deadlineMs = name === 'generateKeyPair' ? KEY_PAIR_DEADLINE_MS : undefined;
     return this.#link.call(name, request, deadlineMs) as Promise<ReplyOf<N>>;
   }
@@ -96,7 +88,7 @@ async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOpt
     host: address.host,
     port: address.port,
     minVersion: 'TLSv1.3',
-    ALPNProtocols: [QUORUM_ALPN, ALPN],
+    ALPNProtocols: [ALPN],
     // The chain is not valid by RFC 5280: `checkPeer` verifies it before anything is sent
     // (protocol/chain.ts).
     rejectUnauthorized: false,

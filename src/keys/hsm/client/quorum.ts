@@ -11,12 +11,11 @@ export function requestIdOf(error: unknown): string | undefined {
 
 /**
  * Returns the requests that this HSM holds, oldest first: all for an administrator, and its own for a crypto
- * user. Each member of a cluster holds other requests, and an HSM of version 0.3.0 holds none.
+ * user. Each member of a cluster holds other requests.
  */
 export async function pendingRequests(
-  connection: Pick<HsmConnection, 'hasQuorums' | 'call'>,
+  connection: Pick<HsmConnection, 'call'>,
 ): Promise<readonly PendingRequest[]> {
-  if (!connection.hasQuorums) return [];
   const all: PendingRequest[] = [];
   for (;;) {
     const { requests } = await connection.call('listRequests', { after: all.at(-1)?.id ?? '' });

@@ -1,8 +1,8 @@
 /**
  * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md,
  * "Keys"). Nothing writes them any more. They are converted when a key is read, so members and backups of
- * both versions agree without a migration. So a store that 0.3.0 has opened still has them, and without this
- * its keys would lose their protection. This cannot be in `convert/`, because only an unlocked HSM can read
+ * both versions agree without a migration. So a store that 0.5.0 has served still has them, and without this
+ * its keys would lose their protection. A start cannot convert them, because only an unlocked HSM can read
  * its store.
  */
 import { createHash, type KeyObject } from 'node:crypto';

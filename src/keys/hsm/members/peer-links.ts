@@ -19,7 +19,6 @@ import { HsmLink } from '../protocol/link.ts';
 import {
   CHANGE_OVERHEAD,
   CHANGES_MAX,
-  OLDEST_PEER_VERSION,
   PEER_ALPN,
   PEER_VERSION,
   peerMessages,
@@ -87,8 +86,6 @@ type PeerLink = HsmLink<typeof peerMessages>;
 interface Peer extends Sender {
   identity: Buffer;
   readonly link: PeerLink;
-  /** The newest version of the protocol that the other end supports. */
-  version: number;
   /** New changes are sent as soon as they are made. */
   following: boolean;
   /** The last change of this HSM that was sent. */
@@ -122,16 +119,10 @@ export class PeerLinks {
     return [...this.#peers.keys()].filter((id) => this.isLive(id));
   }
 
-  /** The connected members that cannot store a quorum. */
-  get outdated(): readonly string[] {
-    return [...this.#peers].flatMap(([id, { version }]) => (version === OLDEST_PEER_VERSION ? id : []));
-  }
-
   /** Asks the connected members whether one is making an exclusive change. Rejects with `members-down`. */
   async isAnotherExclusive(): Promise<boolean> {
-    const asked = [...this.#peers.values()].filter(({ version }) => version > OLDEST_PEER_VERSION);
     const replies = await Promise.all(
-      asked.map(({ hsmId, link }) =>
+      [...this.#peers.values()].map(({ hsmId, link }) =>
         link.call('isExclusive', {}).catch((error: Error) => {
           link.close(error);
           throw membersDown([hsmId]);
@@ -226,7 +217,6 @@ export class PeerLinks {
           throw new HsmError('refused', 'the peer has joined another cluster');
         }
         this.#check(request, hsmId);
-        peer.version = request.version;
         setImmediate(() => this.#follow(peer, new Map(request.held.map((h) => [h.origin, h.sequence]))));
         return {};
       },
@@ -256,7 +246,6 @@ export class PeerLinks {
     const peer: Peer = {
       ...sender,
       link,
-      version: OLDEST_PEER_VERSION,
       following: false,
       lastSent: 0,
       stored: Promise.resolve(),
@@ -280,7 +269,7 @@ export class PeerLinks {
     hello: { version: number; clusterId: string; hsmId: string; held: ReplicationPositions },
     hsmId: string,
   ): void {
-    if (hello.version < OLDEST_PEER_VERSION)
+    if (hello.version < PEER_VERSION)
       throw new HsmError('refused', `version ${hello.version} of the member protocol is not supported`);
     if (hello.clusterId !== this.#handlers.clusterId || hello.hsmId !== hsmId)
       throw new HsmError('refused', 'the peer is not the expected HSM');

@@ -9,7 +9,7 @@ type Names = 'describeQuorum' | 'setQuorum' | 'listRequests' | 'approveRequest';
 
 export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
   const { vault, audit } = hsm;
-  const { peers, sessions } = hsm.parts;
+  const { sessions } = hsm.parts;
 
   return {
     describeQuorum: () => describeQuorum(vault),
@@ -22,11 +22,6 @@ export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
         quorum.requireSize(before.size);
         requireAdministratorsFor(vault, size);
         if (size === before.size) return;
-        if (peers.outdated.length > 0)
-          throw new HsmError(
-            'refused',
-            `these members run a version of Lockholm without quorums, so upgrade them first: ${peers.outdated.join(', ')}`,
-          );
         audit.write('SET_QUORUM', { user: session.user, details: { size } });
         const since = size > before.size ? Date.now() : before.since;
         const missed = await hsm.commit(() => vault.put('quorum', 'quorum', { size, since }));

@@ -16,9 +16,9 @@ import { pendingRequest, quorumDescription, REQUESTS_PAGE } from './quorum.ts';
 import { keyInfo, memberInfo, userInfo } from './values.ts';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
-export const ALPN = 'lockholm-hsm/1';
-/** Version 2 adds `quorumMessages`. Both ends offer both versions, and prefer this one. */
-export const QUORUM_ALPN = 'lockholm-hsm/2';
+export const ALPN = 'lockholm-hsm/2';
+/** An HSM also accepts this name, because the commands of 0.5.0 offer no other to read its identity. */
+export const FORMER_ALPN = 'lockholm-hsm/1';
 
 export type Who = 'anyone' | 'user' | 'admin' | 'crypto-user';
 export type When = 'any' | 'locked' | 'initialized' | 'active';
@@ -427,14 +427,6 @@ export type Messages = typeof messages;
 export type MessageName = keyof Messages;
 export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>;
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;
-
-/** An HSM of version 0.3.0 closes the connection if it gets one of these. */
-export const quorumMessages: ReadonlySet<MessageName> = new Set([
-  'describeQuorum',
-  'setQuorum',
-  'listRequests',
-  'approveRequest',
-]);
 
 /** Messages from this code on are for applications, and wait while key stores are busy. */
 export const FIRST_APPLICATION_CODE = messages.createObject.code;

@@ -25,10 +25,8 @@ export const change = {
   content: bytes,
 } as const;
 
-/** The newest version of this protocol that is supported. */
+/** The version of this protocol. A member with a lower one is refused. */
 export const PEER_VERSION = 2;
-/** The version of Lockholm 0.3.0. It has neither `isExclusive` nor objects of kind `quorum`. */
-export const OLDEST_PEER_VERSION = 1;
 
 export const peerMessages = {
   /**

@@ -12,7 +12,7 @@ interface Objects {
   entries<K extends KindName>(kind: K): Iterable<readonly [string, ValueOf<K>]>;
 }
 
-/** The ending of a password's version. Lockholm 0.3.0 treats versions as opaque, so it accepts this. */
+/** The ending of a password's version. */
 const OWN_PASSWORD = '/own';
 
 /** Whether an administrator chose its password itself. Otherwise the one who set it could act as both. */

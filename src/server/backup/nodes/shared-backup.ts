@@ -20,6 +20,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import type { Backup, BackupState, BackupWriter } from '../write/backup.ts';
 import { LateChanges, LEADER_WAIT_MS, LONG_WAIT_MS, limitOf, type SaveWait } from '../write/deadlines.ts';
 import { readNewest, readOwnHead } from '../write/own-head.ts';
+import { findTable } from '../write/source.ts';
 import type { SharedBackupParts } from './leader-backup.ts';
 import { LeaderBackup, POLL_MS } from './leader-backup.ts';
 import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } from './records.ts';
@@ -195,7 +196,8 @@ export class SharedBackup implements Backup {
         if (!(error instanceof StoreError && error.code === 'pruned')) throw error;
       });
     if (changes === undefined || changes.length >= FEED) return 'unknown';
-    return changes.filter(({ table }) => tableNamed(table).backup === 'sync');
+    // The change feed of an upgraded database can name tables that no longer exist.
+    return changes.filter(({ table }) => findTable({ tableNamed }, table)?.backup === 'sync');
   }
 
   async #noteSync(changes: readonly ChangeEntry[] | 'unknown'): Promise<void> {

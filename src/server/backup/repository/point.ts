@@ -13,8 +13,6 @@ export interface JournalExtent {
   readonly size: number;
   /** The id of the last event; empty if it is not known. */
   readonly lastEvent: string;
-  /** Only 0.3.0 wrote it: the first index of the last segment, and the sizes of its files. */
-  readonly last?: Readonly<Record<'first' | 'log' | 'bodies', number>>;
 }
 
 export type BytesByAccount = Readonly<Record<string, number>>;
@@ -103,13 +101,6 @@ export function withPending(
 }
 
 /**
- * Before schema 11, the `outbox` records of a point could also name events that its journal has. Such a point
- * is not restored, but it is still the newest one if 0.3.0 converted the server while its repository was
- * away.
- */
-export const mayRepeatEvents = ({ schema }: Point): boolean => schema < 11;
-
-/**
  * The part of a point that is readable without the seal. It is enough to write the next point, and has no
  * names of accounts, keys or objects.
  */
@@ -181,7 +172,6 @@ export const isComplete = (index?: Omit<ContentSummary, 'lost'> & { lost: number
 /** The head of a record. Paths are relative to the data folder, and MACs are in base64. */
 export type RecordHead =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string, fault?: 'damaged']
-  | readonly [kind: 'outbox', id: string, envelopeSize: number]
   | readonly [kind: 'unnumbered']
   | readonly [kind: 'block']
   | readonly [kind: 'range', path: string, at: number, isChecked?: true]

@@ -28,11 +28,6 @@ export async function writeUnnumbered(
 
 /** Returns the unnumbered events of a record of any kind. Throws BackupError `damaged`. */
 export function unnumberedIn(head: RecordHead, body: Buffer): readonly EncodedEvent[] {
-  // Version 0.3.0 wrote a record for each event.
-  if (head[0] === 'outbox') {
-    const [, id, size] = head;
-    return [{ id, envelope: body.subarray(0, size), body: body.subarray(size) }];
-  }
   if (head[0] !== 'unnumbered') return [];
   try {
     return decodeBlock(body);

@@ -3,7 +3,6 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { journalPath, laterCallsPath } from '../../../base/files/data-files.ts';
-import { readRestoredLog } from '../../convert/restored-log.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
@@ -12,6 +11,7 @@ import type { Repository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
 import { toLaterCall } from './later-calls.ts';
 import { planRestore, type RestorePlan } from './plan.ts';
+import { readRestoredLog } from './restored-log.ts';
 import { TargetFiles } from './target-files.ts';
 import { TargetLog } from './target-log.ts';
 
@@ -31,7 +31,6 @@ export async function applyPlan(
     for await (const [head, body] of readRecords(repository, archive)) {
       if (head[0] === 'row') put(rowOfRecord(head, body));
       else if (head[0] === 'block') log.addFrames(body);
-      else if (head[0] === 'range') log.addRange(head[1], head[2], body);
       else if (archive.summary.id === target.summary.id)
         for (const event of unnumberedIn(head, body)) events.set(event.id, event);
     }

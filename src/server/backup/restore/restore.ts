@@ -19,7 +19,6 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { EarlierFormError } from '../../../base/earlier-form.ts';
 import { nodePath, pendingRestorePath, storePath } from '../../../base/files/data-files.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
@@ -27,9 +26,9 @@ import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { HSM_BACKUPS_FOLDER } from '../../../keys/hsm-host/files.ts';
 import type { SealedPoint } from '../../../keys/seal/state.ts';
-import { refuseEarlierBackup, refuseEarlierFolder } from '../../convert/earlier-folder.ts';
 import type { BucketSettings } from '../../platform/bucket/settings.ts';
 import type { Row } from '../../platform/database/contract.ts';
+import { PREVIOUS_RELEASE } from '../../platform/database/old-data.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import { requireEmpty } from '../../platform/database/postgres/loader.ts';
 import { openReadOnly, openUnverifiedRows } from '../../platform/database/sqlite/inspect.ts';
@@ -136,8 +135,7 @@ const UNKNOWN_LOSSES =
  * complete.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoreResult> {
-  const { data, backup, database } = options;
-  refuseEarlierBackup(backup);
+  const { data, database } = options;
   const found = await stat(data).catch(ignoreMissing);
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
     throw new BackupError(
@@ -217,7 +215,13 @@ async function restorePoint(
   const repository = withProgress(repositoryOf(options), options.progress);
   const plan = await planRestore(repository, at);
   const point = plan.target.summary;
-  if (isEarlierSchema(point.schema)) throw new EarlierFormError(`the backup ${path}`);
+  if (isEarlierSchema(point.schema))
+    throw new BackupError(
+      'older',
+      `the recovery point of ${new Date(point.time).toISOString()} in ${path} is too old for this version. ` +
+        `Restore it with ${PREVIOUS_RELEASE} first, and upgrade when that version serves requests: ` +
+        'docs/operate/upgrading.md#older-versions. Nothing was changed',
+    );
   if (options.needsNewest && plan.damage.length > 0)
     throw new BackupError(
       'damaged',
@@ -239,7 +243,6 @@ async function restorePoint(
   const earlier = await rows.mend(repository, point);
   for (const row of keepsBucketOf === undefined ? [] : readClaim(keepsBucketOf)) store.put(row);
   store.finish(point.position);
-  await refuseEarlierFolder(files.folder, `the backup ${path}`);
   await options.checkSeal?.(readSealedPoint(files.folder, point));
   await selection?.check(files.folder);
   await writeFile(nodePath(files.folder), `${point.node}\n`, { mode: 0o600 });

@@ -1,13 +1,11 @@
-/** Writes the journal of a restore, as ../../convert/restored-log.ts reads it. */
+/** Writes the journal of a restore, as restored-log.ts reads it. */
 
 import { createHash } from 'node:crypto';
-import { rmSync, truncateSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { truncateSync } from 'node:fs';
+import { join } from 'node:path';
 import { JOURNAL_FOLDER } from '../../../base/files/data-files.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../../base/ids.ts';
 import { ENTRY_LOST, entryTime } from '../../../verify/log/entry.ts';
-import { RESTORED_FRAMES, RESTORED_LOG, type RestoredLog } from '../../convert/restored-log.ts';
-import { KEPT_FILE } from '../../convert/segments/read-segments.ts';
 import type { EncodedEvent } from '../../platform/audit/contract.ts';
 import { createEncoder } from '../../platform/audit/event.ts';
 import {
@@ -24,6 +22,7 @@ import { BackupError, ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { Point } from '../repository/point.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
+import { RESTORED_FRAMES, RESTORED_LOG, type RestoredLog } from './restored-log.ts';
 import type { TargetFiles } from './target-files.ts';
 
 const FRAMES_PATH = `${JOURNAL_FOLDER}/${RESTORED_FRAMES}`;
@@ -49,9 +48,10 @@ async function firstTimeIn(repository: Repository, files: readonly LogFile[]): P
   return undefined;
 }
 
-/** Throws unless a path from a backup of 0.3.0 is that of a segment file. */
-function segmentFile(path: string): string {
-  if (/^journal\/\d{12}\.(?:log|bodies)$/.test(path)) return path;
+/** Parses the path of a log file. Throws BackupError `damaged` for any other path. */
+function requireLogFile(path: string): LogFile {
+  const file = parseLogFilePath(path);
+  if (file !== undefined) return file;
   throw new BackupError('damaged', `the backup names the invalid path ${path}`);
 }
 
@@ -63,7 +63,6 @@ export class TargetLog {
   lostBefore = 0;
   readonly #files: TargetFiles;
   #size = 0;
-  #first = 0;
 
   constructor(files: TargetFiles) {
     this.#files = files;
@@ -71,8 +70,7 @@ export class TargetLog {
 
   /** Adds the files that a snapshot names. The entries of a lost one become placeholders. */
   async addFiles(repository: Repository, snapshot: Point): Promise<void> {
-    const files = snapshot.segments.flatMap((path) => parseLogFilePath(path) ?? []);
-    if (files.length < snapshot.segments.length) return this.#addSegments(repository, snapshot);
+    const files = snapshot.segments.map(requireLogFile);
     for (const [i, file] of files.entries()) {
       if (await this.#addIfExact(file, (take) => readCopy(repository, copyName(logFilePath(file)), take)))
         continue;
@@ -121,23 +119,6 @@ export class TargetLog {
     }
   }
 
-  /**
-   * Adds the closed segments of a backup of 0.3.0. Each vouches for the one before it, so placeholders would
-   * be refused. The journal instead begins after the last segment that is lost.
-   */
-  async #addSegments(repository: Repository, { segments, journal }: Point): Promise<void> {
-    const firstOf = (path: string): number => Number.parseInt(basename(segmentFile(path)), 10);
-    const firsts = [...segments.map(firstOf), journal.last?.first ?? journal.size];
-    for (const path of segments) {
-      if (await this.#files.copy(repository, { path })) continue;
-      const end = Math.min(...firsts.filter((first) => first > firstOf(path)));
-      this.#noteLost(`${copyName(path)} is missing or damaged`, { first: journal.first, end });
-      this.#first = Math.max(this.#first, end);
-    }
-    for (const path of segments)
-      if (firstOf(path) < this.#first) rmSync(join(this.#files.folder, path), { force: true });
-  }
-
   #noteLost(problem: string, { first, end }: Pick<LogFile, 'first' | 'end'>): void {
     this.losses.push(`${problem}, so the audit log lacks its entries ${first} to ${end - 1}`);
     this.lostBefore = Math.max(this.lostBefore, end);
@@ -148,24 +129,14 @@ export class TargetLog {
     this.#size += bytes.length;
   }
 
-  /** Adds bytes of a segment file, from a backup of 0.3.0. */
-  addRange(path: string, at: number, bytes: Buffer): void {
-    this.#files.write(segmentFile(path), at, bytes);
-  }
-
   /** Ends the journal at a point. The events that had no index at that time get the next ones. */
   finish({ node, journal }: Point, unnumbered: readonly EncodedEvent[]): void {
-    const { size, last } = journal;
-    const first = Math.max(journal.first, this.#first);
+    const { first, size } = journal;
     for (const [i, event] of unnumbered.entries())
       this.addFrames(
         encodeLogFrame({ first: size + i, count: 1, beginsSegment: false, data: encodeBlock([event]) }),
       );
-    this.#writeJson(RESTORED_LOG, { name: node, first } satisfies RestoredLog);
-    if (last !== undefined) this.#writeJson(KEPT_FILE, { first });
-  }
-
-  #writeJson(name: string, value: object): void {
-    this.#files.write(`${JOURNAL_FOLDER}/${name}`, 0, Buffer.from(`${JSON.stringify(value)}\n`));
+    const log: RestoredLog = { name: node, first };
+    this.#files.write(`${JOURNAL_FOLDER}/${RESTORED_LOG}`, 0, Buffer.from(`${JSON.stringify(log)}\n`));
   }
 }

@@ -85,7 +85,7 @@ export class TargetRows {
     return [...used].flatMap((name) => opened.get(name) ?? []);
   }
 
-  /** Versions up to 0.4.0 marked no row, so their backups can have rows that cannot even be parsed. */
+  /** A restore cannot check MACs, so it treats a row that cannot be parsed as damaged. */
   #canListFiles(row: Row): boolean {
     const files = this.#files.get(row.table) ?? 'none';
     try {

@@ -24,8 +24,6 @@ export function describeInstant(
   const hasChanges =
     before?.schema === schema &&
     BigInt(before.position) >= BigInt(cut.feedStart) &&
-    // A point of 0.3.0 has the journal in segment files, which blocks cannot continue.
-    before.journal.last === undefined &&
     before.journal.size >= journal.first;
   return {
     id: randomUUID(),

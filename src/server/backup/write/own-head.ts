@@ -26,7 +26,7 @@ import type { RepositoryPlace } from '../repository/access.ts';
 import { type Archive, isOutline, readRecords } from '../repository/archive.ts';
 import { readIdentity } from '../repository/identity.ts';
 import { findNewestPoint } from '../repository/newest.ts';
-import { mayRepeatEvents, type Point } from '../repository/point.ts';
+import type { Point } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointNumberOf } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
@@ -161,7 +161,7 @@ export async function hasPoint(
 
 async function unnumberedOf(repository: Repository, point: Archive<Point>): Promise<readonly string[]> {
   const ids: string[] = [];
-  if (!isOutline(point) && !mayRepeatEvents(point.summary))
+  if (!isOutline(point))
     for await (const [head, body] of readRecords(repository, point))
       for (const { id } of unnumberedIn(head, body)) ids.push(id);
   return ids;

@@ -10,7 +10,6 @@ import { readFileIfExists, replaceFileDurably } from '../../../base/files/durabl
 import { FIRST_ACCOUNT, type Region, rootArn } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
-import { newStoreMark } from '../../convert/earlier-tables.ts';
 import { accessKeyTable, type NewAccessKey, newRootAccessKey } from '../../platform/auth/access-keys.ts';
 import { accountTable, newAccount } from '../../platform/auth/accounts.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';
@@ -68,8 +67,7 @@ export async function prepareClients(parts: FirstStartParts): Promise<void> {
 export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
   if ((await hasRows(rows, accountTable, FIRST_ACCOUNT)) || (await getRules(rows)) !== undefined) return;
   const created = events.clock.now();
-  const account = accountTable.insert(FIRST_ACCOUNT, { id: FIRST_ACCOUNT, name: ACCOUNT_NAME, created });
-  const change = joinChanges(account, newStoreMark(created));
+  const change = accountTable.insert(FIRST_ACCOUNT, { id: FIRST_ACCOUNT, name: ACCOUNT_NAME, created });
   const event = encodeServerEvent(events, 'CreateAccount', { accountId: FIRST_ACCOUNT }, [
     rootArn(FIRST_ACCOUNT),
   ]);
@@ -86,8 +84,7 @@ async function createFirstAccount(parts: FirstStartParts): Promise<void> {
     FIRST_ACCOUNT,
     ACCOUNT_NAME,
   );
-  const mark = newStoreMark(parts.events.clock.now());
-  await commit(parts, 'CreateAccount', accessKey, undefined, joinChanges(change, mark));
+  await commit(parts, 'CreateAccount', accessKey, undefined, change);
 }
 
 /** Replaces a key whose secret was lost before it was written. */

@@ -10,7 +10,6 @@
  * the last, and the server refuses to start on a state that is older than the last one in the journal.
  */
 
-import { EarlierFormError } from '../../../base/earlier-form.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
@@ -22,6 +21,7 @@ import type { SessionKeys } from '../../platform/auth/session.ts';
 import { isConflict, retryConflicts } from '../../platform/database/conflict.ts';
 import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
+import { oldDataError } from '../../platform/database/old-data.ts';
 import type { FrontRows, Rows } from '../../platform/database/rows-contract.ts';
 import { hasRows } from '../../platform/database/scan-all.ts';
 import type { Tables } from '../../platform/database/table.ts';
@@ -332,7 +332,7 @@ export class Domain {
       {},
     );
     if (epoch !== stored.epoch) throw alteredState(stored.epoch, epoch);
-    if (!hasRowLog) throw new EarlierFormError('the domain state in the database');
+    if (!hasRowLog) throw oldDataError('the domain state in the database');
     return {
       ...stored,
       currentKey: currentDomainKey,

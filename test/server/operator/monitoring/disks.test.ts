@@ -29,8 +29,8 @@ async function measure(cwd: string, hosts: Omit<Parameters<typeof diskGauges>[0]
   return (await Promise.all(gauges.map((gauge) => gauge.refresh(60_000)))).flat();
 }
 
-/** Returns the client's end of a connection on which this version was agreed. */
-async function connectTo(t: TestContext, serve: Host['attach'], alpnProtocol: string) {
+/** Returns the client's end of a connection. */
+async function connectTo(t: TestContext, serve: Host['attach']) {
   const server = createServer(serve).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
@@ -38,7 +38,7 @@ async function connectTo(t: TestContext, serve: Host['attach'], alpnProtocol: st
     socket.destroy();
     server.close();
   });
-  return Object.assign(socket, { alpnProtocol });
+  return socket;
 }
 
 test('each folder is reported if its own disk is nearly full', async (t) => {
@@ -108,25 +108,21 @@ test('a disk that hangs is asked only once, and delays no caller for long', asyn
   assert.deepEqual([await gauge.refresh(), await gauge.refresh(), hang.mock.callCount()], [[], [], 1]);
 });
 
-test('the operator’s hosts report their disks, but not those of 0.3.0 or of tenants', async (t) => {
+test('the operator’s hosts report their disks, but not those of tenants', async (t) => {
   const data = await temporaryFolder(t);
   mkdirSync(join(data, 'images'));
   const backupTarget = { kind: 'folder', folder: join(data, 'images') } as const;
   const machine = { id: 'machine', address: '127.0.0.1', backupTarget };
   const host = new Host({ data, machine, log: ignore, requestSecret: ignore });
-  async function hsmClient(name: string, version: number, options = {}) {
+  async function hsmClient(name: string, options = {}) {
     const client = new HostClient({ requestPair: ignore, machine: name, ...options });
     const attached = Promise.withResolvers<unknown>();
     client.subscribe({ attached: attached.resolve, lost: ignore, status: ignore });
-    client.attach(await connectTo(t, (socket) => host.attach(socket), `lockholm-hsm-host/${version}`));
+    client.attach(await connectTo(t, (socket) => host.attach(socket)));
     await attached.promise;
     return client;
   }
-  const remote = [
-    await hsmClient('own', 6),
-    await hsmClient('earlier', 3),
-    await hsmClient('tenant', 6, { added: { id: 'added', port: 1 } }),
-  ];
+  const remote = [await hsmClient('own'), await hsmClient('tenant', { added: { id: 'added', port: 1 } })];
   const listen = { host: '127.0.0.1', port: 0 };
   await using volumes = await openVolumeHost({ data, listen, log: ignore, onFatal: ignore });
   const volumeHost = new VolumeClient(ignore, {
@@ -134,7 +130,7 @@ test('the operator’s hosts report their disks, but not those of 0.3.0 or of te
     admit: async () => undefined,
     onRefused: ignore,
   });
-  volumeHost.attach(await connectTo(t, volumes.serve, 'lockholm-volume-host/3'));
+  volumeHost.attach(await connectTo(t, volumes.serve));
   await volumeHost.call('identify', {});
 
   const ids = (await measure(data, { hsmHost: { remote }, volumeHost })).map(({ id }) => id);

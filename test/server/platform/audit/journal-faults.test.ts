@@ -156,7 +156,7 @@ describe('maintenance', () => {
     const parts = await emptyStore(t);
     await createHead(parts, { name: NODE, isImporting: true });
     const journal = new TestJournal(parts.store, { node: NODE });
-    await assert.rejects(journal.open(authenticator, NODE), corrupt(/were being converted/));
+    await assert.rejects(journal.open(authenticator, NODE), corrupt(/were being imported/));
   });
 
   it('closes a cut of PostgreSQL that cannot lock the blocks', async (t) => {

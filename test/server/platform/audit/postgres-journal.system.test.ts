@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { after, describe, it } from 'node:test';
 import { zstdCompressSync } from 'node:zlib';
 import { DAY_MS } from '../../../../src/base/clock.ts';
-import { rowIsAuthentic, rowMac } from '../../../../src/keys/engine/rows.ts';
+import { rowIsAuthentic, rowMac, writerKey } from '../../../../src/keys/engine/rows.ts';
 import type { ServerJournal } from '../../../../src/server/platform/audit/contract.ts';
 import { entryFacts } from '../../../../src/server/platform/audit/entry-facts.ts';
 import { snapshotLog } from '../../../../src/server/platform/audit/journal/transfer.ts';
@@ -336,7 +336,7 @@ describe('upkeep', () => {
     await assert.rejects(open(), corrupt);
   });
 
-  it('reads the vectors of commit 3af76ff0', async (t) => {
+  it('reads the vectors', async (t) => {
     const { database, create } = await emptyDatabase(t, url);
     const { rowKey, head, block, batch, events } = JSON.parse(
       readFileSync(new URL('../../../vectors/journal-postgres.json', import.meta.url), 'utf8'),
@@ -354,7 +354,7 @@ describe('upkeep', () => {
       {
         authenticate: async (rows) => rows.map((each) => rowMac(key, each)),
         verify: async (rows) => rows.map((each) => rowIsAuthentic(key, each, each.mac)),
-        writerKeys: async () => [],
+        writerKeys: async (name) => [createSecretKey(writerKey(key, name))],
       },
       'unused',
     );

@@ -232,11 +232,11 @@ test('a node neither reads nor writes under another schema', async (t) => {
 test('a database of an earlier schema is neither opened nor upgraded', async (t) => {
   const url = await postgres.createDatabase();
   await open(t, url);
-  await sql(url, 'UPDATE lockholm.head SET schema = 10');
+  await sql(url, 'UPDATE lockholm.head SET schema = 14');
   await assert.rejects(open(t, url), isCode('earlier-schema'));
   const { code, stderr } = await lockholm(['admin', 'upgrade', '--store', url]);
   assert.equal(code, 1);
-  assert.match(stderr, /Lockholm 0\.3\.0/);
+  assert.match(stderr, /Lockholm 0\.5\.0/);
 });
 
 test('a commit that gets the error of a full disk reports it, and writes nothing', async (t) => {

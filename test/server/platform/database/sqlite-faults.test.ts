@@ -116,8 +116,8 @@ test('a start does not check every page of a large store', async (t) => {
 test('a migration that fails or is missing stops the start', async (t) => {
   const path = await newPath(t);
   assert.throws(() => connect(path, (db) => db.exec('nonsense')), /syntax error/);
-  using _ = replaceBuiltin(fs, 'readdirSync', () => ['0009-schema.sql', '0011-journal.sql']);
-  assert.throws(newestSchema, /0011-journal\.sql is out of order/);
+  using _ = replaceBuiltin(fs, 'readdirSync', () => ['0015-schema.sql', '0017-later.sql']);
+  assert.throws(newestSchema, /0017-later\.sql is out of order/);
 });
 
 test('a first start that ends in its last migration can be repeated', async (t) => {

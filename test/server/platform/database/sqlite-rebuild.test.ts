@@ -16,20 +16,21 @@ import { temporaryFolder } from './temporary.ts';
 
 const DELETED = 'a deleted secret';
 
-/** Returns a store of 0.4.0 with a secret, the remains of another, and rows of objects. */
-async function oldStore(t: TestContext, objects = 100): Promise<string> {
+/** Returns a store with the wrong page size, a secret, the remains of another, and rows of objects. */
+async function alteredStore(t: TestContext, objects = 100): Promise<string> {
   const folder = await temporaryFolder();
   t.after(folder.remove);
   const path = join(folder.path, 'store.db');
-  fs.copyFileSync(join(import.meta.dirname, '../../../vectors/store/schema-14.db'), path);
+  fs.copyFileSync(join(import.meta.dirname, '../../../vectors/store/schema-15.db'), path);
   fs.chmodSync(path, 0o600);
   using db = new DatabaseSync(path);
   db.exec(`
+    PRAGMA journal_mode = DELETE; PRAGMA page_size = 2048; VACUUM;
     WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${objects})
-    INSERT INTO row SELECT 'object', 'bucket/' || i, i, randomblob(40), randomblob(33) FROM n;
-    INSERT INTO row VALUES ('material', 'kept', 1, randomblob(300), randomblob(33));
+    INSERT INTO row (tbl, id, version, content, mac) SELECT 'object', 'bucket/' || i, i, randomblob(40), randomblob(33) FROM n;
+    INSERT INTO row (tbl, id, version, content, mac) VALUES ('material', 'kept', 1, randomblob(300), randomblob(33));
     PRAGMA secure_delete = OFF;
-    INSERT INTO row VALUES ('material', 'gone', 1, CAST('${DELETED}' AS BLOB), x'00');
+    INSERT INTO row (tbl, id, version, content, mac) VALUES ('material', 'gone', 1, CAST('${DELETED}' AS BLOB), x'00');
     DELETE FROM row WHERE id = 'gone'`);
   return path;
 }
@@ -44,8 +45,8 @@ function read(path: string) {
 
 const hasCopy = (path: string): boolean => fs.existsSync(`${path}.new`);
 
-test('an upgrade keeps every row, pads the secrets, erases deleted ones and reports its progress', async (t) => {
-  const path = await oldStore(t, 25_000);
+test('a rebuild keeps every row, pads the secrets, erases deleted ones and reports its progress', async (t) => {
+  const path = await alteredStore(t, 25_000);
   const { rows } = read(path);
   assert.ok(fs.readFileSync(path).includes(DELETED));
   const reported: number[] = [];
@@ -67,8 +68,8 @@ test('an upgrade keeps every row, pads the secrets, erases deleted ones and repo
   );
 });
 
-test('a kill during an upgrade leaves the old database, and the next start upgrades it', async (t) => {
-  const path = await oldStore(t, 15_000);
+test('a kill during a rebuild leaves the old database, and the next start rebuilds it', async (t) => {
+  const path = await alteredStore(t, 15_000);
   const before = read(path);
   const child = join(import.meta.dirname, 'children/killed-rebuild.ts');
   assert.equal(spawnSync(process.execPath, [child, path]).signal, 'SIGKILL');
@@ -79,8 +80,8 @@ test('a kill during an upgrade leaves the old database, and the next start upgra
   assert.deepEqual(read(path), { ...before, schema: newestSchema() });
 });
 
-test('an upgrade writes no rollback journal, which after a kill would stop every start', async (t) => {
-  const path = await oldStore(t);
+test('a rebuild writes no rollback journal, which after a kill would stop every start', async (t) => {
+  const path = await alteredStore(t);
   {
     using db = new DatabaseSync(path);
     db.exec('PRAGMA journal_mode = WAL');
@@ -92,18 +93,20 @@ test('an upgrade writes no rollback journal, which after a kill would stop every
   assert.equal(db.prepare('PRAGMA journal_mode').get()?.journal_mode, 'wal');
 });
 
-test('an upgrade includes the commits that a kill has left in the WAL', async (t) => {
-  const source = await oldStore(t);
+test('a rebuild includes the commits that a kill has left in the WAL', async (t) => {
+  const source = await alteredStore(t);
   const path = join(dirname(source), 'killed.db');
   using db = new DatabaseSync(source);
-  db.exec("PRAGMA journal_mode = WAL; INSERT INTO row VALUES ('key', 'late', 1, x'01', x'02')");
+  db.exec(
+    "PRAGMA journal_mode = WAL; INSERT INTO row (tbl, id, version, content, mac) VALUES ('key', 'late', 1, x'01', x'02')",
+  );
   for (const suffix of ['', '-wal']) fs.copyFileSync(source + suffix, path + suffix);
   openDatabase(path).close();
   assert.match(String(read(path).rows), /key late 1 01 02/);
 });
 
-test('an upgrade does not begin without space for the copy', async (t) => {
-  const path = await oldStore(t);
+test('a rebuild does not begin without space for the copy', async (t) => {
+  const path = await alteredStore(t);
   const before = fs.readFileSync(path);
   const space = { ...fs.statfsSync(dirname(path)), bsize: 4096, bavail: 1024 };
   using _disk = replaceBuiltin(fs, 'statfsSync', () => space);
@@ -112,7 +115,7 @@ test('an upgrade does not begin without space for the copy', async (t) => {
 });
 
 test('`serve --check` names the missing space beforehand, and counts an unfinished copy as free', async (t) => {
-  const source = await oldStore(t);
+  const source = await alteredStore(t);
   const data = dirname(source);
   fs.renameSync(source, storePath(data));
   const space = { ...fs.statfsSync(data), bsize: 4096, bavail: 1024 };
@@ -124,8 +127,8 @@ test('`serve --check` names the missing space beforehand, and counts an unfinish
   assert.doesNotMatch(await check(), /MiB free/);
 });
 
-test('an upgrade that fails removes its copy', async (t) => {
-  const path = await oldStore(t);
+test('a rebuild that fails removes its copy', async (t) => {
+  const path = await alteredStore(t);
   const before = read(path);
   using _rename = replaceBuiltin(fs, 'renameSync', failingWith('EIO'));
   assert.throws(() => openDatabase(path), { code: 'EIO' });
@@ -134,16 +137,16 @@ test('an upgrade that fails removes its copy', async (t) => {
 });
 
 test('a database is not replaced under a command that reads it', async (t) => {
-  const path = await oldStore(t);
+  const path = await alteredStore(t);
   using reader = new DatabaseSync(path);
   reader.exec('PRAGMA journal_mode = WAL; SELECT * FROM meta');
   await assert.rejects(openSqliteStore(path), { code: 'unavailable', message: /another process/ });
-  assert.equal(read(path).schema, 14);
+  assert.equal(pragma(reader, 'page_size'), 2048);
 });
 
 for (const setting of ['page_size = 8192', 'auto_vacuum = FULL'])
   test(`a database with ${setting}, in which padding would not work, is copied too`, async (t) => {
-    const path = await oldStore(t);
+    const path = await alteredStore(t);
     {
       using db = openDatabase(path);
       db.exec(`PRAGMA journal_mode = DELETE; PRAGMA ${setting}; VACUUM`);

@@ -11,7 +11,7 @@ const key = (n: number) => `000000000000/eu-central-1/key-${n}`;
 const text = (bytes: Uint8Array | undefined) => Buffer.from(bytes ?? []).toString();
 
 describe('stores of each schema', () => {
-  it('are kept as vectors, one for each schema since 0.3.0', () => {
+  it('are kept as vectors, one for each supported schema', () => {
     const length = newestSchema() - OLDEST_SCHEMA + 1;
     const schemas = Array.from({ length }, (_, i) => `schema-${OLDEST_SCHEMA + i}.db`);
     assert.deepEqual(readdirSync(vectors).toSorted(), schemas.toSorted());

@@ -38,7 +38,7 @@ async function startCluster(t: TestContext) {
 
 test('the row gets a quorum and a new backup once all HSMs report it', async (t) => {
   const { report, settle, stored, countBackups } = await startCluster(t);
-  assert.equal(await settle(), undefined, 'HSMs of 0.3.0 report none');
+  assert.equal(await settle(), undefined);
   await report({ quorum: TWO });
   assert.deepEqual([await settle(), await countBackups()], [undefined, 0]);
   await report({ hsmId: SECOND, quorum: TWO });

@@ -46,7 +46,7 @@ export const GUIDE = 'docs/operate/kubernetes.md';
 export const [INSTALL = '', UPGRADE = '', RENEW = '', SIGN_IN = ''] = shellBlocks(GUIDE);
 export const HELM_INSTALL = /^helm install .*/m.exec(INSTALL)?.[0] ?? '';
 /** Kubernetes would try to pull an image with the tag `latest`. */
-export const EARLIER_IMAGE = 'localhost/earlier:0.4.0';
+export const EARLIER_IMAGE = 'localhost/earlier:0.5.0';
 export const PODS = ['lockholm-0', 'lockholm-1'];
 export const folder = mkdtempSync(join(tmpdir(), 'reader-'));
 export const run = (script: string) => shell(`${lockholmFunction}\n${script}`, folder);

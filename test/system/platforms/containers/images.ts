@@ -41,7 +41,7 @@ export async function builtImages(): Promise<Record<'lockholm' | 'postgres' | 'p
 
 /**
  * Returns the path of an archive of `localhost/earlier`: the image in the archive `current`, with the package
- * of 0.4.0 in place of its own. That version's Containerfile gives the same user and variables.
+ * of 0.5.0 in place of its own. That version's Containerfile gives the same user and variables.
  */
 export async function earlierImage(current: string): Promise<string> {
   const archive = join(dirname(current), 'earlier.tar');

@@ -3,10 +3,9 @@
  * writer, so the front computes these MACs itself, and no call waits a second time for an engine. The key
  * authenticates nothing else.
  */
-import { createHmac, hash, type KeyObject, timingSafeEqual } from 'node:crypto';
+import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import type { LogBatch } from '../../database/contract.ts';
 import type { LogAuthenticator } from '../../database/rows-contract.ts';
-import { macFacts } from './format.ts';
 
 const NAME_SIZE = 16;
 const MAC_SIZE = NAME_SIZE + 32;
@@ -31,13 +30,7 @@ export function verifyBatches(
 ): Promise<readonly boolean[]> {
   const keys = new Map<string, Promise<readonly KeyObject[]>>();
   const verify = async ({ data, mac }: LogBatch): Promise<boolean> => {
-    if (mac.length !== MAC_SIZE) {
-      // Nodes of commit 3af76ff0 had an engine authenticate each batch, and some may be waiting after an
-      // upgrade. Those nodes ran beside the first ones of 0.3.0, so a finished conversion does not prove that
-      // none is left.
-      const facts = macFacts('log/batch', id, hash('sha256', data, 'buffer'));
-      return (await authenticator.verify([{ ...facts, mac }]))[0] === true;
-    }
+    if (mac.length !== MAC_SIZE) return false;
     const writer = Buffer.from(mac.subarray(0, NAME_SIZE)).toString('latin1');
     const candidates = await keys.getOrInsertComputed(writer, () => writerKeys(authenticator, id, writer));
     return candidates.some((key) => timingSafeEqual(batchMac(writer, key, data), mac));

@@ -88,7 +88,7 @@ export class BlockJournal implements ServerJournal {
     try {
       await createHead(parts, { name });
       this.#stored = await readHead(parts);
-      if (this.#head.isImporting) throw parts.store.damaged('the files that were being converted are gone');
+      if (this.#head.isImporting) throw parts.store.damaged('the files that were being imported are gone');
     } catch (error) {
       throw journalFailure(error);
     }

@@ -1,7 +1,4 @@
-/**
- * Reads a journal for a backup, and writes one for a restore or a conversion. Indexes and leaves stay as they
- * are.
- */
+/** Reads a journal for a backup, and writes one for a restore. Indexes and leaves stay as they are. */
 import { MIB } from '../../../../base/lru-cache.ts';
 import { entryTime } from '../../../../verify/log/entry.ts';
 import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';

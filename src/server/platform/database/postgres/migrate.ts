@@ -3,9 +3,9 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { earlierFormMessage } from '../../../../base/earlier-form.ts';
 import { programFolder } from '../../../../base/program-file.ts';
 import { StoreError } from '../contract.ts';
+import { oldDataError } from '../old-data.ts';
 import { isEarlierSchema, newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
 import { Database, type Queryable } from './database.ts';
@@ -30,8 +30,7 @@ export async function readSchema(database: Queryable): Promise<number> {
  */
 async function readSupportedSchema(database: Database): Promise<number> {
   const schema = await readSchema(database);
-  if (isEarlierSchema(schema))
-    throw new StoreError('earlier-schema', earlierFormMessage(`database ${database.name}`));
+  if (isEarlierSchema(schema)) throw oldDataError(`database ${database.name}`);
   return schema;
 }
 

@@ -2,20 +2,15 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { earlierFormMessage } from '../../../../base/earlier-form.ts';
 import { programFolder } from '../../../../base/program-file.ts';
 import { StoreError } from '../contract.ts';
+import { oldDataError } from '../old-data.ts';
 
 const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
 /** "LkHm": sqlite.org/fileformat2.html, section 1.2.17. */
 const APPLICATION_ID = 0x4c6b486d;
-/** The number of the first file, which creates the whole schema. */
-export const FIRST_SCHEMA = 9;
-/**
- * The schema of version 0.3.0. A lower one is refused, so the files up to this one only run on a new
- * database.
- */
-export const OLDEST_SCHEMA = 13;
+/** The schema of the previous release, which the first file creates. An older database is refused. */
+export const OLDEST_SCHEMA = 15;
 
 /** A new database has the number 0. */
 export const isEarlierSchema = (schema: number): boolean => schema > 0 && schema < OLDEST_SCHEMA;
@@ -29,13 +24,13 @@ function migrations(): readonly Migration[] {
   const names = readdirSync(folder).filter((name) => /^\d{4}-[a-z0-9-]+\.sql$/.test(name));
   return names.sort().map((name, index) => {
     const version = Number(name.slice(0, 4));
-    if (version !== FIRST_SCHEMA + index) throw new Error(`migration ${name} is out of order`);
+    if (version !== OLDEST_SCHEMA + index) throw new Error(`migration ${name} is out of order`);
     return { version, sql: readFileSync(join(folder, name), 'utf8') };
   });
 }
 
 /** Returns the number of the schema that this release writes, in either store. */
-export const newestSchema = (): number => FIRST_SCHEMA - 1 + migrations().length;
+export const newestSchema = (): number => OLDEST_SCHEMA - 1 + migrations().length;
 
 export const pragma = (db: DatabaseSync, name: string): number =>
   Number(Object.values(db.prepare(`PRAGMA ${name}`).get() ?? {})[0]);
@@ -53,7 +48,7 @@ export function checkSchema(db: DatabaseSync, path: string): void {
   const blank = version === 0 && db.prepare('SELECT count(*) AS n FROM sqlite_schema').get()?.n === 0;
   if (!blank && pragma(db, 'application_id') !== APPLICATION_ID)
     throw new StoreError('corrupt', `${path} is a database of another program; nothing was changed in it`);
-  if (isEarlierSchema(version)) throw new StoreError('earlier-schema', earlierFormMessage(`store ${path}`));
+  if (isEarlierSchema(version)) throw oldDataError(`store ${path}`);
   if (version > newest)
     throw new StoreError(
       'newer-schema',
@@ -62,10 +57,7 @@ export function checkSchema(db: DatabaseSync, path: string): void {
     );
 }
 
-/**
- * Applies the pending migrations up to `last` in one transaction. Otherwise an interrupted first start would
- * leave a schema that is refused as too old.
- */
+/** Applies the pending migrations up to `last` in one transaction. */
 export function migrate(db: DatabaseSync, last = Infinity): void {
   const current = schemaOf(db);
   const steps = migrations()

@@ -1,11 +1,10 @@
 /**
  * Copies a database into a new file, if its layout is not the one on which erasures rely (padding.ts). That
- * is so for every database before schema 15, and after a tool has changed `page_size` or `auto_vacuum`.
+ * happens after a tool has changed `page_size` or `auto_vacuum`.
  *
  * The copy replaces the old file only when it is complete, migrated and on disk. Until then the old file
- * keeps its rows and its schema. So after a kill or a full disk, the next start begins again, or the earlier
- * release still runs. The copy has only live rows, which also erases whatever the old file kept of deleted
- * ones.
+ * keeps its rows and its schema, so after a kill or a full disk the next start begins again. The copy has
+ * only live rows, which also erases whatever the old file kept of deleted ones.
  */
 import {
   closeSync,
@@ -40,8 +39,7 @@ export const removeUnfinishedCopy = (path: string): void => rmSync(copyPathOf(pa
 
 export function needsRebuild(db: DatabaseSync): boolean {
   if (schemaOf(db) === 0) return false;
-  const padding = db.prepare("SELECT 1 FROM pragma_table_info('row') WHERE name = 'padding'").get();
-  return padding === undefined || pragma(db, 'page_size') !== PAGE_SIZE || pragma(db, 'auto_vacuum') !== 0;
+  return pragma(db, 'page_size') !== PAGE_SIZE || pragma(db, 'auto_vacuum') !== 0;
 }
 
 /**
@@ -57,12 +55,11 @@ export function requireSpaceForRebuild(db: DatabaseSync, path: string): void {
   // A start removes an unfinished copy first.
   const free = freeSpace(path).bytes + (statSync(copyPathOf(path), { throwIfNoEntry: false })?.size ?? 0);
   if (free >= needed) return;
-  // The supervisor has moved the files of HSMs by now, so the earlier package alone would not find them.
   throw new StoreError(
     'full',
-    `store ${path} must be copied once for this version of Lockholm. That needs ${Math.ceil(needed / MIB)} MiB, ` +
-      `and its disk has ${Math.floor(free / MIB)} MiB free. Add space. The store was not changed, so after a ` +
-      'refused start you can also go back: docs/operate/upgrading.md#if-the-new-version-does-not-start',
+    `store ${path} must be copied, because its page_size or auto_vacuum was changed. ` +
+      `That needs ${Math.ceil(needed / MIB)} MiB, and its disk has ${Math.floor(free / MIB)} MiB free. ` +
+      'Add space. The store was not changed',
   );
 }
 

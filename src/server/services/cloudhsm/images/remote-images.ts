@@ -49,7 +49,7 @@ const SAME_DISK = "The server's backup is on the same disk as its data.";
 const NO_IMAGE =
   "The server's backup has no image of the HSMs, and gets none until one is running and unlocked.";
 const NO_TARGET =
-  'The machine of the HSMs sends no backup. Repeat its lockholm init there with --recovery-key FILE, or on a machine of the operator with --backup-to-server. If it runs 0.3.0, upgrade it first.';
+  'The machine of the HSMs sends no backup. Repeat its lockholm init there with --recovery-key FILE, or on a machine of the operator with --backup-to-server.';
 
 interface Parts {
   readonly host: HsmHosts;

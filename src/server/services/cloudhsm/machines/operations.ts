@@ -143,7 +143,6 @@ export const listHsmMachines = operation('ListHsmMachines', {
         Provider: presentProvider(value)?.name,
         Connected: client?.machineId !== undefined,
         ...(client?.problem !== undefined && { Problem: client.problem }),
-        ...(client?.lacks !== undefined && { Lacks: client.lacks }),
         ...(value.givenUp !== undefined && { GivenUp: value.givenUp }),
         Clusters: clusters.flatMap((cluster) => clusterOn(value.id, cluster)),
       };

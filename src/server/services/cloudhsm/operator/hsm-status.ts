@@ -8,7 +8,7 @@ import { expiryOfCluster, hasExpired } from '../cluster/certificates.ts';
 import { awaitsUnlockCode, clusterState, isServing } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
-import { type ClusterRecord, type HsmRecord, locationOf } from '../cluster.ts';
+import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
 import type { ClusterBackups } from './cluster-backups.ts';
 import { savedClusterMembers, shownSavedCluster } from './saved-clusters.ts';
@@ -26,11 +26,9 @@ const hsm = structure(
     Address: text,
     /** As the HSM reports it; `unknown` while it does not run. */
     State: text,
-    /** A sentence that names the missing features, if its machine runs an earlier release. */
-    Lacks: text,
     ...advice,
   },
-  ['Lacks', 'Problem', 'Command'],
+  ['Problem', 'Command'],
 );
 const cluster = structure(
   {
@@ -114,12 +112,10 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {
   const problem = hsmProblem(of, each, parts.host);
   const command = hsmCommand(of, each, parts);
-  const lacks = parts.host.find(locationOf(of, each))?.lacks;
   return {
     HsmId: each.id,
     Address: addressText(addressOf(of, each, parts)),
     State: parts.host.state(each.id) ?? 'unknown',
-    ...(lacks !== undefined && { Lacks: lacks }),
     ...(problem !== undefined && { Problem: problem }),
     ...(command !== undefined && { Command: command }),
   };

@@ -23,8 +23,7 @@ const USAGE = keyUsages.indexOf('kms' satisfies KeyUsage);
 /**
  * Generates the key and checks that the HSM reports it as never extractable. HSM errors become KMS errors.
  *
- * A retry never adopts the key of an earlier try. Only the reply shows that every member has a key, and an
- * HSM that runs 0.3.0 deletes a key again if a member does not confirm it.
+ * A retry never adopts the key of an earlier try. Only the reply shows that every member has a key.
  */
 export async function createHsmKey(
   store: KeyStoreRecord,

@@ -1,0 +1,39 @@
+import { journalPath } from '../../base/files/data-files.ts';
+import { TileTree } from '../../base/tlog/tiles.ts';
+import { importJournal, type Leaves } from '../backup/restore/import-log.ts';
+import { readTile } from '../log-tree/tree/bundle.ts';
+import type { BundleStore } from '../log-tree/tree/bundle-store.ts';
+import type { JournalStore } from '../platform/audit/journal/store.ts';
+import { headOf, TREE_ROW, treeTable } from '../platform/audit/tree-rows.ts';
+import type { LogAuthenticator, Rows } from '../platform/database/rows-contract.ts';
+import type { StartContext } from '../settings/start-context.ts';
+
+export interface ImportingFront extends StartContext {
+  readonly journalStore: JournalStore;
+  readonly rows: Rows;
+  readonly authenticator: LogAuthenticator;
+  /** Set after a restore, which MUST have been verified. */
+  readonly isRestored: boolean;
+}
+
+async function openTree(rows: Pick<Rows, 'get'>, store: BundleStore): Promise<Leaves | undefined> {
+  const record = (await rows.get(treeTable, TREE_ROW))?.value;
+  if (record === undefined || record.isAbandoned) return undefined;
+  const { first, prefix } = record;
+  const tiles = { get: rows.get.bind(rows), store };
+  return {
+    first,
+    tree: await TileTree.open(headOf(record), first, (...at) => readTile(tiles, prefix, ...at)),
+  };
+}
+
+/** Moves the journal that a restore has left into the journal's store. */
+export async function importRestoredLog(front: ImportingFront, bundles: BundleStore): Promise<void> {
+  const { settings, rows } = front;
+  await importJournal({
+    ...front,
+    folder: journalPath(settings.data),
+    store: front.journalStore,
+    openTree: () => openTree(rows, bundles),
+  });
+}

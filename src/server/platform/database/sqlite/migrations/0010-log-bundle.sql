@@ -1,2 +1,0 @@
--- No column changes. An older Lockholm would ignore these tables: log-bundle, derived.
-SELECT 1;

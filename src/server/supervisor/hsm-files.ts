@@ -1,0 +1,72 @@
+/**
+ * Moves the stores and rollback marks of HSMs to a new home, such as the one in the setting `hsm-files`.
+ *
+ * They are copied, not renamed, because an earlier front may have made hard links to them. The copy counts
+ * once its folder `hsm` has that name, and only then are the originals erased. A note in that folder says
+ * that this is still due, so it cannot exist without a whole copy. A move that is interrupted is repeated or
+ * completed. After that, nothing is ever taken from the earlier home, where the front could plant files.
+ */
+import { existsSync } from 'node:fs';
+import { copyFile, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
+import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { eraseHsmFiles, hsmMarksPath, hsmsPath } from '../../keys/hsm-host/files.ts';
+
+const NOTE = 'moved-from';
+
+/** No HSM may run. If `to` is a home already, this only completes an earlier move. */
+export async function moveHsmFiles(from: string, to: string): Promise<void> {
+  if (!existsSync(hsmsPath(to))) await copyHome(from, to);
+  const note = join(hsmsPath(to), NOTE);
+  const earlier = await readFileIfExists(note);
+  if (earlier === undefined) return;
+  await eraseHome(earlier);
+  await rm(note);
+  await syncFolder(hsmsPath(to));
+}
+
+async function copyHome(from: string, to: string): Promise<void> {
+  const partial = `${hsmsPath(to)}.new`;
+  const discard = () => rm(partial, { recursive: true, force: true });
+  await discard();
+  try {
+    await copyFolder(hsmMarksPath(from), hsmMarksPath(to));
+    await copyFolder(hsmsPath(from), partial);
+    await replaceFileDurably(join(partial, NOTE), from, 0o600);
+    await syncFolder(to);
+  } catch (error) {
+    await discard();
+    throw error;
+  }
+  await rename(partial, hsmsPath(to));
+  await syncFolder(to);
+}
+
+const entriesOf = async (folder: string) =>
+  (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
+
+/** Resolves when the copy is durable. A missing folder counts as empty. */
+async function copyFolder(from: string, to: string): Promise<void> {
+  await mkdir(to, { recursive: true, mode: 0o700 });
+  for (const entry of await entriesOf(from)) {
+    const [source, copy] = [join(from, entry.name), join(to, entry.name)];
+    if (entry.isSymbolicLink()) throw new Error(`${source} is a link: put what it leads to in its place`);
+    if (entry.isDirectory() && entry.name !== 'lost+found') await copyFolder(source, copy);
+    if (!entry.isFile()) continue;
+    await copyFile(source, copy);
+    await using file = await open(copy);
+    await file.sync();
+  }
+  await syncFolder(to);
+}
+
+async function eraseHome(home: string): Promise<void> {
+  for (const entry of await entriesOf(hsmsPath(home)))
+    if (entry.isDirectory() && entry.name.startsWith('hsm-')) eraseHsmFiles(home, entry.name);
+  for (const entry of await entriesOf(hsmMarksPath(home)))
+    if (entry.isFile()) await rm(join(hsmMarksPath(home), entry.name));
+  // A mount point or a link stays, and is no longer used.
+  for (const folder of [hsmsPath(home), hsmMarksPath(home)]) await rmdir(folder).catch(() => undefined);
+  await syncFolder(home).catch(ignoreMissing);
+}
