@@ -74,10 +74,9 @@ const deleteUnlockCode = (file: string) =>
 const printedCommand = (message = '') => message.slice(message.indexOf('lockholm hsm '));
 const ALICE = 'export LOCKHOLM_HSM_USER=alice LOCKHOLM_HSM_PASSWORD=$(cat alice-password.txt)\n';
 
-test('the first steps lead to an object under a key in HSMs, and its custody answer, in six commands', async () => {
+test('the first steps lead to an object under a key in HSMs, and its custody answer', async () => {
   const block =
     shellBlocks('docs/try/first-steps.md').find((each) => each.includes('key-store create')) ?? '';
-  assert.ok(block.trim().split('\n').length <= 6);
   writeFileSync(join(folder, 'README.md'), 'attack at dawn');
   const shown = await run(block);
   clusterId = (await requireStore(api, 'vault')).CloudHsmClusterId;

@@ -32,7 +32,7 @@ interface PanelProps extends AnswerProps {
   readonly onAssumption?: string;
 }
 
-/** The whole answer in at most 60 words. The commands of the next step appear on request. */
+/** The whole answer. The commands of the next step appear on request. */
 export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssumption }: PanelProps) {
   const { Answer, Because, Noticed, Assumed, Supposed } = answer;
   const { Next, After } = Assumed && onAssumption ? { Next: onAssumption, After: undefined } : answer;

@@ -15,7 +15,7 @@ import {
 } from '../../../src/custody/levels.ts';
 import { UNKNOWN_PARTY } from '../../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
-import { answerOf, MAX_WORDS } from '../../../src/server/custody/ask/ask.ts';
+import { answerOf } from '../../../src/server/custody/ask/ask.ts';
 import { breachesOf, parseCondition } from '../../../src/server/custody/rate/fail-if.ts';
 import { Ladder } from '../../../src/server/custody/rate/ladder.ts';
 import { groupOfParty, mainParties } from '../../../src/server/custody/rate/main-parties.ts';
@@ -81,7 +81,7 @@ test('a level is never better than its verdicts, and a No stays No if you are or
   assert.deepEqual(seen, new Set([...levels, 'order', 'reconnect']));
 });
 
-test('the main parties hide nobody who can read, and every answer is short', () => {
+test('the main parties hide nobody who can read, and every answer is well formed', () => {
   for (const { ladder } of ladders(seeded('custody ladder'))) {
     const { judged } = ladder;
     const main = mainParties(judged).filter(({ kind }) => kind !== 'authority');
@@ -93,7 +93,6 @@ test('the main parties hide nobody who can read, and every answer is short', () 
     for (const actor of everybodyIn(ladder)) {
       const { answer, because, noticed, next } = answerOf(ladder.place(actor), []);
       const text = answerParagraphs([answer, because, noticed], next, undefined).join(' ');
-      assert.ok(text.split(' ').length <= MAX_WORDS, text);
       assert.doesNotMatch(text, /undefined| {2}| [.,]/);
     }
   }

@@ -12,7 +12,6 @@ import {
 } from '../../../src/base/aws/shapes/lockholm.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { answerParagraphs } from '../../../src/custody/levels.ts';
-import { MAX_WORDS } from '../../../src/server/custody/ask/ask.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { bucketFlags, searchBucket, startLockholmStore } from '../../support/buckets.ts';
@@ -133,7 +132,6 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
         if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
         // The first screen shows this step below its conclusion, which names the same way.
         if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Way, 'own-server', text);
-        assert.ok(text.split(' ').length <= MAX_WORDS && !Next.includes('listed steps'), text);
       }
     // The previous set-up, as a "what if", must get its own answers.
     const other = cases.at(position - 1) ?? assert.fail();

@@ -118,13 +118,12 @@ test('a hypothetical answer says so, also when the change does not apply', async
   assert.match(moved.stdout, /^Only through you\. Once you reconnect.*Nobody kept an earlier copy/s);
 });
 
-test('a hypothetical answer begins with its level, and has at most 80 words', async () => {
+test('a hypothetical answer begins with its level', async () => {
   const changes = [['own-hsms'], ['own-hsms', 'disconnected', 'exported', '--stopped']];
   for (const who of ['provider', 'US government', 'thief'])
     for (const change of changes) {
       const { stdout } = await server.custody('ask', who, plain, '--what-if', ...change);
       assert.match(stdout, /^(?:Yes|No|Only through)/);
-      assert.ok(stdout.trim().split(/\s+/).length <= 80, stdout);
     }
 });
 

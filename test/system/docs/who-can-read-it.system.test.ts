@@ -52,7 +52,6 @@ test('the tour gives the documented results, and leaves only an HTML page', {
     stdout,
     /The HSM stops her.*tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s,
   );
-  assert.ok(stdout.split('\n').length <= 60, stdout);
   assert.doesNotMatch(stdout, /Exception|Error/);
 
   const [left = '', ...more] = (await readdir(folder)).filter((name) => name.startsWith('lockholm-'));

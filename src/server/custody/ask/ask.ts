@@ -1,11 +1,11 @@
-/** Answers one question in at most 60 words: the level, the path, who would notice, and one next step. */
+/** Answers one question: the level, the path, who would notice, and one next step. */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
 import { type Actor, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
 import { TENANT } from '../../../custody/facts.ts';
-import { answerParagraphs, isSafe, isYes } from '../../../custody/levels.ts';
+import { isSafe, isYes } from '../../../custody/levels.ts';
 import { VOLUME_HOST } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import type { AccessPeriod } from '../collect/parties/exposures.ts';
@@ -18,7 +18,6 @@ import { pathSteps } from '../words/proof-steps.ts';
 import type { Advice } from './advice.ts';
 import { noticeSentence, pathSentence } from './sentences.ts';
 
-export const MAX_WORDS = 60;
 export const NO_CHANGE = 'No change would improve this while you use the data.';
 
 export interface Answer extends Rating {
@@ -37,7 +36,7 @@ export interface Answer extends Rating {
 
 export function answerOf(standing: Standing, calls: readonly AccessPath[], advice?: Advice): Answer {
   const path = ['no', 'not-known'].includes(standing.level) ? undefined : pathOf(standing);
-  const answer = {
+  return {
     ...ratingOf(standing),
     because: pathSentence(standing, calls),
     noticed: noticeSentence(standing, calls),
@@ -46,13 +45,6 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
     steps: advice?.steps ?? [],
     proof: path ? pathSteps(path.step, calls) : [],
   };
-  const text = answerParagraphs(
-    [answer.answer, answer.because, answer.noticed],
-    answer.next,
-    advice?.after.answer,
-  );
-  const isTooLong = text.join(' ').split(/\s+/).length > MAX_WORDS;
-  return advice && isTooLong ? { ...answer, next: 'Follow the listed steps.' } : answer;
 }
 
 function withoutAdvice(standing: Standing): string {
