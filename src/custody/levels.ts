@@ -3,7 +3,7 @@
  * API, the command line, the console and the reports all use them.
  */
 
-import type { CompareEncryptionResponse, EncryptionWay, Level } from '../base/aws/shapes/lockholm.ts';
+import type { CompareEncryptionResponse, EncryptionWay, Level, WayId } from '../base/aws/shapes/lockholm.ts';
 
 export type { Level };
 
@@ -142,13 +142,37 @@ export function answerParagraphs(
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
 
+/** A heading in the comparison, which groups the encryption options by where the key is. */
+export interface WayGroup {
+  readonly title: string;
+  readonly note: string;
+}
+
+/** The headings of the comparison, each under the ID of the first option in its group. */
+export const wayGroups: Readonly<Partial<Record<WayId, WayGroup>>> = {
+  'default-key': {
+    title: 'The key is in KMS',
+    note: 'A key that is exported from CloudHSM becomes an ordinary KMS key, on AWS and in Lockholm.',
+  },
+  'key-store': {
+    title: 'The key stays in a custom key store',
+    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM, or HSMs on your own machine.',
+  },
+  'own-server': {
+    title: 'The provider has no key',
+    note: 'Lockholm encrypts the data before the provider receives it.',
+  },
+};
+
 /**
  * Returns how many rows a cell of the comparison spans, or 0 if it belongs to the block above it. Equal cells
- * are merged, so that ways which change nothing form one block.
+ * are merged, but only within a group: an exported key and a custom key store can get the same answer for
+ * different reasons.
  */
 export function rowSpanOf(ways: readonly EncryptionWay[], row: number, column: number): number {
   const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);
-  if (texts[row] === texts[row - 1]) return 0;
-  const end = texts.findIndex((text, index) => index > row && text !== texts[row]);
-  return (end === -1 ? texts.length : end) - row;
+  const startsBlock = ways.map(({ Id }, index) => Id in wayGroups || texts[index] !== texts[index - 1]);
+  if (!startsBlock[row]) return 0;
+  const end = startsBlock.indexOf(true, row + 1);
+  return (end === -1 ? ways.length : end) - row;
 }

@@ -82,9 +82,10 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   await page.getByText('without you, choose “Lockholm on your own machine”').waitFor();
   await answer(page, /^Run Lockholm on your own machine.*becomes No\./);
   await page.getByRole('definition').getByText('until that is cut off').waitFor();
-  assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '5');
-  assert.equal(await blocks('only-through').first().getAttribute('rowspan'), '8');
-  await page.getByRole('rowheader', { name: /HSMs on this server.*\$2,337/ }).waitFor();
+  // The exported key shares a cell with the other keys in KMS, and not with the custom key store.
+  assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '4');
+  await page.getByRole('row', { name: /custom key store.*AWS states.*hardware HSM/ }).waitFor();
+  await page.getByRole('rowheader', { name: /Software HSMs on this server.*\$2,337/ }).waitFor();
   await checkPage(page, 'home');
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm custody declare --self-hosted').waitFor();
@@ -195,7 +196,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   const printed = await page.locator('.custody-report').innerText();
   assert.match(
     printed,
-    /You run this server on a machine of Example Cloud.*Tick the box.*alias\/payroll.*Finding 1: Public/s,
+    /You run this server on a machine of Example Cloud.*Default encryption.*alias\/payroll.*Finding 1: Public/s,
   );
   assert.doesNotMatch(printed, /thief-of|operator-as-one|authority:|data-folder|service-account/);
   const saved = process.env.CONSOLE_SCREENSHOTS;

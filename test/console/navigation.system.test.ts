@@ -22,7 +22,7 @@ test('a way to encrypt is chosen and its key is created by keyboard, and Back sk
   const page = await open(t, '/');
   await tabTo(page, button(page, 'Skip to the content'), 1);
   // The four choices of the set-up come first, and then the first way with its four answers.
-  await tabTo(page, link(page, 'Your own KMS key'), 10);
+  await tabTo(page, link(page, 'Customer managed key'), 10);
   await page.locator('#content:focus').waitFor();
   await tabTo(page, button(page, 'Next'), 15);
   await tabTo(page, field(page, 'Alias'), 2, 'payroll');
@@ -74,7 +74,7 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   const page = await open(t, '/');
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.locator('body.awsui-dark-mode').waitFor();
-  await sees(page, 'Tick the box');
+  await sees(page, 'Default encryption');
   await checkAccessibility(page);
   await goTo(page, '/custody');
   await sees(page, 'What to do first');

@@ -1,9 +1,10 @@
 /**
- * The ways to encrypt against the main parties. Equal cells are merged, so ways that change nothing form one
- * block.
+ * The ways to encrypt against the main parties. The rows are grouped by where the key is, and equal cells
+ * within a group are merged.
  */
 import Popover from '@cloudscape-design/components/popover';
-import { rowSpanOf } from '../../../src/custody/levels.ts';
+import { Fragment } from 'react';
+import { rowSpanOf, wayGroups } from '../../../src/custody/levels.ts';
 import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';
@@ -63,51 +64,70 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
       </thead>
       <tbody>
         {Ways.map((way, row) => (
-          <tr key={way.Id}>
-            <th scope="row">
-              <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
-              <Line text={way.About} price={priceOf(way)} />
-              {!choice && (
-                <RowVerdicts
-                  all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
-                />
-              )}
-            </th>
-            {way.Ratings.map((rating, column) => {
-              const span = rowSpanOf(Ways, row, column);
-              const content = (
-                <>
-                  <Verdict rating={rating} />
-                  <span className="small">{rating.How}</span>
-                </>
-              );
-              const isChosen = choice?.chosen.row === row && choice.chosen.column === column;
-              return (
-                span > 0 && (
-                  <td
-                    key={Parties[column]?.Actor}
-                    rowSpan={span}
-                    className={`${rating.Level} ${look(column)}`}
-                  >
-                    {choice ? (
-                      <button
-                        type="button"
-                        aria-pressed={isChosen}
-                        onClick={() => choice.choose({ row, column })}
-                      >
-                        {content}
-                      </button>
-                    ) : (
-                      content
-                    )}
-                  </td>
-                )
-              );
-            })}
-          </tr>
+          <Fragment key={way.Id}>
+            <GroupHeading before={way.Id} columns={Parties.length} />
+            <tr>
+              <th scope="row">
+                <strong>{choice ? <WayStart way={way} /> : way.Name}</strong>
+                <Line text={way.About} price={priceOf(way)} />
+                {!choice && (
+                  <RowVerdicts
+                    all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
+                  />
+                )}
+              </th>
+              {way.Ratings.map((rating, column) => {
+                const span = rowSpanOf(Ways, row, column);
+                const content = (
+                  <>
+                    <Verdict rating={rating} />
+                    <span className="small">{rating.How}</span>
+                  </>
+                );
+                const isChosen = choice?.chosen.row === row && choice.chosen.column === column;
+                return (
+                  span > 0 && (
+                    <td
+                      key={Parties[column]?.Actor}
+                      rowSpan={span}
+                      className={`${rating.Level} ${look(column)}`}
+                    >
+                      {choice ? (
+                        <button
+                          type="button"
+                          aria-pressed={isChosen}
+                          onClick={() => choice.choose({ row, column })}
+                        >
+                          {content}
+                        </button>
+                      ) : (
+                        content
+                      )}
+                    </td>
+                  )
+                );
+              })}
+            </tr>
+          </Fragment>
         ))}
       </tbody>
     </table>
+  );
+}
+
+/** Renders the heading of the group that begins with an encryption option, if there is one. */
+function GroupHeading({ before, columns }: { readonly before: WayId; readonly columns: number }) {
+  const group = wayGroups[before];
+  return (
+    group && (
+      <tr className="group">
+        <th scope="row">
+          <strong>{group.title}</strong>
+          <span className="small">{group.note}</span>
+        </th>
+        <td colSpan={columns}>{group.note}</td>
+      </tr>
+    )
   );
 }
 

@@ -58,7 +58,7 @@ test('every command on the page works', async () => {
   );
   assert.match(
     await readFile(join(folder, 'report.html'), 'utf8'),
-    /<h1>Can they read your data without you\?<\/h1>.*Tick the box/s,
+    /<h1>Can they read your data without you\?<\/h1>.*Default encryption/s,
   );
   assert.match(stdout, /^"for-ever"$/m);
   assert.match(stdout, /thief-of-disk, material: Yes, for ever/);

@@ -132,7 +132,7 @@ function conclusionOf(columns: readonly Column[], audience: Audience): string {
   if (safe === undefined)
     return 'With this set-up, no way is known to keep the provider and governments out.';
   if (safe === wayIdValues[0])
-    return 'No provider or government can read new data without you, even if you only tick the box. What remains is an intruder or a thief. For existing data, see the answer of each key and bucket.';
+    return 'No provider or government can read new data without you, even with default encryption. What remains is an intruder or a thief. For existing data, see the answer of each key and bucket.';
   const guard = safe === 'own-server' ? ', and guard that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe

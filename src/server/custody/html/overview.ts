@@ -2,7 +2,7 @@
 
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/escape.ts';
-import { rowSpanOf } from '../../../custody/levels.ts';
+import { rowSpanOf, wayGroups } from '../../../custody/levels.ts';
 import { setUpWords } from '../../../custody/set-up-words.ts';
 import type { SubjectReport } from '../model/report.ts';
 import { findingsOf } from '../report/findings.ts';
@@ -20,12 +20,16 @@ import { ratingCell } from './subject.ts';
 /** Renders the ways to encrypt, with equal cells merged. */
 export function comparison(found: CompareEncryptionResponse): Html {
   const { Account, SetUp, Parties, Ways, Conclusion, Supposed } = found;
-  const rows = Ways.map(({ Name, About, Ratings }, row) => {
+  const rows = Ways.map(({ Id, Name, About, Ratings }, row) => {
     const cells = Ratings.flatMap(({ Level, Answer, How }, column) => {
       const span = rowSpanOf(Ways, row, column);
       return span === 0 ? [] : ratingCell({ level: Level, answer: Answer, how: How }, '', span);
     });
-    return html`<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
+    const group = wayGroups[Id];
+    const heading = group
+      ? html`<tr><td colspan="${Parties.length + 1}"><b>${group.title}.</b> ${group.note}</td></tr>\n`
+      : '';
+    return html`${heading}<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
   });
   return html`<p>For a new key of account ${Account}. ${setUpWords(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
 ${rows}</tbody></table></div><p>${Conclusion}</p><p class="soft">${Supposed.join(' ')}</p>`;

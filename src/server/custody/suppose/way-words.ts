@@ -55,11 +55,11 @@ export interface WayWords {
 
 /** The names for a server that is declared to be on another company's machine. */
 export const wayNames: Readonly<Record<WayId, string>> = {
-  'default-key': 'Tick the box',
-  'customer-key': 'Your own KMS key',
-  'imported-key': 'Bring your own key',
-  'exported-key': 'Made in an HSM, exported to KMS',
-  'key-store': 'HSMs on this server',
+  'default-key': 'Default encryption',
+  'customer-key': 'Customer managed key',
+  'imported-key': 'Imported key (BYOK)',
+  'exported-key': 'Exported from CloudHSM to KMS',
+  'key-store': 'Software HSMs on this server',
   'own-hsms': 'HSMs on your own machine',
   'own-hsms-disconnected': 'The same, disconnected',
   'own-server': 'Lockholm on your own machine',
@@ -73,7 +73,7 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
   const words = (about: string, ...steps: readonly string[]) => ({ name: wayNames[id], about, steps });
   switch (id) {
     case 'default-key':
-      return words('The default key', 'aws s3 mb s3://BUCKET');
+      return words('SSE-S3, AWS managed keys', 'aws s3 mb s3://BUCKET');
     case 'customer-key':
       return words('You choose who may use it', 'lockholm key create NEW_KEY');
     case 'imported-key':
@@ -84,7 +84,7 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
       );
     case 'exported-key':
       return words(
-        'The server gets a copy',
+        'The HSM no longer protects it',
         'Run an HSM for a few hours, and import its key: docs/use/hsm-to-kms.md.',
       );
     case 'key-store':
@@ -98,7 +98,7 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
           ],
         };
       return words(
-        'A key store in software',
+        'Weaker than CloudHSM',
         'lockholm key-store create NEW_STORE',
         'lockholm key create NEW_KEY --key-store NEW_STORE',
       );
