@@ -111,7 +111,7 @@ test('pages for users say "audit log", and have "journal" only as code', () => {
 
 /** New users did not understand these. The code and the reference pages, which define them, may use them. */
 const jargon =
-  /undeclared machine|as-its-blob|never-leaves|key engine|S3 root|own reach|its own order|\b(?:lineage|sole|kmsuser|(?<!third[- ])part(?:y|ies))\b/i;
+  /undeclared machine|as-its-blob|never-leaves|key engine|S3 root|own reach|its own order|\b(?:lineage|sole|kmsuser|(?<!third[- ]|multi-)part(?:y|ies))\b/i;
 
 test('the command line, the console and the guides have no jargon', () => {
   const withoutCode = (text: string) => text.replace(/\$\{[^`\n]*\}|\$\{[^`}]*|\{fact: [^}]*\}/g, '');

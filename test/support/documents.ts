@@ -1,4 +1,5 @@
 /** Commands in the documents, run as a reader would run them. */
+import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -13,6 +14,34 @@ const blocksOf = (text = ''): readonly string[] =>
 
 /** The shell blocks of a Markdown file, in order. */
 export const shellBlocks = (file: string): readonly string[] => blocksOf(read(file));
+
+/** Returns the first shell block of a Markdown file that contains `words`. */
+export const blockWith = (file: string, words: string): string =>
+  shellBlocks(file)
+    .find((block) => block.includes(words))
+    ?.trimEnd() ?? assert.fail(`${file} has no block with ${words}`);
+
+/** Returns the content of the code block that follows `block`, which shows its output. */
+export const sampleAfter = (file: string, block: string): string =>
+  read(file).split(block)[1]?.split('```')[2]?.trim() ?? assert.fail(`${file} has no sample for ${block}`);
+
+/** Returns the commands in the `console` blocks of a Markdown file, each with the output that is shown. */
+export const transcriptOf = (file: string): readonly { command: string; output: string }[] =>
+  [...read(file).matchAll(/^```console\n(.*?)^```$/gms)]
+    .flatMap(([, block = '']) => block.split(/^\$ /m).slice(1))
+    .map((step) => {
+      const [command = '', ...lines] = step.split('\n');
+      return { command, output: lines.join('\n') };
+    });
+
+/** Returns the cells in the body of the table whose first column has this header. */
+export function tableRows(file: string, header: string): readonly (readonly string[])[] {
+  const paragraphs = read(file).split('\n\n');
+  const table = paragraphs.find((text) => text.startsWith(`| ${header} |`));
+  assert.ok(table, `${file} has no table "${header}"`);
+  const [, , ...rows] = table.trimEnd().split('\n');
+  return rows.map((row) => row.slice('| '.length, -' |'.length).split(' | '));
+}
 
 /** The shell blocks below a heading of the second level, including those of its subsections. */
 export function sectionBlocks(file: string, heading: string): readonly string[] {

@@ -18,9 +18,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { debianRoot } from './debian.ts';
 import { Disk } from './disks.ts';
 import type { Run } from './documents.ts';
+import { blockWith } from './documents.ts';
 import { builtPackage } from './package.ts';
 import { requireNamespaces } from './programs.ts';
-import { readmeBlock } from './readme.ts';
 
 /** What a small server has, and the clients that tests run on it. No service of these packages is enabled. */
 const PACKAGES = [
@@ -171,9 +171,9 @@ export async function createNetwork(): Promise<Network> {
   return new Network(holder, { debian, package: built });
 }
 
-/** Returns the commands of the README that install the package on a machine, without setting up a server. */
+/** Returns the documented commands that install the package on a machine, without setting up a server. */
 export const installScript = (): string =>
-  readmeBlock('npm run package')
+  blockWith('docs/operate/move-from-aws.md', 'npm run package')
     .split('\n')
     .filter((line) => !/npm run package|lockholm init/.test(line))
     .join('\n')

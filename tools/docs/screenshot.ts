@@ -1,36 +1,48 @@
 /**
- * Takes the README's picture: the console's first screen, on a real server of a German company at a US
- * provider.
+ * Takes the README's screenshots of the console: the list of keys, and the comparison on the home page. The
+ * server is declared to be that of a German company at a US provider.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempDisposable } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { consoleUrlOf, launchBrowser, rootCredentials, signIn } from '../../test/support/console.ts';
+import {
+  apiOf,
+  consoleUrlOf,
+  goTo,
+  launchBrowser,
+  rootCredentials,
+  signIn,
+} from '../../test/support/console.ts';
 import { lockholmMain } from '../../test/support/environment.ts';
 import { startServer } from '../../test/support/server.ts';
 
 const MARGIN = 14;
-const path = join(import.meta.dirname, '../../docs/images/who-could-read-it.png');
+const images = join(import.meta.dirname, '../../docs/images');
 
 await using closing = new AsyncDisposableStack();
 const folder = closing.use(await mkdtempDisposable(join(tmpdir(), 'lockholm-picture-'))).path;
 const parties = ['--self-hosted', 'yes', '--provider', 'Example Cloud'];
 const laws = ['--provider-law', 'US', '--law', 'DE'];
-execFileSync(process.execPath, [lockholmMain, 'custody', 'declare', ...parties, ...laws], {
-  cwd: folder,
-  stdio: 'pipe',
-});
+const lockholm = (...args: readonly string[]) =>
+  execFileSync(process.execPath, [lockholmMain, ...args], {
+    cwd: folder,
+    env: { HOME: folder },
+    stdio: 'pipe',
+  });
+lockholm('custody', 'declare', ...parties, ...laws);
 
 const server = await startServer({
+  data: join(folder, 'data'),
   args: ['--config', join(folder, 'lockholm.yaml'), '--console-listen', '127.0.0.1:0'],
 });
 closing.defer(async () => void (await server.stop()));
 const browser = closing.use(await launchBrowser());
 
 const page = await browser.newPage({
-  viewport: { width: 1420, height: 900 },
+  viewport: { width: 1420, height: 1000 },
   deviceScaleFactor: 1.5,
   reducedMotion: 'reduce',
 });
@@ -38,11 +50,45 @@ await page.goto(await consoleUrlOf(server));
 await signIn(page, rootCredentials(server));
 await page.getByText('The US government can order Example Cloud').waitFor();
 await page.evaluate('document.fonts.ready');
-// The picture has only the question and its table, so that it is legible in the README's first screen.
+// The picture has only the question and its table, so that it is legible in the README.
 const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
 const table = (await page.locator('.ways').boundingBox()) ?? assert.fail('no table');
 const x = table.x - MARGIN;
 const y = title.y - MARGIN / 2;
 const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN / 2 - y };
-await page.screenshot({ path, clip });
-console.log(`Wrote ${path}`);
+await page.screenshot({ path: join(images, 'who-could-read-it.png'), clip });
+
+await writeFile(join(folder, 'key.bin'), randomBytes(32), { mode: 0o600 });
+lockholm('key', 'import', 'contracts', 'key.bin');
+lockholm('key-store', 'create', 'vault');
+lockholm('key', 'create', 'payroll', '--key-store', 'vault');
+const { json } = apiOf(server, rootCredentials(server));
+const keys = {
+  backups: {},
+  invoices: {},
+  'old-archive': {},
+  releases: { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' },
+  webhooks: { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' },
+};
+for (const [name, request] of Object.entries(keys)) {
+  const { KeyMetadata } = await json<{ KeyMetadata: { KeyId: string } }>(
+    'kms',
+    'TrentService.CreateKey',
+    request,
+  );
+  await json('kms', 'TrentService.CreateAlias', {
+    AliasName: `alias/${name}`,
+    TargetKeyId: KeyMetadata.KeyId,
+  });
+}
+lockholm('key', 'disable', 'old-archive');
+
+await page.setViewportSize({ width: 1420, height: 640 });
+await goTo(page, '/keys');
+// Each row loads its state separately. Two more keys were created by commands.
+await page
+  .getByText(/^(?:Enabled|Disabled)$/)
+  .nth(Object.keys(keys).length + 1)
+  .waitFor();
+await page.screenshot({ path: join(images, 'console.png') });
+console.log(`Wrote the screenshots in ${images}`);

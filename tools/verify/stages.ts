@@ -43,7 +43,7 @@ const RUNNER = 'tools/bootstrap/test.mjs';
 const S3 = 'test/server/services/s3';
 
 /**
- * The README's set-up under systemd runs only with `--all`, and is skipped without root or namespaces. The
+ * The production setup under systemd runs only with `--all`, and is skipped without root or namespaces. The
  * rest of `npm run test:platforms` is a step of each release.
  */
 const UNIT = 'test/system/platforms/production.platform.test.ts';

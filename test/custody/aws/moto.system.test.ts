@@ -11,12 +11,12 @@ import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { regionalKinds } from '../../../src/custody/aws/collect/kinds.ts';
 import type { AwsReport } from '../../../src/custody/aws/judge/report.ts';
+import { imitateClone } from '../../support/clones.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { blockWith, lockholmFunction, runShell, sampleAfter, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { startMoto } from '../../support/moto.ts';
 import { inVenv, requirePrograms } from '../../support/programs.ts';
-import { checkSample, imitateClone, readmeBlock } from '../../support/readme.ts';
 import { OTHER, refuseEachCall } from './support.ts';
 
 // Subjects: src/cli/custody
@@ -130,16 +130,17 @@ test('several roles give one report, in which their accounts do not count as out
   );
 });
 
-test('the commands of the README give its sample, and a page about the account', async () => {
+test('the commands of the guide to moving from AWS give its sample, and a page about the account', async () => {
   imitateClone(cwd);
-  const block = readmeBlock('custody aws');
+  const guide = 'docs/operate/move-from-aws.md';
+  const block = blockWith(guide, 'custody aws');
   const script = block.replace('--html', '--region us-east-1 --html');
   const { code, stdout, stderr } = await runShell(script, {
     cwd,
     env: { ...env, npm_config_update_notifier: 'false' },
   });
   assert.equal(code, 3, stderr);
-  checkSample(block, stdout);
+  assert.ok(stdout.replace(/\s+/g, ' ').includes(sampleAfter(guide, block)), stdout);
   assert.match(read('report.html'), /owned-bucket/);
 });
 

@@ -1,11 +1,13 @@
 /** The answers credit a device only if it is declared to be hardware, and on the machine that is named. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import type { Level, WayId } from '../../../src/base/aws/shapes/lockholm.ts';
 import { compareEncryption } from '../../../src/server/custody/ask/compare.ts';
 import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
 import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/hsms/device.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
 import { Reporter } from '../../../src/server/custody/report/reporter.ts';
+import { tableRows } from '../../support/documents.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { declare, HOST, hsmKey, machine, sourcesOf } from './collected.ts';
@@ -160,4 +162,44 @@ test('until the device is declared, the answer names it and the declaration', as
   const hint = /device safe.*: lockholm custody declare --hardware safe=NAMES$/;
   assert.match((await ask('root', [])).caveats.join(), hint);
   assert.doesNotMatch((await ask('Ann', [hardware('Ann')])).caveats.join(), hint);
+});
+
+test('the README’s tables have the answers and prices of the report', async () => {
+  const rented = [selfHosted, law('cloud', 'US'), law('owner', 'DE')];
+  const compare = (facts: readonly Declared[]) =>
+    compareEncryption({ ...sourcesAfter(facts), viewer: ACCOUNT });
+  const software = await compare(rented);
+  const withHardware = await compare([...rented, hardware('Cleo'), law('Cleo', 'DE')]);
+
+  const options: readonly (readonly [RegExp, ...WayId[]])[] = [
+    [/^Default encryption/, 'default-key'],
+    [/^Customer managed key/, 'customer-key', 'imported-key'],
+    [/^Key exported/, 'exported-key'],
+    [/HSMs on your own machine/, 'own-hsms'],
+    [/^Custom key store/, 'key-store'],
+    [/Lockholm on your own machine/, 'own-server'],
+  ];
+  function waysOf(option: string, { Ways } = software) {
+    const [, ...ids] = options.find(([pattern]) => pattern.test(option)) ?? assert.fail(option);
+    return Ways.filter(({ Id }) => ids.includes(Id));
+  }
+  const canObtainAndUse: Partial<Record<Level, readonly string[]>> = {
+    'for-ever': ['Yes', 'Yes'],
+    'for-now': ['**No**', 'Yes'],
+    no: ['**No**', '**No**'],
+  };
+
+  for (const [option = '', ...shown] of tableRows('README.md', 'Encryption option in Lockholm')) {
+    const report = option.includes('hardware HSM') ? withHardware : software;
+    for (const who of ['provider', 'authority:US']) {
+      const column = report.Parties.findIndex(({ Actor }) => Actor === who);
+      for (const { Ratings } of waysOf(option, report)) {
+        const { Level } = Ratings[column] ?? assert.fail(who);
+        assert.deepEqual(shown, canObtainAndUse[Level], `${option}: ${who} gets ${Level}`);
+      }
+    }
+  }
+  for (const [option = '', , , price] of tableRows('README.md', 'Encryption option on AWS'))
+    for (const { MonthlyCents } of waysOf(option))
+      assert.equal(price, `$${(MonthlyCents / 100).toLocaleString('en')}`, option);
 });

@@ -1,90 +1,130 @@
-/** Runs the README's section on trying Lockholm, and docs/try/first-steps.md. */
+/**
+ * Runs the README's quick start and feature table, and docs/try/first-steps.md, against `npm run up` in a
+ * fresh clone. The tests run in order.
+ */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
+import { createFreshClone, runUp, type TrialServer } from '../../support/clones.ts';
+import {
+  blockWith,
+  runShell,
+  shellBlocks,
+  shellScript,
+  tableRows,
+  transcriptOf,
+} from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
-import { reservePorts } from '../../support/free-address.ts';
+import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { checkSample, imitateClone, readmeBlock } from '../../support/readme.ts';
-import { startServer, type TestServer } from '../../support/server.ts';
-import { clientEnvironment } from '../clients/environment.ts';
+import { aws } from '../clients/environment.ts';
 
 // Subjects: src/cli/ src/server/custody/ tools/bootstrap/ bin/
-await requirePrograms('python-clients', 'bash');
+await requirePrograms('python-clients', 'bash', 'openssl');
 
-let server: TestServer;
-let folder: string;
+const home = await mkdtemp(join(tmpdir(), 'lockholm-readme-'));
+const clone = join(home, 'lockholm');
+const address = await freeAddress();
+/** A new terminal has the AWS CLI, but no configuration for it. */
+const terminal = {
+  cwd: clone,
+  env: { PATH: `${dirname(aws)}${delimiter}${programEnvironment.PATH}`, HOME: home },
+};
+
+let server: TrialServer | undefined;
 before(async () => {
-  folder = await mkdtemp(join(tmpdir(), 'lockholm-readme-'));
-  imitateClone(folder);
-  server = await startServer({ data: join(folder, 'data') });
+  createFreshClone(clone);
+  server = await runUp(address, terminal);
 });
 after(async () => {
-  await server.stop();
-  await rm(folder, { recursive: true, force: true });
+  await server?.stop('SIGTERM');
+  await rm(home, { recursive: true, force: true });
 });
 
-const [firstSteps = '', look = ''] = shellBlocks('docs/try/first-steps.md');
+/** Runs a script after the README's `export` lines. Returns its standard output and error together. */
+async function run(script: string, expected = 0): Promise<string> {
+  const exports = blockWith('README.md', 'export AWS_');
+  const { code, stdout } = await runShell(`exec 2>&1\n${exports}\n${script}`, terminal);
+  assert.equal(code, expected, `${script}\n${stdout}`);
+  return stdout;
+}
 
-/** A new terminal has the `aws` command, but no settings for it. */
-const newTerminal = () => ({
-  ...programEnvironment,
-  PATH: clientEnvironment(server).PATH ?? '',
-  HOME: folder,
+/** Removes what differs between terminals and runs: progress lines, line breaks and key IDs. */
+const normalize = (output: string): string =>
+  output
+    .replace(/^.*\r/gm, '')
+    .replace(/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'KEY_ID')
+    .replace(/\s+/g, ' ')
+    .trim();
+
+test('each command of the quick start prints the output that the README shows', async () => {
+  const steps = transcriptOf('README.md');
+  assert.ok(steps.length > 0);
+  for (const { command, output } of steps) {
+    const code = output.startsWith('download failed') ? 1 : output.startsWith('Yes') ? 3 : 0;
+    assert.equal(normalize(await run(command, code)), normalize(output), command);
+  }
 });
 
-test('a second terminal stores a file under a new key, and gets the sample answer', async () => {
-  const block = readmeBlock('custody ask');
-  const { code, stdout, stderr } = await runShell(block, { cwd: folder, env: newTerminal() });
-  assert.equal(code, 3, stderr);
-  checkSample(block, stdout);
+const [firstSteps = '', inspection = ''] = shellBlocks('docs/try/first-steps.md');
+
+test('the first steps work with the stock aws command, across a kill -9', async () => {
+  assert.match(await run(firstSteps), /attack at dawn$/);
+  assert.ok(!(await readFile(join(clone, 'secret.enc'))).includes('attack'));
+
+  await server?.stop('SIGKILL');
+  server = await runUp(address, terminal);
+  assert.equal(await run(firstSteps.slice(firstSteps.lastIndexOf('aws kms decrypt'))), 'attack at dawn');
 });
+
+test('the inspection commands show what happened', async () => {
+  const output = await run(inspection);
+  for (const expected of ['RotateKeyOnDemand', 'Decrypt', address])
+    assert.ok(output.includes(expected), output);
+});
+
+/** What a reader prepares for an example of the feature table, by a part of its command. */
+const prerequisites = {
+  '--admin': 'aws iam create-user --user-name ana; aws iam create-user --user-name billing',
+  'key import': '(umask 077 && openssl rand -out my-key.bin 32)',
+  $KEY_ID: 'KEY_ID=$(aws kms describe-key --key-id alias/byok --query KeyMetadata.KeyId --output text)',
+  'export-to-kms': blockWith('docs/use/hsm-to-kms.md', '--extractable'),
+  zeroize: `export LOCKHOLM_HSM_PASSWORD=$(sed -n 's/^[a-z-]*password: *//p' ~/lockholm-secrets/*.txt)`,
+};
+/** These examples need a different server or more programs. The tests of their guides run them. */
+const testedInGuides = ['docs/use/pkcs11.md', 'docs/operate/devices.md', 'docs/operate/custodians.md'];
+
+for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
+  const [, name, guide = ''] = /^\*\*\[([^\]]+)\]\(([^)#]+)/.exec(feature) ?? assert.fail(feature);
+  const commands = example.replaceAll('`', '').replaceAll('<br>', '\n');
+  if (testedInGuides.includes(guide))
+    test(`the example is a command of its guide: ${name}`, () =>
+      assert.ok(shellScript(guide).includes(commands)));
+  else
+    test(`the example works: ${name}`, async () => {
+      const [, prepare = ''] = Object.entries(prerequisites).find(([part]) => commands.includes(part)) ?? [];
+      await run(`${prepare}\n${commands}`);
+    });
+}
 
 test('the server for tests works with the variables that it prints', async () => {
-  const address = `127.0.0.1:${await reservePorts()}`;
   const { code, stdout, stderr } = await runShell(
-    `${readmeBlock('--dev')} --listen ${address} --console-listen off > dev.log &
+    `${blockWith('README.md', '--dev')} --listen ${await freeAddress()} --console-listen off > dev.log &
     trap 'kill $!; wait' EXIT
     until grep -qs ^Ready dev.log; do kill -0 $!; sleep 0.1; done
     eval "$(grep '^  export' dev.log)"
     AWS_ACCESS_KEY_ID=any aws kms create-key`,
-    { cwd: folder, env: newTerminal() },
+    terminal,
   );
   assert.equal(code, 0, stderr);
   assert.match(stdout, /"KeyState": "Enabled"/);
 });
 
-test('the first steps work with the stock aws command, across a kill -9', async () => {
-  const env = clientEnvironment(server);
-  const { code, stdout, stderr } = await runShell(firstSteps, { cwd: folder, env });
-  assert.equal(code, 0, stderr);
-  assert.match(stdout, /attack at dawn$/);
-  assert.ok(!(await readFile(join(folder, 'secret.enc'))).includes('attack'));
-
-  const { port } = new URL(server.endpoint);
-  await server.kill();
-  server = await startServer({ data: join(folder, 'data'), listen: `127.0.0.1:${port}` });
-  const decrypt = firstSteps.slice(firstSteps.lastIndexOf('aws kms decrypt'));
-  const again = await runShell(decrypt, { cwd: folder, env });
-  assert.equal(again.stdout, 'attack at dawn', again.stderr);
-});
-
-test('the inspection commands show what happened', async () => {
-  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${look}`, {
-    cwd: folder,
-    env: programEnvironment,
-  });
-  assert.equal(code, 0, stderr);
-  for (const expected of ['RotateKeyOnDemand', 'Decrypt', server.endpoint])
-    assert.ok(stdout.includes(expected));
-});
-
 test('the two commands match the scripts in package.json', async () => {
   const { scripts } = JSON.parse(await readFile(join(import.meta.dirname, '../../../package.json'), 'utf8'));
-  const named = [...readmeBlock('npm run up').matchAll(/^npm (?:run )?(\S+)/gm)].map(
+  const named = [...blockWith('README.md', 'npm run up').matchAll(/^npm (?:run )?(\S+)/gm)].map(
     ([, name]) => name ?? '',
   );
   assert.deepEqual(named, ['up', 'test']);
