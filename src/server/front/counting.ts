@@ -1,7 +1,7 @@
 /** Runs the recounts that no operator has asked for: after an upgrade or a restore, and after damage. */
 
 import type { Log } from '../../base/log.ts';
-import { countIfNew, type RecountParts, recount } from '../platform/database/recount.ts';
+import { countIfNew, type RecountParts, repairTallies } from '../platform/database/recount.ts';
 import type { FrontRows } from '../platform/database/rows-contract.ts';
 import { bucketTable } from '../services/s3/index.ts';
 
@@ -55,7 +55,7 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
       if (before === undefined || (await rows.tallies(bucket)) !== undefined) return;
       if ((await rows.get(bucketTable, bucket))?.mac !== before.mac) return;
       log.warn('the counts of a bucket are missing or damaged, so all rows are counted again', { bucket });
-      await recount(recountParts);
+      await repairTallies(recountParts);
     }),
   );
   run(countIfNew);

@@ -35,6 +35,7 @@ import { startCounting } from './counting.ts';
 import { useHosts } from './hosts.ts';
 import { openPipeline } from './pipeline.ts';
 import type { Base, Hosts, JoinedFront, ServingFront } from './stages.ts';
+import { DeletionGuard } from '../platform/database/deletion-guard.ts';
 
 const RECHECK_ACCOUNTS_MS = 10_000;
 
@@ -143,6 +144,7 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Hosts
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),
+    deletionGuard: new DeletionGuard(front),
     ...(await openServerTree({ ...front, bundles: membership.bundles, backedUp: membership.backedUp })),
     jobs: new LeaderJobs(membership.heartbeats),
   };
@@ -204,6 +206,7 @@ function platformOf(
     live,
     closing,
     feed: rows,
+    deletionGuard: base.deletionGuard,
     ledger: base.ledger,
     peers: base.databaseWatch.peers,
     hasRefusedRows: (account) => hasRefusedRows(base.freshRows, rows, account),

@@ -48,6 +48,7 @@ import type { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
+import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 
 /** Before anything is open. */
 export interface Opening extends StartContext {
@@ -143,6 +144,7 @@ export interface Base extends JoinedFront, Hosts, CallPath {
   readonly erase: Eraser['erase'];
   readonly erasureProblem: Eraser['problem'];
   readonly guard: ClockGuard;
+  readonly deletionGuard: DeletionGuard;
   readonly tree: ServerTree;
   /** Records in the tree that entries of the journal expire. */
   readonly announceExpiry: RetentionRules['announce'];

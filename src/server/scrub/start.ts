@@ -29,6 +29,7 @@ import { REQUEST_ROW, type Finding as Recorded, ScrubRecords, scrubTable } from 
 import { RepositoryRepairs, repositoryChecks } from './repository.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { examineTiles, nameOfBundle, tilesCheck } from './tiles.ts';
+import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 
 export interface ScrubStart extends StartContext {
   readonly store: Store;
@@ -39,6 +40,7 @@ export interface ScrubStart extends StartContext {
   readonly journalStore: JournalStore;
   readonly events: EventParts & { readonly journal: BlockJournal };
   readonly tiles: Tiles;
+  readonly deletionGuard: DeletionGuard;
   readonly host: ServiceHost;
   readonly leader: Leader;
   readonly copies: BackupCopies | undefined;
@@ -84,6 +86,7 @@ export async function openScrub(front: ScrubStart): Promise<Scrub> {
     freshRows,
     rows,
     repairs: parts.rows,
+    deletionGuard: front.deletionGuard,
     mender,
     wake: () => leading.job?.wake(),
     hasBackup: copies !== undefined,

@@ -196,6 +196,8 @@ export interface StoreCut extends CutFacts {
    * for a deleted row. An empty page is the end.
    */
   next(since?: string): Promise<readonly Row[]>;
+  /** Returns the next page of one table's rows, in byte order. An empty page is the end. */
+  nextOf(table: TableName): Promise<readonly Row[]>;
   ledger(): Promise<readonly LedgerEntry[]>;
   tallies(): Promise<readonly StoredTally[]>;
   /** Erasures wait for this. */

@@ -5,9 +5,12 @@
  * A recount reads rows and sums from one cut, and commits the difference. Commits after the cut add their
  * own entries, so the difference stays right. It must be added only once, so its commit also replaces the row
  * of `countTable` that the cut had. A roll forward deletes that row, so a running recount starts over.
+ *
+ * The row counts are also the evidence that no row is missing (deletion-guard.ts). So a recount lowers no
+ * count unless the database's structure is intact, and `repairTallies` never lowers a row count.
  */
 
-import { EntrySums, entryOf } from './charges.ts';
+import { EntrySums, entryOf, entryOfDamaged } from './charges.ts';
 import { retryConflicts } from './conflict.ts';
 import type { LedgerEntry, Row, Store } from './contract.ts';
 import { decodeRow } from './row-content.ts';
@@ -32,25 +35,39 @@ export const countTable = defineTable<LastCount>({
 const LAST = 'last';
 
 export interface RecountParts {
-  readonly store: Pick<Store, 'cut' | 'get' | 'position'>;
+  readonly store: Pick<Store, 'cut' | 'get' | 'position' | 'verify'>;
   readonly rows: Pick<FrontRows, 'commit' | 'findDamaged'>;
   readonly tables: Pick<Tables, 'allTables'>;
   /** It gets the number of rows so far after each page, and can throw to end the recount. */
   readonly progress?: (rows: number) => void;
 }
 
+/**
+ * Returns a value that changes with each recount, or undefined if the rows have not been counted since the
+ * store was migrated or restored.
+ */
+export async function lastRecount(store: Pick<Store, 'get'>): Promise<string | undefined> {
+  const row = await store.get(countTable.name, LAST);
+  const last = row && decodeRow<LastCount>(row);
+  return last?.value.hasTallies && last.mac;
+}
+
 /** Counts the rows unless this store has done so since it was migrated or restored. */
 export const countIfNew = (parts: RecountParts): Promise<void> =>
   retryConflicts(async () => {
-    const last = await parts.store.get(countTable.name, LAST);
-    if (!(last && decodeRow<LastCount>(last).value.hasTallies)) await correct(parts);
+    if ((await lastRecount(parts.store)) === undefined) await correct(parts);
   });
+
+/** Like `recount`, but missing rows stay counted, because only the operator may accept their loss. */
+export async function repairTallies(parts: RecountParts): Promise<void> {
+  await retryConflicts(() => correct(parts, ({ rowCount }) => rowCount >= 0));
+}
 
 /** Counts the rows, and returns the entries that it added to correct the ledger and the tallies. */
 export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> =>
   retryConflicts(() => correct(parts));
 
-async function correct(parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> {
+async function correct(parts: RecountParts, isAllowed: (correction: LedgerEntry) => boolean = () => true): Promise<readonly (LedgerEntry | TallyEntry)[]> {
   const { store, rows, tables, progress } = parts;
   // Without a row, the last commit could not tell that a roll forward has come after the cut.
   if ((await store.get(countTable.name, LAST)) === undefined)
@@ -78,7 +95,8 @@ async function correct(parts: RecountParts): Promise<readonly (LedgerEntry | Tal
   } finally {
     await cut.close();
   }
-  const { entries } = difference;
+  if (difference.entries.some(({ rowCount }) => rowCount < 0)) await store.verify();
+  const entries = difference.entries.filter(isAllowed);
   const { entries: tallies } = tallySums;
   const record = countTable.upsert(LAST, last, { position: cut.position, hasTallies: true });
   await rows.commit({ ...record, entries, tallies });
@@ -114,12 +132,14 @@ function addStored(
   tallies: TallySums,
 ): void {
   if (table === undefined || table.charges === 'none') return;
+  let entry: LedgerEntry | undefined;
   try {
     const value: object = JSON.parse(Buffer.from(content).toString());
-    const entry = entryOf(table.name, table.charges, id, value);
-    if (entry !== undefined) entries.add(entry);
+    entry = entryOf(table.name, table.charges, id, value);
     tallies.addRow(table.charges, { id, value: isDamaged ? {} : value });
   } catch {
+    entry = entryOfDamaged(table.name, table.charges, id);
     tallies.addRow(table.charges, { id, value: {} });
   }
+  if (entry !== undefined) entries.add(entry);
 }

@@ -218,7 +218,7 @@ function tableOf<Row extends object>(definition: TableDefinition<Row>): Table<Ro
 }
 
 /**
- * Replaces a damaged row by `value`, or deletes it. Nothing of its content is kept, so its charges stay in
+ * Replaces a damaged row by `value`, or deletes it. Nothing of its content is kept, so its bytes stay in
  * the ledger until the next recount. Throws RowError for a deciding row, and for one whose version is
  * unusable.
  */

@@ -25,6 +25,7 @@ import type { DataKeys } from './data-keys.ts';
 import type { EventsOf } from './events.ts';
 import type { OperationRequest } from './operation.ts';
 import type { ResourceType } from './resource.ts';
+import type { DeletionGuard } from '../database/deletion-guard.ts';
 
 /** The part that all services share. */
 export interface SharedPlatform {
@@ -40,6 +41,8 @@ export interface SharedPlatform {
   readonly clock: Clock;
   /** Decides whether the clock can be trusted for deletions. */
   readonly guard: ClockGuard;
+  /** Confirms that no row refers to data, before a job deletes it. */
+  readonly deletionGuard: DeletionGuard;
   readonly log: Log;
   readonly engine: Engine;
   readonly hsmHost: HsmHosts;

@@ -15,15 +15,16 @@ import { Packs } from './content/packs.ts';
 import type { ContentStore } from './content/store.ts';
 import { BucketUpkeep } from './model/storage/bucket-upkeep.ts';
 import { claimBucket, claimFolder } from './model/storage/claim-content.ts';
-import { isContentMissing } from './model/storage/spot-check.ts';
+import { foreignContent, hasContent, missingFirstFiles } from './model/storage/folder-checks.ts';
 import type { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { type SweepParts, sweep } from './model/storage/sweep.ts';
+import { UnconfirmedError } from '../../platform/database/deletion-guard.ts';
 
 export interface OpenContent {
   readonly store: ContentStore;
   /** Present for a bucket. */
   readonly upkeep?: BucketUpkeep;
-  /** Starts to remove the content that no row refers to. It MUST be called before the first upload. */
+  /** Starts to remove the content that no row refers to. */
   startCleanup(reclaimer: StorageReclaimer, partFilesOf: SweepParts['partFilesOf']): void;
 }
 
@@ -45,7 +46,7 @@ export async function openContent(platform: Platform, folder: string): Promise<O
 }
 
 async function openFolder(
-  { rows, live, log, backup, closing }: Platform,
+  { rows, live, log, backup, closing, deletionGuard }: Platform,
   folder: string,
   threads: BodyThreads,
 ): Promise<OpenContent> {
@@ -65,27 +66,22 @@ async function openFolder(
   return {
     store: folderStore(files, packs, threads),
     startCleanup(reclaimer, partFilesOf) {
+      const parts = { rows, deletionGuard, reclaimer, files, packs, partFilesOf, scratch: folder };
+      deletionGuard.suspect(missingFirstFiles(parts));
+      // A reset of a development server deletes its S3 roots.
+      if (!live.current.dev) deletionGuard.suspect(foreignContent(parts));
       reclaimer.runInBackground(async () => {
-        if (await isContentMissing(rows, files, packs))
-          log.error(
-            'objects have no content: check that their folder is mounted, then run lockholm admin scrub',
-            { folder },
-          );
+        const reason = await deletionGuard.findInconsistency();
+        if (reason !== undefined) log.error('garbage collection has stopped', { reason, folder });
       });
       let isSwept = lastStop !== undefined;
-      recordOfStop = () => (isSwept && !reclaimer.isRetainingFiles ? reclaimer.packGarbage : undefined);
+      // Without the record, the next start sweeps, and so finds an inconsistency again.
+      recordOfStop = () =>
+        isSwept && !reclaimer.isRetainingFiles && !deletionGuard.isBlocked ? reclaimer.packGarbage : undefined;
       if (lastStop !== undefined) return reclaimer.resume(lastStop);
-      const checkOpen = (): void => reclaimer.checkOpen();
-      const parts = {
-        rows,
-        content: reclaimer.content,
-        files,
-        packs,
-        partFilesOf,
-        scratch: folder,
-        checkOpen,
-      };
-      reclaimer.runInBackground(async () => {
+      const sweepOnce = async (): Promise<void> => {
+        isSwept = !(await hasContent(parts));
+        if (isSwept) return;
         const { removed, garbage, unlisted } = await sweep(parts);
         isSwept = unlisted === undefined;
         reclaimer.addGarbage(garbage);
@@ -95,7 +91,15 @@ async function openFolder(
             'the parts of an object cannot be listed, so no unused file was removed: run lockholm admin scrub',
             { object: unlisted },
           );
-      });
+      };
+      const startSweep = (): void =>
+        reclaimer.runInBackground(() =>
+          sweepOnce().catch((error: unknown) => {
+            if (!(error instanceof UnconfirmedError)) throw error;
+            reclaimer.retryWhenUnblocked(startSweep);
+          }),
+        );
+      startSweep();
     },
   };
 }

@@ -45,10 +45,11 @@ export async function startS3(platform: Platform) {
   const folder = join(data, 'objects');
   const trustedTime = (since: number) => guard.trustedTime(clock.now(), since);
   const { mayRemove, isCompared, isSuspended } = platform.backup;
+  const { deletionGuard } = platform;
   const { store, upkeep, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
-    new StorageReclaimer({ rows, files: store, packs: store.packs, mayRemove, failed: unreclaimed }),
+    new StorageReclaimer({ rows, deletionGuard, files: store, packs: store.packs, mayRemove, failed: unreclaimed }),
     (open) => open.close(),
   );
 
@@ -89,6 +90,7 @@ export async function startS3(platform: Platform) {
   platform.whileLeading(() =>
     startUploadExpiry({
       rows,
+      deletionGuard,
       content: store,
       reclaimer,
       clock,

@@ -1,5 +1,5 @@
 /** A view of one instant: a REPEATABLE READ transaction (PostgreSQL manual, section 13.2.2). */
-import { checkPosition } from '../check.ts';
+import { checkPosition, checkTable } from '../check.ts';
 import type { LedgerEntry, Row, StoreCut } from '../contract.ts';
 import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
 import type { StoredTally } from '../tally-contract.ts';
@@ -9,8 +9,9 @@ const PAGE_ROWS = 200;
 
 const KEEP_ALIVE =
   'SET LOCAL tcp_keepalives_idle = 30; SET LOCAL tcp_keepalives_interval = 10; SET LOCAL tcp_keepalives_count = 6';
-const ALL =
-  'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row ORDER BY tbl, id';
+const ROWS = 'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row';
+const ALL = `${ROWS} ORDER BY tbl, id`;
+const OF_TABLE = `${ROWS} WHERE tbl = $1 ORDER BY id`;
 const CHANGED = `
   SELECT tbl AS "table", id, coalesce(version, 0)::float8 AS version, coalesce(content, '') AS content, coalesce(mac, '') AS mac
   FROM (SELECT DISTINCT tbl, id FROM lockholm.change WHERE position > $1) changed
@@ -28,19 +29,25 @@ export async function openCut(
   // vanished.
   await query(KEEP_ALIVE);
   const cursors = new Set<string>();
+  async function nextPage(cursor: string, sql: string, ...values: string[]): Promise<readonly Row[]> {
+    if (!cursors.has(cursor)) {
+      cursors.add(cursor);
+      await query(`DECLARE ${cursor} NO SCROLL CURSOR FOR ${sql}`, values);
+    }
+    return query<Row>(`FETCH ${PAGE_ROWS} FROM ${cursor}`);
+  }
   return {
     position: head.position,
     feedStart: head.pruned,
     schema: head.schema,
     async next(since) {
-      if (since !== undefined) checkPosition(since);
-      const cursor = `rows_${since ?? 'all'}`;
-      if (!cursors.has(cursor)) {
-        cursors.add(cursor);
-        const [sql, values] = since === undefined ? [ALL, []] : [CHANGED, [since]];
-        await query(`DECLARE ${cursor} NO SCROLL CURSOR FOR ${sql}`, values);
-      }
-      return query<Row>(`FETCH ${PAGE_ROWS} FROM ${cursor}`);
+      if (since === undefined) return nextPage('rows_all', ALL);
+      checkPosition(since);
+      return nextPage(`rows_${since}`, CHANGED, since);
+    },
+    async nextOf(table) {
+      checkTable(table);
+      return nextPage(`"table_${table}"`, OF_TABLE, table);
     },
     ledger: () => query<LedgerEntry>(allEntriesSql('lockholm.ledger')),
     tallies: () => query<StoredTally>(talliesSql('lockholm.tally')),

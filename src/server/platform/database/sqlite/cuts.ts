@@ -3,7 +3,7 @@
  */
 
 import { DatabaseSync } from 'node:sqlite';
-import type { LedgerEntry, Row } from '../contract.ts';
+import type { LedgerEntry, Row, TableName } from '../contract.ts';
 import { StoreError } from '../contract.ts';
 import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
 import type { StoredTally } from '../tally-contract.ts';
@@ -15,15 +15,16 @@ import { Reads } from './reads.ts';
 const PAGE_ROWS = 500;
 const PAGE_BYTES = 1024 * 1024;
 
-const ALL =
-  'SELECT tbl AS "table", id, CAST(version AS REAL) AS version, content, mac FROM row ORDER BY tbl, id';
+const ROWS = 'SELECT tbl AS "table", id, CAST(version AS REAL) AS version, content, mac FROM row';
+const ALL = `${ROWS} ORDER BY tbl, id`;
+const OF_TABLE = `${ROWS} WHERE tbl = ? ORDER BY id`;
 const CHANGED = `
   SELECT tbl AS "table", id, CAST(coalesce(version, 0) AS REAL) AS version, coalesce(content, x'') AS content, coalesce(mac, x'') AS mac
   FROM (SELECT DISTINCT tbl, id FROM change WHERE position > ?) LEFT JOIN row USING (tbl, id)`;
 
 interface OpenCut {
   readonly db: DatabaseSync;
-  readonly cursors: Map<string | undefined, Iterator<unknown>>;
+  readonly cursors: Map<string, Iterator<unknown>>;
   readonly closed: PromiseWithResolvers<void>;
 }
 
@@ -55,16 +56,23 @@ export class Cuts {
   }
 
   next(cut: number, since: string | undefined): readonly Row[] {
+    return since === undefined ? this.#nextPage(cut, ALL) : this.#nextPage(cut, CHANGED, BigInt(since));
+  }
+
+  nextOf(cut: number, table: TableName): readonly Row[] {
+    return this.#nextPage(cut, OF_TABLE, table);
+  }
+
+  #nextPage(cut: number, sql: string, ...values: readonly (string | bigint)[]): readonly Row[] {
     const { db, cursors } = this.#require(cut);
-    const cursor = cursors.getOrInsertComputed(since, () =>
-      since === undefined ? db.prepare(ALL).iterate() : db.prepare(CHANGED).iterate(BigInt(since)),
-    );
+    const query = [sql, ...values].join();
+    const cursor = cursors.getOrInsertComputed(query, () => db.prepare(sql).iterate(...values));
     const page: Row[] = [];
     for (let bytes = 0; page.length < PAGE_ROWS && bytes < PAGE_BYTES; ) {
       const { done, value } = cursor.next();
       if (done) {
         // SQLite would restart a finished statement.
-        cursors.set(since, [].values());
+        cursors.set(query, [].values());
         break;
       }
       page.push(value as Row);

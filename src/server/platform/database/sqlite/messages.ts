@@ -49,6 +49,7 @@ export interface Operations {
   eraseAll: { args: object; result: 'erased' };
   cut: { args: object; result: OpenedCut };
   readCut: { args: { cut: number; since: string | undefined }; result: readonly Row[] };
+  readTable: { args: { cut: number; table: TableName }; result: readonly Row[] };
   readLedger: { args: { cut: number }; result: readonly LedgerEntry[] };
   readTallies: { args: { cut: number }; result: readonly StoredTally[] };
   closeCut: { args: { cut: number }; result: undefined };

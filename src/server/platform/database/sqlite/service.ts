@@ -127,6 +127,8 @@ export class Service {
         return this.#cuts.open(request.seq);
       case 'readCut':
         return this.#cuts.next(request.cut, request.since);
+      case 'readTable':
+        return this.#cuts.nextOf(request.cut, request.table);
       case 'readLedger':
         return this.#cuts.ledger(request.cut);
       case 'readTallies':

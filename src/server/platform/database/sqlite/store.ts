@@ -153,6 +153,7 @@ export class SqliteStore implements Store {
     return {
       ...facts,
       next: (since) => this.#channel.call('readCut', { cut, since }),
+      nextOf: (table) => this.#channel.call('readTable', { cut, table }),
       ledger: () => this.#channel.call('readLedger', { cut }),
       tallies: () => this.#channel.call('readTallies', { cut }),
       close: () => this.#channel.call('closeCut', { cut }),

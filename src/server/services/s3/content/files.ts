@@ -47,7 +47,7 @@ export class ObjectFiles {
   /** The number of files that were passed to `remove`, and are still there. */
   #removing = 0;
   #hasLeftovers = false;
-  #onName: ((name: string) => void) | undefined;
+  #onUpload: ((name: string) => void) | undefined;
   #named = randomInt(SHARDS * NAMES_PER_SHARD);
 
   private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
@@ -77,17 +77,19 @@ export class ObjectFiles {
     this.#named = (this.#named + 1) % (SHARDS * NAMES_PER_SHARD);
     const name = takeRandom(GENERATION_SIZE);
     name[0] = Math.floor(this.#named / NAMES_PER_SHARD);
-    const text = name.toString('hex');
-    this.#onName?.(text);
-    return text;
+    return name.toString('hex');
   }
 
-  /** Passes each new name to `listener`, until the result is disposed of. There can be one at a time. */
-  watchNames(listener: (name: string) => void): Disposable {
-    this.#onName = listener;
+  /**
+   * Passes the name of each file that may still get a row to `listener`: first those of uploads in progress,
+   * then each new one, until the result is disposed of. There can be one listener at a time.
+   */
+  watchUploads(listener: (name: string) => void): Disposable {
+    for (const name of this.#unconfirmed) listener(name);
+    this.#onUpload = listener;
     return {
       [Symbol.dispose]: () => {
-        this.#onName = undefined;
+        this.#onUpload = undefined;
       },
     };
   }
@@ -95,6 +97,7 @@ export class ObjectFiles {
   /** Records that a file may be created. It counts as left over until `confirm` or `remove` is called. */
   begin(name: string): void {
     this.#unconfirmed.add(name);
+    this.#onUpload?.(name);
   }
 
   /** Records that a row names the file, or that it does not exist. */

@@ -14,8 +14,8 @@ export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThrea
   packs,
   newName: () => files.newName(),
   createWriter(generation, length, options) {
-    const writer = threads.writerFor(length, options, files.path(generation));
     files.begin(generation);
+    const writer = threads.writerFor(length, options, files.path(generation));
     return {
       write: (piece) => writer.write(piece),
       digests: () => writer.digests(),

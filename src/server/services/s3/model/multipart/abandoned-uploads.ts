@@ -15,8 +15,10 @@ import type { S3 } from '../s3.ts';
 import { dropUploadsOfDeletedBuckets } from './deleted-buckets.ts';
 import { type StoredUpload, uploadTable } from './upload-rows.ts';
 import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
+import type { DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 
 export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
+  readonly deletionGuard: DeletionGuard;
   readonly clock: Clock;
   readonly isSuspended: BackupView['isSuspended'];
   /** The age at which uploads are removed; 0 keeps them. It is read again for each run. */
@@ -37,7 +39,7 @@ export function startUploadExpiry(parts: AbandonedParts): () => void {
     reclaimer.runInBackground(async () => {
       await removeAbandoned(parts);
       await dropUploadsOfDeletedBuckets(parts, checkOpen);
-      await dropEndedParts(parts, checkOpen);
+      await dropEndedParts(parts, parts.deletionGuard, checkOpen);
     });
   return repeat(EVERY_MS, checkNow, { startsNow: true });
 }

@@ -18,6 +18,7 @@ import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
 import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
+import type { DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 
 /** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */
 const SEPARATOR = '\u0001';
@@ -197,17 +198,33 @@ export async function dropParts(upload: string, { rows, content }: DropParts): P
 }
 
 /**
- * Deletes the parts that a stop, a crash or a failure has left of completed and aborted uploads. It reads one
- * part of each upload.
+ * Deletes the parts that a stop, a crash or a failure has left of completed and aborted uploads. Rejects with
+ * UnconfirmedError, and deletes nothing, if the row of an upload may only be hidden by damage.
  */
-export async function dropEndedParts(parts: DropParts, checkOpen?: () => void): Promise<void> {
-  const { rows } = parts;
+export async function dropEndedParts(parts: DropParts, deletionGuard: DeletionGuard, checkOpen?: () => void): Promise<void> {
+  const ended = new Set(await Array.fromAsync(findMissingUploads(parts.rows, checkOpen)));
+  if (ended.size === 0) return;
+  // An upload's row precedes its parts, and its id is never reused, so one that the snapshot lacks has ended.
+  await deletionGuard.read(async (snapshot) => {
+    for await (const { id } of snapshot.scan(uploadTable)) {
+      checkOpen?.();
+      ended.delete(id);
+    }
+  });
+  for (const upload of ended) {
+    checkOpen?.();
+    await dropParts(upload, parts);
+  }
+}
+
+/** Yields the row ids of the uploads that have parts, but were not found. It reads one part of each upload. */
+export async function* findMissingUploads(rows: Rows, checkOpen?: () => void): AsyncGenerator<string> {
   for (let after = ''; ; ) {
     checkOpen?.();
     const [part] = await rows.scanPastDamage(partTable, '', { limit: 1, ...(after !== '' && { after }) });
     if (part === undefined) return;
     const upload = uploadOf(part);
-    if ((await getPastDamage(rows, uploadTable, upload)) === undefined) await dropParts(upload, parts);
+    if ((await getPastDamage(rows, uploadTable, upload)) === undefined) yield upload;
     // The id of a damaged part may sort after all parts of its upload.
     after = isDamaged(part) ? part.id : partRowId(upload, PARTS_MAX);
   }

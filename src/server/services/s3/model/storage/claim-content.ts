@@ -15,7 +15,7 @@ import {
 } from '../../content/bucket/marker.ts';
 import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
 import { partTable } from '../multipart/upload-rows.ts';
-import { dropEndedParts } from '../multipart/uploads.ts';
+import { dropParts, findMissingUploads } from '../multipart/uploads.ts';
 import { contentTables } from '../versions/version-rows.ts';
 
 const HOW_TO_MOVE = 'To move objects, back up and restore: docs/operate/buckets.md.';
@@ -55,7 +55,7 @@ export async function claimBucket(
     const restored = await restoredMarker(data);
     if (restored === undefined) return claimUnused(bucket, ownership, rows, now);
     await checkOwner(bucket, restored);
-    await dropEndedParts({ rows, content: KEEP_CONTENT });
+    for await (const upload of findMissingUploads(rows)) await dropParts(upload, { rows, content: KEEP_CONTENT });
     return ownership.record(restored, restored.lease, now);
   }
   if (!ownership.isHere(claim)) {

@@ -1,5 +1,6 @@
 /** Reclaims the disk space of objects that no row refers to any more. */
 
+import { existsSync } from 'node:fs';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
 import type { PackGarbage } from '../../content/clean-stop.ts';
@@ -7,7 +8,10 @@ import { PACK_BYTES, type Packs } from '../../content/packs.ts';
 import type { ContentStore } from '../../content/store.ts';
 import { UsedBlocks } from '../../content/used-blocks.ts';
 import type { ObjectRow, StoredBucket } from '../rows.ts';
-import { ContentRows } from './content-rows.ts';
+import { scanContent } from './content-rows.ts';
+import { type CountedSnapshot, type DeletionGuard, UnconfirmedError } from '../../../../platform/database/deletion-guard.ts';
+import { missingFile } from './folder-checks.ts';
+import { repeat } from '../../../../../base/scheduling/repeat.ts';
 
 /** The minimum number of unreferenced bytes in packs that triggers a compaction. */
 const MIN_THRESHOLD = 32 * 1024 * 1024;
@@ -17,6 +21,7 @@ const THRESHOLD_PER_ROW = 256;
  * One scan of the rows serves this many packs. They have a TiB of small objects, and take 40 MiB of memory.
  */
 const PACKS_PER_SCAN = 32_768;
+const RETRY_MS = 2000;
 
 /** The location of an object's content. */
 export interface Contents extends Pick<ObjectRow, 'generation' | 'place'> {
@@ -26,12 +31,15 @@ export interface Contents extends Pick<ObjectRow, 'generation' | 'place'> {
 
 export interface StorageReclaimerParts {
   readonly rows: Rows;
+  readonly deletionGuard: DeletionGuard;
   readonly files: Pick<ContentStore, 'remove' | 'finishRemovals'>;
   readonly packs: Packs | undefined;
   readonly mayRemove?: BackupView['mayRemove'];
   /** Is called when compaction or other background work fails. */
   readonly failed: (error: unknown) => void;
 }
+
+type PartsListener = (generation: string, partFiles: readonly string[]) => void;
 
 interface InUse {
   readonly found: ReadonlyMap<string, UsedBlocks>;
@@ -42,7 +50,6 @@ interface InUse {
 /** Removes object files at once, and compacts packs when enough garbage has accumulated. */
 export class StorageReclaimer {
   readonly #parts: StorageReclaimerParts;
-  readonly content: ContentRows;
   /** Unreferenced bytes in packs. */
   #garbage = 0;
   /**
@@ -63,16 +70,19 @@ export class StorageReclaimer {
   readonly #reading = new Map<string, { readers: number; gone: readonly string[] }>();
   readonly #background = new Set<Promise<void>>();
   readonly #deletedBuckets = new Set<StoredBucket>();
+  /** The jobs that wait for the deletion guard, each with the function that ends its wait. */
+  readonly #retries = new Map<() => void, () => void>();
+  #onDeletedParts: PartsListener | undefined;
 
   constructor(parts: StorageReclaimerParts) {
     this.#parts = parts;
-    this.content = new ContentRows(parts.rows);
   }
 
   /** Frees the content of objects that were deleted or overwritten. */
   reclaim(objects: readonly Contents[]): void {
     for (const { generation, partFiles: parts = [] } of objects) {
       if (parts.length === 0) continue;
+      this.#onDeletedParts?.(generation, parts);
       const reading = this.#reading.get(generation);
       if (reading === undefined) this.#parts.files.remove(parts);
       else reading.gone = parts;
@@ -80,6 +90,20 @@ export class StorageReclaimer {
     const own = objects.filter(({ place }) => place === undefined);
     if (own.length > 0) this.#parts.files.remove(own.map(({ generation }) => generation));
     this.addGarbage(objects.reduce((sum, { place }) => sum + (place?.size ?? 0), 0));
+  }
+
+  /**
+   * Passes deleted multipart objects to `listener`: first those that are still being read, then each further
+   * one, until the result is disposed of. There can be one listener at a time.
+   */
+  watchDeletedParts(listener: PartsListener): Disposable {
+    for (const [generation, { gone }] of this.#reading) if (gone.length > 0) listener(generation, gone);
+    this.#onDeletedParts = listener;
+    return {
+      [Symbol.dispose]: () => {
+        this.#onDeletedParts = undefined;
+      },
+    };
   }
 
   /** Keeps the part files of an object, even if it is deleted, until the returned function is called. */
@@ -184,15 +208,30 @@ export class StorageReclaimer {
       .catch((error) => {
         // The next write that finds the disk full tries again.
         this.#garbage = Math.max(this.#garbage, 1);
-        this.#parts.failed(error);
+        if (error instanceof UnconfirmedError) this.retryWhenUnblocked(this.#retryCompaction);
+        else if (!this.#closed) this.#parts.failed(error);
       })
       .finally(() => {
         this.#work = undefined;
       });
   }
 
+  readonly #retryCompaction = (): void => this.compactPacks();
+
+  /** Calls `retry` once, when the cause of an UnconfirmedError is resolved. */
+  retryWhenUnblocked(retry: () => void): void {
+    if (this.#closed || this.#retries.has(retry)) return;
+    const unblocked = (): void => {
+      stop();
+      if (this.#retries.delete(retry)) retry();
+    };
+    const stop = repeat(RETRY_MS, () => this.#parts.deletionGuard.check().then(unblocked, () => undefined));
+    this.#retries.set(retry, stop);
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
+    for (const stop of this.#retries.values()) stop();
     await this.#work;
     await Promise.all(this.#background);
   }
@@ -211,9 +250,9 @@ export class StorageReclaimer {
     const failures: unknown[] = [];
     let threshold = 0;
     for (let at = 0; at < closed.length; at += PACKS_PER_SCAN) {
-      const inUse = await this.#blocksIn(closed.slice(at, at + PACKS_PER_SCAN));
+      const inUse = await this.#parts.deletionGuard.read((snapshot) => this.#blocksIn(snapshot, packs, closed.slice(at, at + PACKS_PER_SCAN)));
       // This must follow the scan: only backups that were cut before its end can name what it did not find.
-      if (inUse === undefined || (await this.#parts.mayRemove?.()) === false) return false;
+      if ((await this.#parts.mayRemove?.()) === false) return false;
       threshold += inUse.rows * THRESHOLD_PER_ROW;
       // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the
       // others.
@@ -229,16 +268,24 @@ export class StorageReclaimer {
   }
 
   /**
-   * Returns the blocks in use in each pack, or undefined if the server is stopping. Rejects if a row is
-   * unreadable. It needs no temporary file, because the disk may be full.
+   * Returns the blocks in use in each of the `closed` packs. Rejects if a row is unreadable, or refers to a
+   * pack that is missing. It needs no temporary file, because the disk may be full.
    */
-  async #blocksIn(packs: readonly string[]): Promise<InUse | undefined> {
-    const found = new Map(packs.map((pack) => [pack, new UsedBlocks()]));
+  async #blocksIn(snapshot: CountedSnapshot, packs: Packs, closed: readonly string[]): Promise<InUse> {
+    const found = new Map(closed.map((pack) => [pack, new UsedBlocks()]));
+    const existing = new Set(closed);
     let rows = 0;
-    for await (const { value } of this.content.all()) {
-      if (this.#closed) return undefined;
+    for await (const row of scanContent(snapshot)) {
+      this.checkOpen();
       rows += 1;
-      if (value.place !== undefined) found.get(value.place.pack)?.add(value.place);
+      const { place } = row.value;
+      if (place === undefined) continue;
+      found.get(place.pack)?.add(place);
+      if (existing.has(place.pack)) continue;
+      // Only compaction removes packs, so each pack that the snapshot refers to must still exist.
+      const path = packs.path(place);
+      if (!existsSync(path)) throw this.#parts.deletionGuard.report(missingFile(this.#parts.rows, row, path));
+      existing.add(place.pack);
     }
     return { found, rows };
   }

@@ -1,28 +1,31 @@
 /**
- * Removes the files that a crash has left without a row, while the server serves. It reads each row once, and
- * writes the names in use to a temporary file. Then it compares one folder at a time.
+ * Removes the files that a crash has left without a row, while the server serves. It reads the rows of one
+ * snapshot, and writes the names in use to a temporary file. Then it compares one folder at a time.
+ *
+ * The snapshot lacks the files of uploads that commit later, and the parts of deleted objects that are still
+ * being read. The sweep begins to watch both before it opens the snapshot, and keeps those files.
  */
 
 import { PARTITIONS, SpillFile } from '../../../../../base/files/spill-file.ts';
-import { yieldIfDue } from '../../../../../base/scheduling/time-slice.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
-import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { type ObjectFiles, shardOf } from '../../content/files.ts';
 import type { Packs } from '../../content/packs.ts';
 import { partTable } from '../multipart/upload-rows.ts';
-import type { ContentRows, NamedContent } from './content-rows.ts';
+import { type NamedContent, scanContent } from './content-rows.ts';
+import type { CountedSnapshot, DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
+import { missingFile } from './folder-checks.ts';
+import type { StorageReclaimer } from './storage-reclaimer.ts';
 
 export interface SweepParts {
-  readonly rows: Pick<Rows, 'scan'>;
-  readonly content: Pick<ContentRows, 'all'>;
-  readonly files: Pick<ObjectFiles, 'list' | 'remove' | 'finishRemovals' | 'watchNames'>;
+  readonly rows: Pick<Rows, 'get'>;
+  readonly deletionGuard: Pick<DeletionGuard, 'read' | 'report'>;
+  readonly reclaimer: Pick<StorageReclaimer, 'watchDeletedParts' | 'checkOpen'>;
+  readonly files: Pick<ObjectFiles, 'path' | 'list' | 'remove' | 'finishRemovals' | 'watchUploads'>;
   readonly packs: Pick<Packs, 'allocatedBytes' | 'removeUnfinished'>;
   /** Returns the part files of a multipart object. Rejects if its part list cannot be read. */
   readonly partFilesOf: (content: NamedContent) => Promise<readonly string[]>;
   /** The folder for the temporary file. */
   readonly scratch: string;
-  /** Throws to end the sweep. */
-  readonly checkOpen: () => void;
 }
 
 export interface SweepResult {
@@ -37,59 +40,101 @@ export interface SweepResult {
   readonly unlisted?: string;
 }
 
+/** Marks the name of a file that is kept if it exists. The file of an unmarked name must exist. */
+const OPTIONAL = '?';
+/** At most this many missing files are looked up. */
+const MAX_MISSING = 100_000;
+
 /**
- * It MUST be called before the first upload: a name that is given out from then on counts as in use. If any
- * row cannot be read, it rejects and removes nothing.
+ * Rejects and removes nothing if a row cannot be read. It does the same, with UnconfirmedError, if rows or
+ * files are missing.
  */
 export async function sweep(parts: SweepParts): Promise<SweepResult> {
-  const { files, packs, checkOpen } = parts;
+  const { files, packs, reclaimer, deletionGuard } = parts;
   await using used = new SpillFile(parts.scratch);
-  using _watching = files.watchNames((name) => used.add(name, shardOf(name)));
+  await using unused = new SpillFile(parts.scratch);
+  const deleted = new Set<string>();
+  using _uploads = files.watchUploads((name) => addOptional(used, name));
+  using _deletions = reclaimer.watchDeletedParts((generation, names) => {
+    deleted.add(generation);
+    for (const name of names) addOptional(used, name);
+  });
   await packs.removeUnfinished();
   const allocated = await packs.allocatedBytes();
-  const { packed, unlisted } = await addNamesInUse(used, parts);
+  const { packed, unlisted } = await deletionGuard.read((snapshot) => addNamesInUse(snapshot, used, deleted, parts));
   const garbage = Math.max(0, allocated - packed);
   if (unlisted !== undefined) return { removed: 0, garbage, unlisted };
-  let removed = 0;
+  const missing = await compareFolders(used, unused, parts);
+  if (unused.size === 0) return { removed: 0, garbage };
+  if (missing.size > 0) await requireDeleted(missing, parts);
   for (let shard = 0; shard < PARTITIONS; shard++) {
-    checkOpen();
-    // A file gets its name before it exists, so the listing must come first.
-    const found = await files.list(shard);
-    await used.flushIfFull();
-    const names = await used.read(shard);
-    const unused = found.filter((name) => !names.has(name));
-    if (unused.length === 0) continue;
-    files.remove(unused);
+    reclaimer.checkOpen();
+    files.remove([...(await unused.read(shard))]);
     await files.finishRemovals();
-    removed += unused.length;
   }
-  return { removed, garbage };
+  return { removed: unused.size, garbage };
 }
 
-/** Adds the files that rows name, and returns the bytes that they name in packs. */
-async function addNamesInUse(used: SpillFile, { rows, content, partFilesOf, checkOpen }: SweepParts) {
-  const add = (name: string): void => used.add(name, shardOf(name));
-  const pause = (): Promise<void> | undefined => {
-    checkOpen();
-    return used.flushIfFull() ?? yieldIfDue();
-  };
-  // Scan parts before objects, so that an upload completed in the meantime is found as one or the other.
-  for await (const { value } of scanAll(rows, partTable, '')) {
-    add(value.generation);
-    await pause();
+const addOptional = (used: SpillFile, name: string): void => used.add(OPTIONAL + name, shardOf(name));
+
+/**
+ * Adds the files that rows name, and returns the bytes that they name in packs. `deleted` has the multipart
+ * objects that were deleted since the snapshot. Their part lists may be gone, but `used` has their parts.
+ */
+async function addNamesInUse(
+  snapshot: CountedSnapshot,
+  used: SpillFile,
+  deleted: ReadonlySet<string>,
+  { partFilesOf, reclaimer }: SweepParts,
+) {
+  for await (const { value } of snapshot.scan(partTable)) {
+    reclaimer.checkOpen();
+    addOptional(used, value.generation);
+    await used.flushIfFull();
   }
   let packed = 0;
   let unlisted: string | undefined;
-  for await (const row of content.all()) {
+  for await (const row of scanContent(snapshot)) {
+    reclaimer.checkOpen();
     const { generation, place, parts } = row.value;
-    if (place === undefined) add(generation);
+    if (place === undefined) used.add(generation, shardOf(generation));
     else packed += place.size;
     if (parts !== undefined) {
       const names = await partFilesOf(row).catch(() => undefined);
-      names?.forEach(add);
-      if (names === undefined) unlisted ??= `${row.bucket}/${row.key}`;
+      for (const name of names ?? []) addOptional(used, name);
+      if (names === undefined && !deleted.has(generation)) unlisted ??= `${row.bucket}/${row.key}`;
     }
-    await pause();
+    await used.flushIfFull();
   }
   return { packed, unlisted };
+}
+
+/** Adds the unreferenced files to `unused`, and returns the names of objects' files that do not exist. */
+async function compareFolders(used: SpillFile, unused: SpillFile, { files, reclaimer }: SweepParts): Promise<ReadonlySet<string>> {
+  const missing = new Set<string>();
+  for (let shard = 0; shard < PARTITIONS; shard++) {
+    reclaimer.checkOpen();
+    // An upload is reported before its file exists, so the listing must come first.
+    const found = await files.list(shard);
+    await used.flushIfFull();
+    const names = await used.read(shard);
+    for (const name of found) if (!names.delete(name) && !names.has(OPTIONAL + name)) unused.add(name, shard);
+    for (const name of names) if (!name.startsWith(OPTIONAL) && missing.size < MAX_MISSING) missing.add(name);
+    await unused.flushIfFull();
+  }
+  return missing;
+}
+
+/**
+ * Requires that the objects of missing files have been deleted since the snapshot. Otherwise an unreferenced
+ * file may be the only copy of such an object: for example, if the disk has lost the update of its row.
+ */
+function requireDeleted(missing: ReadonlySet<string>, { rows, files, reclaimer, deletionGuard }: SweepParts): Promise<void> {
+  return deletionGuard.read(async (snapshot) => {
+    for await (const row of scanContent(snapshot)) {
+      reclaimer.checkOpen();
+      const { generation } = row.value;
+      if (missing.has(generation)) throw deletionGuard.report(missingFile(rows, row, files.path(generation)));
+    }
+  });
 }

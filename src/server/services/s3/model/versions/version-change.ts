@@ -68,8 +68,6 @@ export class VersionChange {
   readonly gone: NamedContent[] = [];
   /** The removed versions whose GOVERNANCE retention the caller bypasses. */
   readonly #bypassed = new Set<VersionRow>();
-  /** Older versions that become current. */
-  readonly moved: NamedContent[] = [];
 
   private constructor(
     bucket: StoredBucket,
@@ -139,7 +137,6 @@ export class VersionChange {
     const newest = await this.#findNewest();
     if (newest === undefined || isMarker(newest.value)) return;
     this.#delete(newest);
-    this.moved.push(this.#named(newest.value));
     this.#current = newest.value;
   }
 
@@ -284,7 +281,6 @@ export async function commitVersions(
     s3.content.release(contents.flatMap(({ generation, partFiles = [] }) => [generation, ...partFiles])),
   );
   if (changes.some((each) => each.discardsDamaged)) s3.content.leaveToSweep();
-  s3.reclaimer.content.recordMoves(changes.flatMap(({ moved }) => moved));
   try {
     await call.commit({ ...all, ...(more.after && { after: more.after }) });
   } catch (error) {

@@ -37,7 +37,7 @@ export const versionTable = defineTable<VersionRow>({
   charges: versionCharges,
 });
 export type StoredVersion = Stored<VersionRow>;
-/** Tables whose rows refer to object content. Current objects MUST come first (`ContentRows`). */
+/** Tables whose rows refer to object content. */
 export const contentTables: readonly Table<VersionRow>[] = [objectTable, versionTable];
 
 export const isMarker = (row: VersionRow): row is MarkerRow => 'marker' in row;

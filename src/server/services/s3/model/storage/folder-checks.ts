@@ -1,0 +1,74 @@
+/** The signs that the objects folder is not mounted, or belongs to another database or to another time. */
+
+import { existsSync } from 'node:fs';
+import { isDamaged } from '../../../../platform/database/damage.ts';
+import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import type { ObjectFiles } from '../../content/files.ts';
+import type { Packs } from '../../content/packs.ts';
+import { contentTables, isObject } from '../versions/version-rows.ts';
+import type { Inconsistency } from '../../../../platform/database/deletion-guard.ts';
+import type { ContentRow } from './content-rows.ts';
+import { hasRows } from '../../../../platform/database/scan-all.ts';
+import { s3RootTable } from '../../envelope/s3-root.ts';
+import { PARTITIONS } from '../../../../../base/files/spill-file.ts';
+
+const ROWS_PER_TABLE = 10;
+const CONTENT_MISSING =
+  'the database has objects whose files are missing. Check that the right objects folder is mounted, then run: lockholm admin scrub';
+
+export interface Folder {
+  readonly rows: Pick<Rows, 'scanPastDamage' | 'get'>;
+  readonly files: Pick<ObjectFiles, 'path' | 'list'>;
+  readonly packs: Pick<Packs, 'path' | 'closed'>;
+}
+
+/** Exists while an object has no file at `path`, unless it was overwritten or deleted since it was read. */
+export const missingFile = (
+  rows: Pick<Rows, 'get'>,
+  { table, id, mac }: Pick<ContentRow, 'table' | 'id' | 'mac'>,
+  path: string,
+): Inconsistency => ({
+  description: CONTENT_MISSING,
+  exists: async () => !existsSync(path) && (await rows.get(table, id))?.mac === mac,
+});
+
+/** Exists while one of the first objects has no file. */
+export const missingFirstFiles = ({ rows, files, packs }: Folder): Inconsistency => ({
+  description: CONTENT_MISSING,
+  async exists() {
+    for (const table of contentTables)
+      for (const row of await rows.scanPastDamage(table, '', { limit: ROWS_PER_TABLE })) {
+        if (isDamaged(row) || !isObject(row)) continue;
+        const { generation, place } = row.value;
+        const path = place === undefined ? files.path(generation) : packs.path(place);
+        if (await missingFile(rows, { ...row, table }, path).exists()) return true;
+      }
+    return false;
+  },
+});
+
+/**
+ * Exists if the folder has content, although the database has never had a bucket. A bucket that is created
+ * later does not resolve that.
+ */
+export function foreignContent(folder: Folder): Inconsistency {
+  // An account gets its S3 root with its first bucket, and keeps it.
+  const isUnused = async () => !(await hasRows(folder.rows, s3RootTable));
+  let isFound = false;
+  return {
+    description:
+      'the objects folder has files, but the database has never had a bucket. Stop the server, and move those files out of the data folder',
+    async exists() {
+      // The first upload may arrive while the folder is listed.
+      if (!isFound && (await isUnused()) && (await hasContent(folder)) && (await isUnused())) isFound = true;
+      return isFound;
+    },
+  };
+}
+
+/** Returns whether the folder has any file or closed pack. */
+export async function hasContent({ files, packs }: Folder): Promise<boolean> {
+  if ((await packs.closed()).length > 0) return true;
+  for (let shard = 0; shard < PARTITIONS; shard++) if ((await files.list(shard)).length > 0) return true;
+  return false;
+}
