@@ -123,6 +123,7 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
       ? ['Without a backup repository, nothing is repaired.']
       : []),
     ...new Set(found.Damage.map(stepFor)),
+    ...(found.Inconsistency ? [`Garbage collection has stopped, because ${found.Inconsistency}`] : []),
     ...(isRefused
       ? [`Rows of the database contradict the audit log, or may do so. To list them: ${recover}`]
       : []),

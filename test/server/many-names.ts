@@ -9,6 +9,7 @@ import { assertDefined } from '../../src/base/ids.ts';
 import { ArchiveWriter } from '../../src/server/backup/repository/archive.ts';
 import { copyName } from '../../src/server/backup/repository/repository.ts';
 import { listSnapshots } from '../../src/server/backup/write/prune.ts';
+import type { Table } from '../../src/server/platform/database/table.ts';
 import type { ObjectRow } from '../../src/server/services/s3/model/rows.ts';
 import { sweep } from '../../src/server/services/s3/model/storage/sweep.ts';
 import { setUp } from './backup/fixture.ts';
@@ -51,24 +52,25 @@ test(`a sweep of ${FILES} files removes exactly the unused ones`, async (t) => {
     head: '',
   };
   const removed: string[] = [];
+  async function* scan<T>({ name }: Table<T>) {
+    if (name !== 'object') return;
+    for (const i of used())
+      yield { id: 'bucket/key', version: 1, mac: '', value: { ...row, generation: nameOf(i) } as T };
+  }
   await sweep({
-    rows: { scan: async () => [] },
-    content: {
-      async *all() {
-        for (const i of used())
-          yield { bucket: 'bucket', key: 'key', value: { ...row, generation: nameOf(i) } };
-      },
-    },
+    rows: { get: () => assert.fail() },
+    deletionGuard: { read: (work) => work({ scan }), report: () => assert.fail() },
+    reclaimer: { watchDeletedParts: () => new DisposableStack(), checkOpen: () => undefined },
     files: {
+      path: () => assert.fail(),
       list: async (shard) => numbersIn(shard).map(nameOf),
       remove: (names) => void removed.push(...names),
       finishRemovals: async () => undefined,
-      watchNames: () => new DisposableStack(),
+      watchUploads: () => new DisposableStack(),
     },
     packs: { allocatedBytes: async () => 0, removeUnfinished: async () => undefined },
     partFilesOf: () => assert.fail(),
     scratch: await temporaryFolder(t),
-    checkOpen: () => undefined,
   });
   assert.deepEqual(removed.sort(), unused.map(nameOf).sort());
 });

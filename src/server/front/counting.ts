@@ -1,6 +1,7 @@
 /** Runs the recounts that no operator has asked for: after an upgrade or a restore, and after damage. */
 
 import type { Log } from '../../base/log.ts';
+import { repeat } from '../../base/scheduling/repeat.ts';
 import { countIfNew, type RecountParts, repairTallies } from '../platform/database/recount.ts';
 import type { FrontRows } from '../platform/database/rows-contract.ts';
 import { bucketTable } from '../services/s3/index.ts';
@@ -15,6 +16,7 @@ export interface CountingParts extends Pick<RecountParts, 'store' | 'tables'> {
 const ROWS_BEFORE_SERVING = 20_000;
 /** After a recount has failed, questions start no other one for this long. */
 const RETRY_MS = 60_000;
+const CHECK_MS = 3_600_000;
 
 /**
  * Counts the rows if that is due, and again whenever a reader finds the tallies of a bucket unusable. It
@@ -58,6 +60,7 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
       await repairTallies(recountParts);
     }),
   );
-  run(countIfNew);
+  // Garbage collection waits for the counts, so a count that has failed is retried.
+  closing.defer(repeat(CHECK_MS, () => run(countIfNew), { startsNow: true }));
   return mayServe.promise;
 }

@@ -17,6 +17,7 @@ import { keptBackups } from '../operator/custody/machine.ts';
 import { withDefinitions } from '../operator/subsystems.ts';
 import { startOrders } from '../orders/index.ts';
 import type { RetentionRules } from '../platform/audit/retention.ts';
+import { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import { createEraser } from '../platform/database/eraser.ts';
 import { ClockGuard } from '../platform/jobs/clock-guard.ts';
 import { LeaderJobs } from '../platform/jobs/leader-jobs.ts';
@@ -35,7 +36,6 @@ import { startCounting } from './counting.ts';
 import { useHosts } from './hosts.ts';
 import { openPipeline } from './pipeline.ts';
 import type { Base, Hosts, JoinedFront, ServingFront } from './stages.ts';
-import { DeletionGuard } from '../platform/database/deletion-guard.ts';
 
 const RECHECK_ACCOUNTS_MS = 10_000;
 

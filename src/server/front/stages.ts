@@ -30,6 +30,7 @@ import type { Audit } from '../platform/audit/open-audit.ts';
 import type { JournalRetention, RetentionRules } from '../platform/audit/retention.ts';
 import type { Authorizer } from '../platform/auth/authorizer.ts';
 import type { Store } from '../platform/database/contract.ts';
+import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
 import type { Eraser } from '../platform/database/eraser.ts';
 import type { Leadership } from '../platform/database/leader.ts';
@@ -48,7 +49,6 @@ import type { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
-import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 
 /** Before anything is open. */
 export interface Opening extends StartContext {

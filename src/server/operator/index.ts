@@ -64,7 +64,8 @@ const operatorOperations = ({
   eraseStorage(
     hasHistory,
     rows,
-    () => parts.store.eraseAll(),
+    // Rewriting a corrupt database would drop the rows that the damage hides.
+    () => parts.store.verify().then(() => parts.store.eraseAll()),
     () => clock.now(),
   ),
   ...accountOperations(parts),

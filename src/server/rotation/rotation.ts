@@ -79,13 +79,15 @@ async function replacePage(
 
 /**
  * Rejects with ValidationException if a row that a backup could repair is damaged. A rotation retires the row
- * key, and without that key no copy of the row can be verified any more.
+ * key, and without that key no copy of the row can be verified any more. Rejects with StoreError `corrupt`
+ * if damage may hide rows, because those would not get new MACs.
  */
 export async function requireNoDamagedRows({
   store,
   tables,
   authenticator,
 }: Pick<SealRotationParts, 'store' | 'tables' | 'authenticator'>): Promise<void> {
+  await store.verify();
   for (const { name } of tables.allTables.filter(
     ({ name, backup }) => backup !== 'never' && hasRowMacs(name),
   ))

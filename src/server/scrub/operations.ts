@@ -11,6 +11,7 @@ import {
   text,
   type ValueOf,
 } from '../../base/aws/operator-shapes.ts';
+import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import { operatorOperation } from '../platform/service/operator/operation.ts';
 import { type Mender, sideOf } from './mender.ts';
 import type { Finding, Item, Pass, Progress, ScrubRecords, ScrubRequest } from './records.ts';
@@ -56,15 +57,18 @@ const description = structure(
     Waiting: count,
     /** The last 100. */
     Repairs: listOf(structure(item)),
+    /** Why garbage collection has stopped on this node, with the next step. */
+    Inconsistency: text,
     HasBackup: flag,
   },
-  ['Requested'],
+  ['Inconsistency', 'Requested'],
 );
 
 export type ScrubDescription = ValueOf<typeof description>;
 
 export interface ScrubApiParts {
   readonly records: ScrubRecords;
+  readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   readonly mender: Pick<Mender, 'waiting'>;
   readonly hasBackup: boolean;
   /** Tells the job of a new request, if it runs in this process. */
@@ -97,7 +101,7 @@ export const startScrub = ({ records, wake }: ScrubApiParts) =>
     },
   });
 
-export const describeScrub = ({ records, mender, hasBackup }: ScrubApiParts) =>
+export const describeScrub = ({ records, deletionGuard, mender, hasBackup }: ScrubApiParts) =>
   operatorOperation({
     name: 'DescribeScrub',
     input: structure({}),
@@ -109,12 +113,14 @@ export const describeScrub = ({ records, mender, hasBackup }: ScrubApiParts) =>
       const { waiting } = mender;
       const [request, progress] = [await records.request(), await records.progress()];
       const { listed, unlisted } = await records.firstFindings(MAX_LISTED);
+      const inconsistency = await deletionGuard.findInconsistency();
       return {
         IsRunning: request !== undefined && isRunning(request, progress),
         ...(request && { Requested: isoTime(request.time) }),
         Checks: Object.entries(progress.passes).map(describePass),
         Damage: listed.flatMap(describeFinding).sort((a, b) => (a.Name < b.Name ? -1 : 1)),
         Unlisted: unlisted,
+        ...(inconsistency !== undefined && { Inconsistency: inconsistency }),
         Waiting: waiting,
         Repairs: (await records.repairs()).map(describeItem),
         HasBackup: hasBackup,

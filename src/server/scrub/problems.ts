@@ -1,5 +1,6 @@
 /** The alert for damage that the scrub could not repair. */
 
+import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import type { Suspect } from './contract.ts';
 import { sideOf } from './mender.ts';
@@ -9,6 +10,7 @@ const COUNTED = 100;
 
 export interface WatchedScrub {
   readonly records: ScrubRecords;
+  readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   /** Returns why the backup removes nothing, if damage has stopped its pruning. */
   readonly pruningStopped: () => string | undefined;
 }
@@ -18,6 +20,8 @@ export interface ScrubState {
   readonly unlisted: number;
   readonly unreadable: number;
   readonly progress: Progress;
+  /** Why garbage collection has stopped, if it has. */
+  readonly inconsistency?: string | undefined;
 }
 
 const NOUNS: Record<Suspect['kind'], string> = {
@@ -46,15 +50,22 @@ export const failingChecks = ({ progress, unreadable }: ScrubState): readonly st
 ];
 
 /** The status names no object, so this only counts them. */
-function describe({ damaged, unlisted }: ScrubState): readonly string[] {
+function describe({ damaged, unlisted, inconsistency }: ScrubState): readonly string[] {
   const where = ({ suspect, place }: Finding) =>
     `${NOUNS[suspect.kind]} of the ${sideOf(suspect)} in ${place}`;
   const counts = [...Map.groupBy(damaged, where)].map(([what, { length }]) => `${what}: ${length}`);
-  return unlisted > 0 ? [...counts, `${unlisted} more`] : counts;
+  return [
+    ...counts,
+    ...(unlisted > 0 ? [`${unlisted} more`] : []),
+    ...(inconsistency === undefined ? [] : [`garbage collection has stopped, because ${inconsistency}`]),
+  ];
 }
 
 export const scrubProblems: Problems<WatchedScrub, ScrubState> = {
-  read: ({ records }) => readScrubState(records),
+  read: async ({ records, deletionGuard }) => ({
+    ...(await readScrubState(records)),
+    inconsistency: await deletionGuard.findInconsistency(),
+  }),
   kinds: {
     DataDamaged: {
       level: 'critical',

@@ -12,6 +12,7 @@ import type { BackupCopies } from '../backup/copies/contract.ts';
 import { HAND_OVER_ROW, progressTable } from '../backup/nodes/records.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf, stateOf } from '../platform/audit/fresh-rows/state-map.ts';
+import { entryOfDamaged } from '../platform/database/charges.ts';
 import type { Row, RowRef, Store } from '../platform/database/contract.ts';
 import { leaderTable } from '../platform/database/nodes.ts';
 import { encodeContent } from '../platform/database/row-content.ts';
@@ -129,7 +130,14 @@ export class RowRepairs {
 
   /** Replaces or removes a row. Rejects with StoreError `conflict` if a commit has changed it meanwhile. */
   async write({ table, id }: RowRef, found: Row | undefined, row: Row | undefined): Promise<true> {
-    await this.#parts.store.commit({ repairs: [{ table, id, foundMac: found?.mac, row }] });
+    const { store, tables } = this.#parts;
+    // A row that is given up must leave the ledger's count, or it would look like a row that damage hides.
+    const charges = tables.allTables.find(({ name }) => name === table)?.charges ?? 'none';
+    const refund = found && !row ? entryOfDamaged(table, charges, id, -1) : undefined;
+    await store.commit({
+      repairs: [{ table, id, foundMac: found?.mac, row }],
+      ...(refund && { entries: [refund] }),
+    });
     return true;
   }
 }

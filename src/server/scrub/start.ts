@@ -11,6 +11,7 @@ import type { BlockJournal } from '../platform/audit/journal/journal.ts';
 import type { JournalStore } from '../platform/audit/journal/store.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import type { Store } from '../platform/database/contract.ts';
+import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Leader } from '../platform/database/leader.ts';
 import type { FrontRows, LogAuthenticator, TableChanges } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
@@ -29,7 +30,6 @@ import { REQUEST_ROW, type Finding as Recorded, ScrubRecords, scrubTable } from 
 import { RepositoryRepairs, repositoryChecks } from './repository.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { examineTiles, nameOfBundle, tilesCheck } from './tiles.ts';
-import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 
 export interface ScrubStart extends StartContext {
   readonly store: Store;

@@ -55,10 +55,12 @@ export class OperatorJson implements Protocol {
   }
 }
 
-/** Only operators see that the disk is full, because only they can free disk space. */
+/** Only operators see that the disk is full or that data is corrupt, because only they can fix that. */
 function writeFailureMessage(cause: unknown): string | undefined {
   if (cause instanceof JournalError && cause.code === 'corrupt') return cause.message;
   if (cause instanceof JournalError)
     return `${cause.message} Until then all commands fail, even read-only ones, because they cannot be recorded.`;
+  if (cause instanceof StoreError && cause.code === 'corrupt')
+    return `${cause.message}. For the next step, run: lockholm status`;
   return cause instanceof StoreError && cause.code === 'full' ? cause.message : undefined;
 }

@@ -79,11 +79,20 @@ export function entryOf(
  * Like `entryOf`, for a row whose content is unknown. The id of a tallied row names its bucket, so the row
  * counts of those tables stay exact. The other amounts need a recount.
  */
-export const entryOfDamaged = (table: TableName, charges: Charges<object> | 'none', id: string, sign = 1): LedgerEntry | undefined =>
+export const entryOfDamaged = (
+  table: TableName,
+  charges: Charges<object> | 'none',
+  id: string,
+  sign = 1,
+): LedgerEntry | undefined =>
   charges === 'none' || charges.tallies === undefined ? undefined : entryOf(table, charges, id, {}, sign);
 
-const refundOf = (table: TableName, charges: Charges<object> | 'none', id: string, value: object | undefined) =>
-  value === undefined ? entryOfDamaged(table, charges, id, -1) : entryOf(table, charges, id, value, -1);
+const refundOf = (
+  table: TableName,
+  charges: Charges<object> | 'none',
+  id: string,
+  value: object | undefined,
+) => (value === undefined ? entryOfDamaged(table, charges, id, -1) : entryOf(table, charges, id, value, -1));
 
 /**
  * Returns an entry for each row that a change writes, and a negative one for each row that it replaces or
@@ -92,10 +101,7 @@ const refundOf = (table: TableName, charges: Charges<object> | 'none', id: strin
 export function entriesOf({ put = [], delete: deleted = [] }: RowsChange): readonly LedgerEntry[] {
   const entries: (LedgerEntry | undefined)[] = [];
   for (const { table, charges, id, value, read } of put)
-    entries.push(
-      entryOf(table, charges, id, value),
-      read && refundOf(table, charges, id, read.value),
-    );
+    entries.push(entryOf(table, charges, id, value), read && refundOf(table, charges, id, read.value));
   for (const { table, charges, id, read } of deleted)
     if (read !== 'index-entry') entries.push(refundOf(table, charges, id, read.value));
   return entries.filter((entry) => entry !== undefined);

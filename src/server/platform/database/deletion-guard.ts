@@ -94,7 +94,9 @@ export class DeletionGuard {
     const { store } = this.#parts;
     const recount = await this.#requireCounts();
     const cut = await store.cut();
-    const result = await work({ scan: (table) => this.#scan(cut, table, recount) }).finally(() => cut.close());
+    const result = await work({ scan: (table) => this.#scan(cut, table, recount) }).finally(() =>
+      cut.close(),
+    );
     // A recount takes its counts from the same index, so they are evidence only if that index is intact.
     const latest = await this.#requireCounts();
     if (latest !== this.#verifiedRecount) await store.verify();

@@ -67,7 +67,10 @@ export async function repairTallies(parts: RecountParts): Promise<void> {
 export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> =>
   retryConflicts(() => correct(parts));
 
-async function correct(parts: RecountParts, isAllowed: (correction: LedgerEntry) => boolean = () => true): Promise<readonly (LedgerEntry | TallyEntry)[]> {
+async function correct(
+  parts: RecountParts,
+  isAllowed: (correction: LedgerEntry) => boolean = () => true,
+): Promise<readonly (LedgerEntry | TallyEntry)[]> {
   const { store, rows, tables, progress } = parts;
   // Without a row, the last commit could not tell that a roll forward has come after the cut.
   if ((await store.get(countTable.name, LAST)) === undefined)

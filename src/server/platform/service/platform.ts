@@ -18,6 +18,7 @@ import type { LogTree } from '../audit/log-tree.ts';
 import type { Audit } from '../audit/open-audit.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { SessionKeys } from '../auth/session.ts';
+import type { DeletionGuard } from '../database/deletion-guard.ts';
 import type { LeaderWork } from '../database/leader.ts';
 import type { ChangeFeed, Rows } from '../database/rows-contract.ts';
 import type { ClockGuard } from '../jobs/clock-guard.ts';
@@ -25,7 +26,6 @@ import type { DataKeys } from './data-keys.ts';
 import type { EventsOf } from './events.ts';
 import type { OperationRequest } from './operation.ts';
 import type { ResourceType } from './resource.ts';
-import type { DeletionGuard } from '../database/deletion-guard.ts';
 
 /** The part that all services share. */
 export interface SharedPlatform {

@@ -3,6 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { retryConflicts } from '../../platform/database/conflict.ts';
+import { UnconfirmedError } from '../../platform/database/deletion-guard.ts';
 import type { Platform } from '../../platform/service/platform.ts';
 import { BodyThreads } from './content/body-threads.ts';
 import { bucketStore } from './content/bucket/bucket-store.ts';
@@ -18,7 +19,6 @@ import { claimBucket, claimFolder } from './model/storage/claim-content.ts';
 import { foreignContent, hasContent, missingFirstFiles } from './model/storage/folder-checks.ts';
 import type { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { type SweepParts, sweep } from './model/storage/sweep.ts';
-import { UnconfirmedError } from '../../platform/database/deletion-guard.ts';
 
 export interface OpenContent {
   readonly store: ContentStore;
@@ -68,8 +68,7 @@ async function openFolder(
     startCleanup(reclaimer, partFilesOf) {
       const parts = { rows, deletionGuard, reclaimer, files, packs, partFilesOf, scratch: folder };
       deletionGuard.suspect(missingFirstFiles(parts));
-      // A reset of a development server deletes its S3 roots.
-      if (!live.current.dev) deletionGuard.suspect(foreignContent(parts));
+      deletionGuard.suspect(foreignContent(parts));
       reclaimer.runInBackground(async () => {
         const reason = await deletionGuard.findInconsistency();
         if (reason !== undefined) log.error('garbage collection has stopped', { reason, folder });
@@ -77,7 +76,9 @@ async function openFolder(
       let isSwept = lastStop !== undefined;
       // Without the record, the next start sweeps, and so finds an inconsistency again.
       recordOfStop = () =>
-        isSwept && !reclaimer.isRetainingFiles && !deletionGuard.isBlocked ? reclaimer.packGarbage : undefined;
+        isSwept && !reclaimer.isRetainingFiles && !deletionGuard.isBlocked
+          ? reclaimer.packGarbage
+          : undefined;
       if (lastStop !== undefined) return reclaimer.resume(lastStop);
       const sweepOnce = async (): Promise<void> => {
         isSwept = !(await hasContent(parts));

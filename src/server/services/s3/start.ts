@@ -49,7 +49,14 @@ export async function startS3(platform: Platform) {
   const { store, upkeep, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
   const reclaimer = closing.adopt(
-    new StorageReclaimer({ rows, deletionGuard, files: store, packs: store.packs, mayRemove, failed: unreclaimed }),
+    new StorageReclaimer({
+      rows,
+      deletionGuard,
+      files: store,
+      packs: store.packs,
+      mayRemove,
+      failed: unreclaimed,
+    }),
     (open) => open.close(),
   );
 

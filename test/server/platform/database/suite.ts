@@ -264,6 +264,11 @@ function lifetime(store: () => Store, opened: () => OpenStore): void {
     assert.equal(cut.position, before.position);
     assert.deepEqual([await page(position), await page(position)], [['before 1', 'gone 0'], []]);
     assert.deepEqual([await page(), await page()], [['before 1', 'old 1'], []]);
+    const ids = async (table: string) => (await cut.nextOf(table)).map(({ id }) => id);
+    assert.deepEqual(
+      [await ids('upload-part'), await ids('key'), await ids('key')],
+      [[], ['before', 'old'], []],
+    );
     await cut.close();
   });
 

@@ -39,8 +39,11 @@ export async function temporaryStore(
 }
 
 /** Real rows in a store of their own, which is removed after the test. */
-export async function temporaryRows(t: { after(cleanUp: () => Promise<void>): void }): Promise<FrontRows> {
+export async function temporaryDatabase(t: { after(cleanUp: () => Promise<void>): void }) {
   const { store, destroy } = await temporaryStore();
   t.after(destroy);
-  return openRows(store, new HmacAuthenticator());
+  return { store, rows: await openRows(store, new HmacAuthenticator()) };
 }
+
+export const temporaryRows = async (t: Parameters<typeof temporaryDatabase>[0]): Promise<FrontRows> =>
+  (await temporaryDatabase(t)).rows;

@@ -18,11 +18,12 @@ import { newUploadId } from '../../../../src/server/services/s3/model/multipart/
 import { partTable, uploadTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
 import { partRowId, uploadRowId } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { openDeletionGuard } from '../../../support/deletion-guard.ts';
 import { startKms } from '../../../support/kms.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 
 test('uploads older than the configured age are removed with their part files', async () => {
-  const { rows, folder, clock, stop } = await startKms();
+  const { store, rows, folder, clock, stop } = await startKms();
   const files = await ObjectFiles.open(join(folder, 'objects'), assert.ifError);
   await overwriteRow(rows, 'bucket', 'bucket', {});
   const begin = async (key: string): Promise<readonly string[]> => {
@@ -38,7 +39,8 @@ test('uploads older than the configured age are removed with their part files', 
   /** Runs the check that a server makes when it starts, and every hour. */
   const look = async (days: number, mayDestroy: AbandonedParts['mayDestroy']): Promise<Set<string>> => {
     const failed = assert.ifError;
-    const reclaimer = new StorageReclaimer({ rows, files, packs: undefined, failed });
+    const deletionGuard = await openDeletionGuard({ store, rows });
+    const reclaimer = new StorageReclaimer({ rows, deletionGuard, files, packs: undefined, failed });
     const commit: AbandonedParts['commit'] = async ({ id }, _, change) => {
       await rows.commit(change);
       ended.push(id);
@@ -48,6 +50,7 @@ test('uploads older than the configured age are removed with their part files', 
       rows,
       content: { release: () => ({}), remove: (names) => files.remove(names), leaveToSweep: assert.fail },
       reclaimer,
+      deletionGuard,
       clock,
       days,
       mayDestroy,

@@ -6,10 +6,11 @@ import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
 import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
+import { scanContent } from '../../../../src/server/services/s3/model/storage/content-rows.ts';
 import { versionAt } from '../../../../src/server/services/s3/model/versions/version-rows.ts';
 import { element } from '../../../support/any-service.ts';
 import { damageRow } from '../../../support/rows.ts';
-import { clock, kms, LOCKABLE, rows, send, shared } from './in-process.ts';
+import { clock, deletionGuard, kms, LOCKABLE, rows, send, shared } from './in-process.ts';
 
 const DAMAGED = { name: 'RowError' };
 const damage = (table: string, id: string) => damageRow(kms, table, id);
@@ -109,7 +110,10 @@ test('a damaged upload is listed and keeps its parts, and the search for unused 
   await send('PUT', `/parts/a?uploadId=${id}&partNumber=1`, 'part');
   await damage('upload', `parts/a\u0001${id}`);
   assert.equal(element((await send('GET', '/parts?uploads')).xml, 'UploadId'), id);
-  await dropEndedParts(shared);
+  await dropEndedParts(shared, deletionGuard);
   assert.equal(await kms.store.count('upload-part', 'parts/'), 1);
-  await assert.rejects(Array.fromAsync(shared.reclaimer.content.all()), DAMAGED);
+  await assert.rejects(
+    deletionGuard.read((snapshot) => Array.fromAsync(scanContent(snapshot))),
+    DAMAGED,
+  );
 });

@@ -22,6 +22,7 @@ import { operationTable } from '../../../../src/server/services/s3/operation-tab
 import { internalRequest } from '../../../../src/server/services/s3/requests/internal-request.ts';
 import { element } from '../../../support/any-service.ts';
 import { newCall } from '../../../support/calls.ts';
+import { openDeletionGuard } from '../../../support/deletion-guard.ts';
 import { ACCOUNT, startKms } from '../../../support/kms.ts';
 
 /** `unsaved` is the id of the key material that the backup lacks. */
@@ -30,9 +31,10 @@ export const kms = await startKms({ withheldMaterial: () => ({ has: (id) => id.e
 export const { rows, clock } = kms;
 const folder = join(kms.folder, 'objects');
 export const files = await ObjectFiles.open(folder, assert.ifError);
-const packs = await Packs.open(join(folder, 'packs'));
+export const packs = await Packs.open(join(folder, 'packs'));
 const threads = new BodyThreads();
-const reclaimer = new StorageReclaimer({ rows, files, packs, failed: assert.ifError });
+export const deletionGuard = await openDeletionGuard(kms);
+const reclaimer = new StorageReclaimer({ rows, deletionGuard, files, packs, failed: assert.ifError });
 after(async () => {
   for (const each of [reclaimer, threads, packs, files]) await each.close();
   await kms.stop();

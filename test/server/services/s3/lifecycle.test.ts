@@ -23,6 +23,7 @@ import {
   VersionChange,
 } from '../../../../src/server/services/s3/model/versions/version-change.ts';
 import { versionTable } from '../../../../src/server/services/s3/model/versions/version-rows.ts';
+import { openDeletionGuard } from '../../../support/deletion-guard.ts';
 import { startKms, type TestKms } from '../../../support/kms.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 
@@ -36,6 +37,7 @@ before(async () => {
   const remove = (names: readonly string[]) => void removed.push(...names);
   const content = { remove, release: () => ({}) };
   const reclaimer = new StorageReclaimer({
+    deletionGuard: await openDeletionGuard(kms),
     rows,
     files: { remove, finishRemovals: async () => undefined },
     packs: undefined,

@@ -6,8 +6,9 @@ import { readSmallFile } from '../../../../src/server/services/s3/content/file-b
 import { ObjectFiles } from '../../../../src/server/services/s3/content/files.ts';
 import { type Packed, Packs } from '../../../../src/server/services/s3/content/packs.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
+import { openDeletionGuard } from '../../../support/deletion-guard.ts';
 import { overwriteRow } from '../../../support/rows.ts';
-import { temporaryRows } from '../../platform/database/temporary.ts';
+import { temporaryDatabase } from '../../platform/database/temporary.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;
@@ -107,12 +108,13 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
     { pack: whole, at: 0, size: 10 },
     { pack: whole, at: 10, size: 10 },
   ];
-  const rows = await temporaryRows(t);
+  const { store, rows } = await temporaryDatabase(t);
   for (const [i, place] of places.entries()) await overwriteRow(rows, 'object', `bucket/${i}`, { place });
   const failed = Promise.withResolvers<unknown>();
   const files = await ObjectFiles.open(all.path, failed.reject);
   const reclaimer = new StorageReclaimer({
     rows,
+    deletionGuard: await openDeletionGuard({ store, rows }),
     files,
     packs: all.packs,
     failed: failed.resolve,
@@ -134,9 +136,11 @@ test('a pack that cannot be rewritten is retried, and does not block reclaiming 
 test('compaction waits for backups, and keeps the packs if the server stops first', async (t) => {
   await using all = await openPacks();
   await writeFile(all.packs.path({ pack: 'aa'.repeat(16) }), 'garbage');
+  const database = await temporaryDatabase(t);
   for (const isCopied of [false, true]) {
     const reclaimer = new StorageReclaimer({
-      rows: await temporaryRows(t),
+      rows: database.rows,
+      deletionGuard: await openDeletionGuard(database),
       files: { remove: () => undefined, finishRemovals: async () => undefined },
       packs: all.packs,
       mayRemove: async () => isCopied,

@@ -9,8 +9,9 @@ import type { S3 } from '../../../../src/server/services/s3/model/s3.ts';
 import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
 import { putRow } from '../../../../src/server/services/s3/model/versions/put-row.ts';
 import { newCall } from '../../../support/calls.ts';
+import { openDeletionGuard } from '../../../support/deletion-guard.ts';
 import { overwriteRow } from '../../../support/rows.ts';
-import { temporaryRows } from '../../platform/database/temporary.ts';
+import { temporaryDatabase } from '../../platform/database/temporary.ts';
 import { temporaryFolder } from './object-file.ts';
 
 const MIB = 1024 * 1024;
@@ -18,11 +19,12 @@ const MIB = 1024 * 1024;
 test('space written for small objects while the engine was unavailable is reclaimed', async (t) => {
   await using folder = await temporaryFolder();
   const packs = await Packs.open(folder.path('packs'));
-  const rows = await temporaryRows(t);
+  const { store, rows } = await temporaryDatabase(t);
+  const deletionGuard = await openDeletionGuard({ store, rows });
   await overwriteRow(rows, 'bucket', 'bucket', { account: FIRST_ACCOUNT });
   const files = await ObjectFiles.open(folder.path('objects'), assert.ifError);
   await using _ = { [Symbol.asyncDispose]: () => files.close() };
-  const reclaimer = new StorageReclaimer({ rows, files, packs, failed: assert.ifError });
+  const reclaimer = new StorageReclaimer({ rows, deletionGuard, files, packs, failed: assert.ifError });
   const keys = { bucketKey: async () => ({ sealHead: () => Buffer.of() }) };
   const s3 = { content: { packs, confirm: () => undefined }, reclaimer, rows, keys } as unknown as S3;
   const call = newCall();

@@ -17,20 +17,28 @@ import { startCounting } from '../../../../src/server/front/counting.ts';
 import { recount } from '../../../../src/server/platform/database/recount.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
 import { kmsService } from '../../../../src/server/services/kms/index.ts';
-import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
 import { s3Service } from '../../../../src/server/services/s3/index.ts';
 import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
 import { dropUploadsOfDeletedBuckets } from '../../../../src/server/services/s3/model/multipart/deleted-buckets.ts';
 import { partTable, uploadTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
 import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
 import { getBucket, getObject, objectTable } from '../../../../src/server/services/s3/model/rows.ts';
-import { StorageReclaimer } from '../../../../src/server/services/s3/model/storage/storage-reclaimer.ts';
-import { sweep } from '../../../../src/server/services/s3/model/storage/sweep.ts';
 import { element } from '../../../support/any-service.ts';
 import { pauseAt } from '../../../support/faults.ts';
 import { damageRow, overwriteRow } from '../../../support/rows.ts';
-import { clock, files, keyArn, kms, LARGE, rekey, rows, send, shared } from './in-process.ts';
-import { temporaryFolder } from './object-file.ts';
+import {
+  clock,
+  deletionGuard,
+  files,
+  keyArn,
+  kms,
+  LARGE,
+  packs,
+  rekey,
+  rows,
+  send,
+  shared,
+} from './in-process.ts';
 
 const tables = { allTables: [...kmsService.tables, ...s3Service.tables] };
 const UNDER_KEY = {
@@ -163,16 +171,13 @@ test('a restart does not repeat a long lifecycle run on the same day', async (t)
 });
 
 test('a compaction reads each row once, however many packs there are', async (t) => {
-  await using folder = await temporaryFolder();
-  const packs = await Packs.open(folder.path('packs'));
-  const reclaimer = new StorageReclaimer({ rows, files, packs, failed: assert.ifError });
-  const compact = (count: number) => {
-    for (let i = 0; i < count; i++) writeFileSync(packs.path({ pack: files.newName() }), 'garbage');
-    reclaimer.addGarbage(1);
-    return rowsRead(t, () => reclaimer.freeDiskSpace());
-  };
-  assert.equal(await compact(600), await compact(1));
-  assert.deepEqual(await packs.closed(), []);
+  const { mock } = t.mock.method(deletionGuard, 'read');
+  const unused = Array.from({ length: 600 }, () => packs.path({ pack: files.newName() }));
+  for (const path of unused) writeFileSync(path, 'garbage');
+  shared.reclaimer.addGarbage(1);
+  await shared.reclaimer.freeDiskSpace();
+  assert.equal(mock.callCount(), 1);
+  assert.deepEqual(unused.filter(existsSync), []);
 });
 
 async function beginUpload(path: string, parts: number) {
@@ -186,9 +191,9 @@ test('the parts of an ended upload are removed, and one part of each open upload
   await send('PUT', '/parts');
   await beginUpload('/parts/open', 5);
   await rows.commit(uploadTable.delete(await beginUpload('/parts/ended', 2)));
-  await dropEndedParts(shared);
+  await dropEndedParts(shared, deletionGuard);
   assert.equal(await rows.count(partTable, 'parts/'), 5);
-  assert.equal(await rowsRead(t, () => dropEndedParts(shared)), 1);
+  assert.equal(await rowsRead(t, () => dropEndedParts(shared, deletionGuard)), 1);
 });
 
 /** Creates a bucket with more uploads than one commit deletes. One of the last has a part. */
@@ -235,36 +240,8 @@ test('the uploads that a crash leaves of a deleted bucket reach no new one, and 
   assert.deepEqual(await countUploadsAndParts('reused'), [1, 1]);
 });
 
-test('a sweep removes only files that are older than it and have no row', async () => {
-  await using folder = await temporaryFolder();
-  await send('PUT', '/swept');
-  await send('PUT', '/swept/large', LARGE);
-  const [part] = await rows.scan(partTable, 'parts/', { limit: 1 });
-  const newFile = (name = files.newName()) => {
-    writeFileSync(files.path(name), 'sealed');
-    return name;
-  };
-  const orphan = newFile();
-  const sweeping = sweep({
-    rows,
-    files,
-    content: shared.reclaimer.content,
-    packs: await Packs.open(folder.path('packs')),
-    partFilesOf: () => assert.fail(),
-    scratch: folder.path(''),
-    checkOpen: () => undefined,
-  });
-  const uncommitted = newFile();
-  assert.equal((await sweeping).removed, 1);
-  const large = await getObject(rows, 'swept', 'large');
-  const names = [orphan, uncommitted, large?.value.generation, part?.value.generation];
-  assert.deepEqual(
-    names.map((name = '') => existsSync(files.path(name))),
-    [false, true, true, true],
-  );
-});
-
 test('a stop is clean unless the commit of a file has an unknown outcome', async () => {
+  await send('PUT', '/swept');
   await send('PUT', '/swept/large', LARGE);
   await rekey('swept', {});
   await files.finishRemovals();

@@ -53,7 +53,7 @@ test(
     const data = server.data;
     const again = await startServer({ data });
     try {
-      await waitFor('the error', async () => again.logged().includes('objects have no content'));
+      await waitFor('the error', async () => again.logged().includes('objects whose files are missing'));
       const call = s3Caller(again);
       for (const name of ['large', 'first']) {
         await expectRefusal(call, [422, 'ObjectContentMissing'], 'GET', `/room/${name}`);

@@ -7,9 +7,9 @@ import { dropUploadsOfDeletedBucket, UPLOADS_PER_COMMIT } from '../model/multipa
 import { uploadTable } from '../model/multipart/upload-rows.ts';
 import { dropParts } from '../model/multipart/uploads.ts';
 import { bucketByAccountRowId, bucketsByAccount, bucketTable } from '../model/rows.ts';
+import { readTallies } from '../model/tallies.ts';
 import { contentTables, versionTable } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
-import { readTallies } from '../model/tallies.ts';
 
 /** S3 API reference, "DeleteBucket". Incomplete uploads are deleted with the bucket. */
 export const deleteBucket = operation('DeleteBucket', {
@@ -23,7 +23,8 @@ export const deleteBucket = operation('DeleteBucket', {
     for (const table of contentTables)
       if (await hasRows(rows, table, prefix)) throw bucketNotEmpty(name, table === versionTable);
     // The bucket's key is deleted with it, so the tallies must confirm that no damage has hidden an object.
-    if (readTallies((await rows.tallies(name)) ?? [])?.versions.some(({ count }) => count > 0)) throw bucketNotEmpty(name, false);
+    if (readTallies((await rows.tallies(name)) ?? [])?.versions.some(({ count }) => count > 0))
+      throw bucketNotEmpty(name, false);
     const stillEmpty = contentTables.map((table) => table.expectEmpty({ prefix }));
     const uploads = await rows.scan(uploadTable, prefix, { limit: UPLOADS_PER_COMMIT });
     const hasMore = uploads.length === UPLOADS_PER_COMMIT;

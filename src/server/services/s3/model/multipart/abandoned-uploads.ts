@@ -7,6 +7,7 @@ import { type Clock, DAY_MS } from '../../../../../base/clock.ts';
 import { repeat } from '../../../../../base/scheduling/repeat.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
 import { ignoreDamage } from '../../../../platform/database/damage.ts';
+import type { DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { scanSkippingDamage } from '../../../../platform/database/scan-all.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
@@ -15,7 +16,6 @@ import type { S3 } from '../s3.ts';
 import { dropUploadsOfDeletedBuckets } from './deleted-buckets.ts';
 import { type StoredUpload, uploadTable } from './upload-rows.ts';
 import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
-import type { DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 
 export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
   readonly deletionGuard: DeletionGuard;

@@ -5,6 +5,7 @@
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import { isDamaged } from '../../../../platform/database/damage.ts';
+import type { DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { getPastDamage } from '../../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -18,7 +19,6 @@ import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
 import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
-import type { DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 
 /** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */
 const SEPARATOR = '\u0001';
@@ -201,7 +201,11 @@ export async function dropParts(upload: string, { rows, content }: DropParts): P
  * Deletes the parts that a stop, a crash or a failure has left of completed and aborted uploads. Rejects with
  * UnconfirmedError, and deletes nothing, if the row of an upload may only be hidden by damage.
  */
-export async function dropEndedParts(parts: DropParts, deletionGuard: DeletionGuard, checkOpen?: () => void): Promise<void> {
+export async function dropEndedParts(
+  parts: DropParts,
+  deletionGuard: DeletionGuard,
+  checkOpen?: () => void,
+): Promise<void> {
   const ended = new Set(await Array.fromAsync(findMissingUploads(parts.rows, checkOpen)));
   if (ended.size === 0) return;
   // An upload's row precedes its parts, and its id is never reused, so one that the snapshot lacks has ended.

@@ -55,7 +55,8 @@ export async function claimBucket(
     const restored = await restoredMarker(data);
     if (restored === undefined) return claimUnused(bucket, ownership, rows, now);
     await checkOwner(bucket, restored);
-    for await (const upload of findMissingUploads(rows)) await dropParts(upload, { rows, content: KEEP_CONTENT });
+    for await (const upload of findMissingUploads(rows))
+      await dropParts(upload, { rows, content: KEEP_CONTENT });
     return ownership.record(restored, restored.lease, now);
   }
   if (!ownership.isHere(claim)) {

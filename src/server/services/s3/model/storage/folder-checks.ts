@@ -1,20 +1,20 @@
 /** The signs that the objects folder is not mounted, or belongs to another database or to another time. */
 
 import { existsSync } from 'node:fs';
+import { PARTITIONS } from '../../../../../base/files/spill-file.ts';
 import { isDamaged } from '../../../../platform/database/damage.ts';
+import type { Inconsistency } from '../../../../platform/database/deletion-guard.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
+import { hasRows } from '../../../../platform/database/scan-all.ts';
 import type { ObjectFiles } from '../../content/files.ts';
 import type { Packs } from '../../content/packs.ts';
-import { contentTables, isObject } from '../versions/version-rows.ts';
-import type { Inconsistency } from '../../../../platform/database/deletion-guard.ts';
-import type { ContentRow } from './content-rows.ts';
-import { hasRows } from '../../../../platform/database/scan-all.ts';
 import { s3RootTable } from '../../envelope/s3-root.ts';
-import { PARTITIONS } from '../../../../../base/files/spill-file.ts';
+import { contentTables, isObject } from '../versions/version-rows.ts';
+import type { ContentRow } from './content-rows.ts';
 
 const ROWS_PER_TABLE = 10;
 const CONTENT_MISSING =
-  'the database has objects whose files are missing. Check that the right objects folder is mounted, then run: lockholm admin scrub';
+  'the database has objects whose files are missing. Check that the right objects folder is mounted. If it is, repair the objects with lockholm admin scrub';
 
 export interface Folder {
   readonly rows: Pick<Rows, 'scanPastDamage' | 'get'>;

@@ -1,6 +1,12 @@
 /** Reclaims the disk space of objects that no row refers to any more. */
 
 import { existsSync } from 'node:fs';
+import { repeat } from '../../../../../base/scheduling/repeat.ts';
+import {
+  type CountedSnapshot,
+  type DeletionGuard,
+  UnconfirmedError,
+} from '../../../../platform/database/deletion-guard.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import type { BackupView } from '../../../../platform/service/platform.ts';
 import type { PackGarbage } from '../../content/clean-stop.ts';
@@ -9,9 +15,7 @@ import type { ContentStore } from '../../content/store.ts';
 import { UsedBlocks } from '../../content/used-blocks.ts';
 import type { ObjectRow, StoredBucket } from '../rows.ts';
 import { scanContent } from './content-rows.ts';
-import { type CountedSnapshot, type DeletionGuard, UnconfirmedError } from '../../../../platform/database/deletion-guard.ts';
 import { missingFile } from './folder-checks.ts';
-import { repeat } from '../../../../../base/scheduling/repeat.ts';
 
 /** The minimum number of unreferenced bytes in packs that triggers a compaction. */
 const MIN_THRESHOLD = 32 * 1024 * 1024;
@@ -250,7 +254,9 @@ export class StorageReclaimer {
     const failures: unknown[] = [];
     let threshold = 0;
     for (let at = 0; at < closed.length; at += PACKS_PER_SCAN) {
-      const inUse = await this.#parts.deletionGuard.read((snapshot) => this.#blocksIn(snapshot, packs, closed.slice(at, at + PACKS_PER_SCAN)));
+      const inUse = await this.#parts.deletionGuard.read((snapshot) =>
+        this.#blocksIn(snapshot, packs, closed.slice(at, at + PACKS_PER_SCAN)),
+      );
       // This must follow the scan: only backups that were cut before its end can name what it did not find.
       if ((await this.#parts.mayRemove?.()) === false) return false;
       threshold += inUse.rows * THRESHOLD_PER_ROW;

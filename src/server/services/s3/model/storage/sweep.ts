@@ -7,12 +7,12 @@
  */
 
 import { PARTITIONS, SpillFile } from '../../../../../base/files/spill-file.ts';
+import type { CountedSnapshot, DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { type ObjectFiles, shardOf } from '../../content/files.ts';
 import type { Packs } from '../../content/packs.ts';
 import { partTable } from '../multipart/upload-rows.ts';
 import { type NamedContent, scanContent } from './content-rows.ts';
-import type { CountedSnapshot, DeletionGuard } from '../../../../platform/database/deletion-guard.ts';
 import { missingFile } from './folder-checks.ts';
 import type { StorageReclaimer } from './storage-reclaimer.ts';
 
@@ -61,7 +61,9 @@ export async function sweep(parts: SweepParts): Promise<SweepResult> {
   });
   await packs.removeUnfinished();
   const allocated = await packs.allocatedBytes();
-  const { packed, unlisted } = await deletionGuard.read((snapshot) => addNamesInUse(snapshot, used, deleted, parts));
+  const { packed, unlisted } = await deletionGuard.read((snapshot) =>
+    addNamesInUse(snapshot, used, deleted, parts),
+  );
   const garbage = Math.max(0, allocated - packed);
   if (unlisted !== undefined) return { removed: 0, garbage, unlisted };
   const missing = await compareFolders(used, unused, parts);
@@ -110,7 +112,11 @@ async function addNamesInUse(
 }
 
 /** Adds the unreferenced files to `unused`, and returns the names of objects' files that do not exist. */
-async function compareFolders(used: SpillFile, unused: SpillFile, { files, reclaimer }: SweepParts): Promise<ReadonlySet<string>> {
+async function compareFolders(
+  used: SpillFile,
+  unused: SpillFile,
+  { files, reclaimer }: SweepParts,
+): Promise<ReadonlySet<string>> {
   const missing = new Set<string>();
   for (let shard = 0; shard < PARTITIONS; shard++) {
     reclaimer.checkOpen();
@@ -129,7 +135,10 @@ async function compareFolders(used: SpillFile, unused: SpillFile, { files, recla
  * Requires that the objects of missing files have been deleted since the snapshot. Otherwise an unreferenced
  * file may be the only copy of such an object: for example, if the disk has lost the update of its row.
  */
-function requireDeleted(missing: ReadonlySet<string>, { rows, files, reclaimer, deletionGuard }: SweepParts): Promise<void> {
+function requireDeleted(
+  missing: ReadonlySet<string>,
+  { rows, files, reclaimer, deletionGuard }: SweepParts,
+): Promise<void> {
   return deletionGuard.read(async (snapshot) => {
     for await (const row of scanContent(snapshot)) {
       reclaimer.checkOpen();

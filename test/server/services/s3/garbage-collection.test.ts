@@ -1,0 +1,173 @@
+/** The jobs that delete unreferenced content, on a database whose scans lack rows. */
+import assert from 'node:assert/strict';
+import { existsSync, renameSync, writeFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { StoreError } from '../../../../src/server/platform/database/contract.ts';
+import { UnconfirmedError } from '../../../../src/server/platform/database/deletion-guard.ts';
+import { countTable, recount, repairTallies } from '../../../../src/server/platform/database/recount.ts';
+import { kmsService } from '../../../../src/server/services/kms/index.ts';
+import { s3Service } from '../../../../src/server/services/s3/index.ts';
+import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
+import { getBucket, getObject } from '../../../../src/server/services/s3/model/rows.ts';
+import { foreignContent } from '../../../../src/server/services/s3/model/storage/folder-checks.ts';
+import { type SweepParts, sweep } from '../../../../src/server/services/s3/model/storage/sweep.ts';
+import { readPartList } from '../../../../src/server/services/s3/model/stored-object.ts';
+import { element } from '../../../support/any-service.ts';
+import { damageRow, deleteRow } from '../../../support/rows.ts';
+import { temporaryRows } from '../../platform/database/temporary.ts';
+import { countFiles, deletionGuard, files, kms, LARGE, packs, rows, send, shared } from './in-process.ts';
+
+const { store } = kms;
+const { reclaimer } = shared;
+const counting = { ...kms, tables: { allTables: [...kmsService.tables, ...s3Service.tables] } };
+const objectOf = async (key: string) => (await getObject(rows, 'files', key))?.value ?? assert.fail(key);
+
+const listParts: SweepParts['partFilesOf'] = async (content) => {
+  const bucket = (await getBucket(rows, content.bucket)) ?? assert.fail();
+  return (await readPartList(bucket, content.key, content, shared)).parts.map(({ generation }) => generation);
+};
+const runSweep = (partFilesOf = listParts) =>
+  sweep({ rows, deletionGuard, reclaimer, files, packs, partFilesOf, scratch: kms.folder });
+
+function compact(): Promise<void> {
+  reclaimer.addGarbage(1);
+  return reclaimer.freeDiskSpace();
+}
+
+function addOrphan(path = files.path(files.newName())): string {
+  writeFileSync(path, 'sealed');
+  return path;
+}
+
+/** Uploads one part, and returns a function that completes the upload. */
+async function beginUpload(path: string) {
+  const upload = `${path}?uploadId=${element((await send('POST', `${path}?uploads`)).xml, 'UploadId')}`;
+  const etag = (await send('PUT', `${upload}&partNumber=1`, 'part')).headerOf('etag');
+  const part = `<Part><PartNumber>1</PartNumber><ETag>${etag}</ETag></Part>`;
+  return () => send('POST', upload, `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>`);
+}
+
+/** Hides the first row under a prefix without changing the ledger, until the result is disposed of. */
+async function hideRow(table: string, prefix: string): Promise<AsyncDisposable> {
+  const [row = assert.fail(table)] = await store.scan(table, prefix, { limit: 1 });
+  await store.commit({ repairs: [{ table, id: row.id, foundMac: row.mac, row: undefined }] });
+  rows.clearCache();
+  return {
+    async [Symbol.asyncDispose]() {
+      await store.commit({ repairs: [{ table, id: row.id, foundMac: undefined, row }] });
+      rows.clearCache();
+      await recount(counting);
+      assert.equal(await deletionGuard.findInconsistency(), undefined);
+    },
+  };
+}
+
+await send('PUT', '/files');
+await send('PUT', '/files/large', LARGE);
+await beginUpload('/files/unfinished');
+await send('PUT', '/versions', '', { 'x-amz-bucket-object-lock-enabled': 'true' });
+for (let i = 0; i < 2; i++) await send('PUT', '/versions/a', LARGE);
+
+for (const table of ['object', 'object-version', 'upload-part'])
+  test(`a sweep deletes nothing while a row of ${table} is hidden`, async () => {
+    const before = await countFiles();
+    await using _ = await hideRow(table, '');
+    await assert.rejects(runSweep(), UnconfirmedError);
+    assert.match((await deletionGuard.findInconsistency()) ?? '', /a scan of the table/);
+    await repairTallies(counting);
+    await assert.rejects(runSweep(), UnconfirmedError, 'an automatic recount has erased the evidence');
+    assert.equal(await countFiles(), before);
+  });
+
+test('a row that a scan repeats does not make up for a hidden one', async (t) => {
+  const cut = await store.cut();
+  const nextOf = async (table: string) => (await cut.nextOf(table)).map((row, _, [first = row]) => first);
+  t.mock.method(store, 'cut', async () => ({ ...cut, nextOf }), { times: 1 });
+  await assert.rejects(runSweep(), UnconfirmedError);
+  await recount(counting);
+});
+
+test('an upload whose row is hidden keeps its parts', async () => {
+  await using _ = await hideRow('upload', '');
+  await assert.rejects(dropEndedParts(shared, deletionGuard), UnconfirmedError);
+  assert.equal(await store.count('upload-part', ''), 1);
+});
+
+test('a bucket whose only object is hidden is not deleted', async () => {
+  await using _ = await hideRow('object', 'files/');
+  await assert.rejects(send('DELETE', '/files'), { code: 'BucketNotEmpty' });
+});
+
+test('counts are not evidence before a recount, or if the structure is damaged after it', async (t) => {
+  const orphan = addOrphan();
+  await deleteRow(rows, countTable.name, 'last');
+  await assert.rejects(runSweep(), UnconfirmedError);
+  await recount(counting);
+  const { mock } = t.mock.method(store, 'verify', () => Promise.reject(new StoreError('corrupt', 'damaged')));
+  await assert.rejects(runSweep(), { code: 'corrupt' });
+  {
+    await using _ = await hideRow('object', '');
+    await assert.rejects(recount(counting), { code: 'corrupt' });
+  }
+  assert.ok(existsSync(orphan));
+  mock.restore();
+  assert.equal((await runSweep()).removed, 1);
+});
+
+test('an unreferenced file is kept while an object lacks its file', async () => {
+  const path = files.path((await objectOf('large')).generation);
+  const other = files.path(files.newName());
+  renameSync(path, other);
+  await assert.rejects(runSweep(), UnconfirmedError);
+  renameSync(other, path);
+  assert.equal((await runSweep()).removed, 0);
+});
+
+test('content is foreign to a database that has never had a bucket', async (t) => {
+  assert.equal(await foreignContent({ rows: await temporaryRows(t), files, packs }).exists(), true);
+  assert.equal(await foreignContent({ rows, files, packs }).exists(), false);
+});
+
+test('the file of a damaged object that was deleted is reclaimed without a recount', async () => {
+  await send('PUT', '/files/damaged', LARGE);
+  await damageRow(kms, 'object', 'files/damaged');
+  await send('DELETE', '/files/damaged');
+  assert.equal((await runSweep()).removed, 1);
+});
+
+test('a sweep on a busy server reclaims space, and keeps uploads and downloads in progress', async () => {
+  await (await beginUpload('/files/joined'))();
+  const complete = await beginUpload('/files/completed');
+  const endDownload = reclaimer.retain((await objectOf('joined')).generation);
+  const orphan = addOrphan();
+  const changeMeanwhile = async () => {
+    await complete();
+    await send('PUT', '/files/large', LARGE);
+    await send('DELETE', '/files/joined');
+    await files.finishRemovals();
+    throw new Error('the part list has been deleted');
+  };
+  const commit = async () => assert.equal((await runSweep(changeMeanwhile)).removed, 1);
+  await send('PUT', '/files/uncommitted', LARGE, {}, { commit });
+  assert.ok(!existsSync(orphan));
+  assert.equal((await runSweep()).removed, 0);
+  endDownload();
+});
+
+test('compaction keeps all packs while a row is hidden or a pack is missing', async () => {
+  await compact();
+  await send('PUT', '/files/small', 'small');
+  const pack = packs.path((await objectOf('small')).place ?? assert.fail());
+  {
+    await using _ = await hideRow('object', 'files/small');
+    await compact();
+    assert.ok(existsSync(pack));
+  }
+  const other = packs.path({ pack: files.newName() });
+  renameSync(pack, other);
+  await compact();
+  renameSync(other, pack);
+  addOrphan(other);
+  await compact();
+  assert.deepEqual([pack, other].map(existsSync), [true, false]);
+});
