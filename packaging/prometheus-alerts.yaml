@@ -278,8 +278,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Rows of the database were put back or removed, so calls that need them fail.
-          description: Find out who can write to the database. `lockholm recover` lists the rows, with the next steps.
+          summary: Rows of the database that affect authorization were changed, put back or removed outside Lockholm.
+          description: "Find out who can write to the database, and check its disk. Calls that need a refused row fail: `lockholm
+            recover` lists those rows, with the next steps. `lockholm admin scrub --report` lists the repaired rows.
+            When you know the cause, run `lockholm admin scrub --acknowledge`."
       - alert: LockholmCheckpointFailing
         expr: lockholm_problem{kind="CheckpointFailing"} == 1
         for: 5m

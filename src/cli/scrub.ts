@@ -19,6 +19,7 @@ const defineCommand = (admin: Command) =>
       .command('scrub')
       .description('check rows, objects, audit log and backup for damage now, and repair it')
       .option('--report', 'check nothing, and show what the server has found so far')
+      .option('--acknowledge', 'check nothing, and end the alert for repaired rows that affect authorization')
       .option('--background', 'do not wait, and check at the gentle pace of the background job')
       .option('--read-all', 'read everything in buckets, also beyond the setting scrub-budget'),
   );
@@ -29,6 +30,7 @@ type Damage = ScrubDescription['Damage'][number];
 
 export function registerScrub(admin: Command): void {
   defineCommand(admin).action(async (options) => {
+    if (options.acknowledge) return acknowledge(options);
     const { data, json, report = false, background = false, readAll = false } = options;
     if (!report) {
       const input = { InBackground: background, IgnoreBudget: readAll };
@@ -43,6 +45,15 @@ export function registerScrub(admin: Command): void {
     if (problems.length > 0) throw new Failure(problems.join('\n'));
     if (!json && !background) print(found.IsRunning ? 'No damage remains so far.' : 'No damage remains.');
   });
+}
+
+async function acknowledge({ data, json }: Options): Promise<void> {
+  const result = await callOperator(data, 'AcknowledgeRepairs', {});
+  if (json) printJson(result);
+  else
+    print(
+      result.Acknowledged ? `Acknowledged: ${result.Acknowledged}.` : 'There is no repair to acknowledge.',
+    );
 }
 
 async function waitForScrub(data: string): Promise<ScrubDescription> {

@@ -125,7 +125,11 @@ const factsOf = (status: Status): readonly StatusLine[] => [
     ...(status.Checkpoint ? checkpointLines(status.Checkpoint, status.Journal.Entries) : ['none']),
   ],
   ['backup', ...backupText(status)],
-  ['accounts', String(status.Accounts), ...status.Backup.SuspendedAccounts.map((id) => `SUSPENDED: ${id}`)],
+  [
+    'accounts',
+    String(status.Accounts ?? 'unknown'),
+    ...status.Backup.SuspendedAccounts.map((id) => `SUSPENDED: ${id}`),
+  ],
   ['hsm clusters', ...clustersText(status)],
   ['key stores', ...keyStoresText(status)],
   ['jobs', ...jobsText(status)],

@@ -46,6 +46,8 @@ export interface Deployment {
 export interface OpenDatabase {
   /** The store without any wrapper. */
   readonly store: Store;
+  /** Resolves if the database has stopped working, and a new process can recover it. */
+  readonly restartNeeded: Promise<Error> | undefined;
   /** This front's name in the journal. */
   readonly node: string;
   readonly leader: Leadership;

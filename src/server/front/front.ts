@@ -51,6 +51,8 @@ export interface Siblings {
   readonly halt: (error: Error) => void;
   /** Closes the front, so that the supervisor starts another. */
   readonly restart: () => void;
+  /** Like `restart`, but closes nothing, because the database has failed. */
+  readonly crash: (error: Error) => void;
 }
 
 /** A running front. It owns every resource that `start` opened, until `stop` closes them. */
@@ -82,7 +84,7 @@ export class Front {
   static async start(
     deployment: Deployment,
     live: LiveSettings,
-    { pairs, hsmHost, volumeHost, seal, halt, restart, wasServing }: Siblings,
+    { pairs, hsmHost, volumeHost, seal, halt, restart, crash, wasServing }: Siblings,
     log: Log,
     drill?: (restored: ServingFront) => Promise<void>,
   ): Promise<Front | undefined> {
@@ -138,6 +140,7 @@ export class Front {
       const { addresses, listeners } = await startListening(serving);
       watchRows(open);
       serving.scrub.run(restart);
+      void database.restartNeeded?.then(crash);
       return new Front(addresses, listeners, serving, closing.move());
     } catch (error) {
       // A drill must show the backup as it is.

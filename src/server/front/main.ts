@@ -52,6 +52,9 @@ const REFUSALS = [
   ServiceError,
 ];
 
+/** The time in which calls get their error responses after the database has failed. */
+const CRASH_GRACE_MS = 1000;
+
 // V8 reads this flag when it creates a thread's heap, and it overrides a worker's `resourceLimits`. The main
 // thread already has its heap. With the value in FRONT_FLAGS, each busy worker would take 48 MiB more.
 setFlagsFromString('--max-semi-space-size=8');
@@ -103,6 +106,16 @@ async function halt({ message }: Error): Promise<void> {
   process.exit(FATAL_EXIT);
 }
 
+/**
+ * An exit would close the database, and SQLite would then checkpoint a log whose state on the disk is
+ * unknown. So the process kills itself, and the next one recovers as after any crash.
+ */
+async function crash({ message }: Error): Promise<void> {
+  log.error('the database has failed, so the API process restarts', { reason: message });
+  await front?.drain(CRASH_GRACE_MS).catch(() => undefined);
+  process.kill(process.pid, 'SIGKILL');
+}
+
 async function drain(isStop: boolean): Promise<void> {
   // This message too may arrive together with the initial settings.
   await supervisor.settings;
@@ -132,6 +145,7 @@ try {
       volumeHost,
       seal: seal.call,
       halt,
+      crash,
       restart: () => void drain(false),
       wasServing: wasReady,
     },

@@ -64,6 +64,7 @@ async function openPostgres(
     offerJournal: (journal) => offerJournal(journal, data, closing),
     openBacklog: (journalled) => new SharedBacklog(journalled),
     fenceCommits: (store) => fenceCommits(fenceSeal(store, () => sealGeneration)),
+    restartNeeded: undefined,
     onFailure: (halt) => void postgres.failed.then(halt),
     lockRotation: (seal) => lockRotation(rotating, seal, closing),
     async admit(front, wasServing) {

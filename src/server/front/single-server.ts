@@ -1,6 +1,7 @@
 /** The deployment without `--store`: one server has its database, journal and hosts in its data folder. */
 
 import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { journalPath, storePath } from '../../base/files/data-files.ts';
 import { freeSpace, keepStartReserve } from '../../base/files/disk-space.ts';
 import type { Log } from '../../base/log.ts';
@@ -16,6 +17,7 @@ import { prepareClients } from '../operator/accounts/first-account.ts';
 import { restoreAuthority } from '../operator/tls/stored-authority.ts';
 import { archivesInFolder } from '../orders/archive-store.ts';
 import { openLocalStore } from '../platform/audit/journal/local/store.ts';
+import { StoreError } from '../platform/database/contract.ts';
 import { Leadership } from '../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -32,22 +34,52 @@ import type { OpenFront } from './stages.ts';
 
 const REBUILDING = 'the database is being rebuilt';
 
+const DISK_FAILING = 'the database cannot be recovered until its disk accepts writes';
+const REOPEN_MS = 2000;
+
 const nothing = (): undefined => undefined;
 const done = async (): Promise<undefined> => undefined;
 
 export function singleServer(settings: Settings, log: Log): Deployment {
+  let isRestart = false;
   return {
     localHsmHosts: (requestPair) => (settings.hsmHost === null ? [new HostClient({ requestPair })] : []),
     requestLocalVolumeHost: (request) => request(),
-    awaitDatabase: done,
-    isWorthRetrying: () => false,
+    async awaitDatabase(wasServing) {
+      isRestart = wasServing;
+    },
+    isWorthRetrying: (error, wasServing) => wasServing && isDiskFailure(error),
     hold(error, wasServing, halt) {
       // The hosts of a server that has served still have its files open.
       if (wasServing) return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));
       return holdSingleServer(error, settings, log);
     },
-    open: openFolder,
+    open: (context) => openFolder(context, isRestart),
   };
+}
+
+const isDiskFailure = (error: unknown): boolean =>
+  error instanceof StoreError
+    ? error.code === 'unavailable'
+    : error instanceof Error && isDiskFailure(error.cause);
+
+/**
+ * Opens the store of a server that has already served. While the disk fails, the server is alive but not
+ * ready. Ending it instead would not repair the disk, and the operator might have to unseal it again.
+ */
+async function reopenStore({ settings: { data, adminListen }, log }: StartContext): Promise<SqliteStore> {
+  using probes = new DisposableStack();
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await openSqliteStore(storePath(data));
+    } catch (error) {
+      if (!isDiskFailure(error)) throw error;
+      if (isFirst) log.error(DISK_FAILING, { error });
+      if (isFirst && adminListen !== null)
+        probes.defer(await answerProbes(adminListen, 'Starting', DISK_FAILING));
+    }
+    await sleep(REOPEN_MS);
+  }
 }
 
 /**
@@ -70,14 +102,17 @@ async function openStore({ settings: { data, adminListen }, log }: StartContext)
   }
 }
 
-async function openFolder(context: StartContext): Promise<OpenDatabase> {
+async function openFolder(context: StartContext, isRestart: boolean): Promise<OpenDatabase> {
   const { settings, log, closing } = context;
   const { data } = settings;
   await replaceData(data);
-  const sqlite = closing.adopt(await openStore(context), (open) => open.close());
+  const sqlite = closing.adopt(await (isRestart ? reopenStore(context) : openStore(context)), (open) =>
+    open.close(),
+  );
   await waitForRestore(undefined, settings, log);
   return {
     store: sqlite,
+    restartNeeded: sqlite.failed,
     node: await nodeName(data),
     leader: Leadership.sole(),
     journalStore: await openLocalStore(journalPath(data), sqlite, settings.journalSegmentSize),

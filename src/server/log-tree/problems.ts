@@ -10,6 +10,7 @@ import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
 import { type Gap, listGaps } from '../recovery/history/gaps.ts';
 import type { offerJournal } from './journal-token.ts';
+import { findTampering } from './tampering.ts';
 import type { ServerTree, TreeStatus } from './tree/tree.ts';
 
 export interface WatchedLog {
@@ -24,11 +25,16 @@ export interface WatchedLog {
 
 interface LogState {
   readonly tree: TreeStatus;
+  readonly tampering: string | undefined;
   readonly lastGap: Gap | undefined;
 }
 
 export const logProblems: Problems<WatchedLog, LogState> = {
-  read: async ({ tree, rows }) => ({ tree: await tree.status(), lastGap: (await listGaps(rows)).at(-1) }),
+  read: async ({ tree, rows }) => ({
+    tree: await tree.status(),
+    tampering: await findTampering(rows),
+    lastGap: (await listGaps(rows)).at(-1),
+  }),
   kinds: {
     StartedOnRefusedRows: {
       alert: 'Held',
@@ -64,11 +70,13 @@ export const logProblems: Problems<WatchedLog, LogState> = {
     RowsRefused: {
       level: 'critical',
       minutes: 0,
-      summary: 'Rows of the database were put back or removed, so calls that need them fail.',
+      summary:
+        'Rows of the database that affect authorization were changed, put back or removed outside Lockholm.',
       advice:
-        'Find out who can write to the database. `lockholm recover` lists the rows, with the next steps.',
-      detect: ({ freshRows: { refused, mode } }) =>
-        refused.size > 0 || mode === 'held' ? `${refused.size} found so far` : undefined,
+        'Find out who can write to the database, and check its disk. Calls that need a refused row fail: `lockholm recover` lists those rows, with the next steps. ' +
+        '`lockholm admin scrub --report` lists the repaired rows. When you know the cause, run `lockholm admin scrub --acknowledge`.',
+      detect: ({ freshRows: { refused, mode } }, state) =>
+        refused.size > 0 || mode === 'held' ? `${refused.size} found so far` : state?.tampering,
     },
     CheckpointFailing: {
       level: 'critical',

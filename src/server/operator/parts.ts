@@ -26,7 +26,7 @@ import type { TrustEntry } from './tls/trust-list.ts';
 
 export interface OperatorParts extends GateParts {
   readonly rows: FrontRows;
-  readonly store: Pick<Store, 'usage' | 'cut' | 'get' | 'position' | 'eraseAll'>;
+  readonly store: Pick<Store, 'usage' | 'cut' | 'get' | 'position' | 'eraseAll' | 'verify'>;
   readonly ledger: Pick<Ledger, 'blocks'>;
   readonly tables: Tables;
   readonly engine: Engine;

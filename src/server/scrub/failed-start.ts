@@ -23,11 +23,12 @@ export async function mendRowsForStart(
   place: string,
 ): Promise<boolean> {
   const { store, authenticator, events, clock, log } = front;
-  const repairs = new RowRepairs({ ...front, copies });
+  const rows = await openRows(store, authenticator);
+  const repairs = new RowRepairs({ ...front, rows, copies });
   const mender = new Mender({
     examine: async (suspect, batch) => (suspect.kind === 'row' ? repairs.examine(suspect, batch) : undefined),
     placeOf: () => place,
-    records: new ScrubRecords(await openRows(store, authenticator), store),
+    records: new ScrubRecords(rows, store),
     journal: journalTo(events),
     clock,
     log,

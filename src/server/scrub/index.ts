@@ -1,5 +1,6 @@
 /** The scrub, which finds damage on the server and in its backup, and mends each from the other. */
 
+import { acknowledgeRepairs } from '../log-tree/tampering.ts';
 import type { ApiOf } from '../platform/service/operator/api.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { describeScrub, type ScrubApiParts, startScrub } from './operations.ts';
@@ -14,6 +15,7 @@ export interface StartedScrub extends ScrubApiParts, WatchedScrub, RecoveryParts
 const operatorOperations = (scrub: StartedScrub) => [
   startScrub(scrub),
   describeScrub(scrub),
+  acknowledgeRepairs(scrub.rows),
   ...recoveryOperations(scrub),
 ];
 

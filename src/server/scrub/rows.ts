@@ -6,17 +6,18 @@
  * second witness that it is the row which was damaged. See `isWitnessed`.
  */
 
-import { DAY_MS } from '../../base/clock.ts';
+import { type Clock, DAY_MS } from '../../base/clock.ts';
 import { assertDefined } from '../../base/ids.ts';
 import type { BackupCopies } from '../backup/copies/contract.ts';
 import { HAND_OVER_ROW, progressTable } from '../backup/nodes/records.ts';
+import { recordTampering } from '../log-tree/tampering.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf, stateOf } from '../platform/audit/fresh-rows/state-map.ts';
 import { entryOfDamaged } from '../platform/database/charges.ts';
 import type { Row, RowRef, Store } from '../platform/database/contract.ts';
 import { leaderTable } from '../platform/database/nodes.ts';
 import { encodeContent } from '../platform/database/row-content.ts';
-import type { RowAuthenticator } from '../platform/database/rows-contract.ts';
+import type { RowAuthenticator, Rows } from '../platform/database/rows-contract.ts';
 import type { Tables } from '../platform/database/table.ts';
 import { emptiedTables } from '../recovery/emptied-tables.ts';
 import { hasRowMacs } from '../rotation/row-macs.ts';
@@ -36,6 +37,8 @@ const isDisposable = ({ table, id }: RowRef, tables: RowParts['tables']): boolea
 export interface RowParts {
   readonly store: Pick<Store, 'scan' | 'commit'>;
   readonly freshRows: Pick<FreshRows, 'stateInJournal' | 'readUnchecked'>;
+  readonly rows: Rows;
+  readonly clock: Pick<Clock, 'now'>;
   readonly authenticator: RowAuthenticator;
   readonly tables: Pick<Tables, 'allTables'>;
   readonly copies: Pick<BackupCopies, 'findRows'> | undefined;
@@ -46,7 +49,7 @@ export const rowsCheck = ({
   store,
   authenticator,
   tables,
-}: Omit<RowParts, 'copies' | 'freshRows'>): Check => ({
+}: Pick<RowParts, 'store' | 'authenticator' | 'tables'>): Check => ({
   name: 'rows',
   everyMs: () => DAY_MS,
   async *walk(cursor): AsyncGenerator<Step> {
@@ -84,7 +87,11 @@ export class RowRepairs {
       if (isDisposable(found, this.#parts.tables)) return this.write(found, found, undefined);
       const lookUp = () => this.lookUp(batch.filter((each) => each.kind === 'row'));
       const copy = (await this.#lookups.getOrInsertComputed(batch, lookUp)).get(keyOf(found));
-      return copy !== undefined && (await this.isWitnessed(copy, found)) && this.write(found, found, copy);
+      if (copy === undefined || !(await this.isWitnessed(copy, found))) return false;
+      const { freshRows, rows, clock } = this.#parts;
+      if ((await freshRows.stateInJournal(found)) !== 'not-deciding')
+        await recordTampering(rows, found, clock.now());
+      return this.write(found, found, copy);
     };
     return { name: `row ${table} ${id}`, mend };
   }

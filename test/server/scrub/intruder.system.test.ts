@@ -51,6 +51,27 @@ test('a start mends the rows that it needs, and a read has its row mended withou
   assert.match(events.stdout, /row setting /);
 });
 
+test('a repaired row that affects authorization raises an alert until it is acknowledged', async () => {
+  const alert = async () =>
+    (await callOperator(data, 'GetStatus', {})).Problems.find(({ Alert }) => Alert === 'RowsRefused');
+  const acknowledge = async () => assert.equal((await scrub(data, '--acknowledge')).code, 0);
+  const damageAndRepair = async (table: string, id: string) => {
+    await site.saved();
+    damage(rowOf(table, id));
+    assert.equal((await scrub(data)).code, 0);
+  };
+  // An earlier process has repaired the settings.
+  assert.match((await alert())?.Detail ?? '', /setting/);
+  await acknowledge();
+  await damageAndRepair('object', 'untouched');
+  assert.equal(await alert(), undefined);
+  await damageAndRepair('key', untouched);
+  await damageAndRepair('setting', 'repaired-rows');
+  assert.match((await alert())?.Detail ?? '', /rows of key/);
+  await acknowledge();
+  assert.equal(await alert(), undefined);
+});
+
 test('damaging a row does not bring back its earlier state from a backup that lags', async () => {
   const targets = [
     ['access-key', credentials.accessKeyId],

@@ -51,6 +51,7 @@ export const mishaps: Readonly<Record<string, Mishap>> = {
     await site.storage.changeRow(table, id, (content) => flipOneBit(content, random));
     return async () => {
       await awaitRepair(site, 'row', since);
+      await site.operator.run('admin scrub --acknowledge');
       await archive.read();
     };
   },

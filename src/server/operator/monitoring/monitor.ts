@@ -1,6 +1,7 @@
 /** Finds the current problems of a server, with the detectors that its subsystems declare. */
 
 import type { Log } from '../../../base/log.ts';
+import { isOutage } from '../../../base/outage.ts';
 import type { Problems, ProblemText } from '../../platform/service/problems.ts';
 import { problemLevels } from '../../platform/service/problems.ts';
 import type { RunningSubsystem, Subsystem } from '../../platform/service/subsystem.ts';
@@ -55,7 +56,7 @@ export class Monitor {
   readonly kinds: ReturnType<typeof listProblems>;
   readonly #started = new Map<Problems, unknown>([[ownProblems, this]]);
   readonly #log: Log;
-  #states = new Map<Problems, unknown>();
+  readonly #states = new Map<Problems, unknown>();
   #unreadable: string | undefined;
   #reading: Promise<void> | undefined;
 
@@ -100,16 +101,20 @@ export class Monitor {
       this.#unreadable = 'the database or an engine does not answer';
       done();
     }, READ_MS);
-    try {
-      const states = new Map<Problems, unknown>();
-      for (const [problems, started] of this.#started) states.set(problems, await problems.read(started));
-      this.#states = states;
-      this.#unreadable = undefined;
-    } catch (error) {
-      const failed = 'the state of the server cannot be read';
-      if (this.#unreadable !== failed) this.#log.error(failed, { error });
-      this.#unreadable = failed;
+    const errors: unknown[] = [];
+    // A subsystem whose rows are unreadable must not hide the problems of the others.
+    for (const [problems, started] of this.#started) {
+      try {
+        this.#states.set(problems, await problems.read(started));
+      } catch (error) {
+        errors.push(error);
+        // In an outage, each further read would wait and fail too.
+        if (isOutage(error)) break;
+      }
     }
+    const failed = errors.length > 0 ? 'the state of the server cannot be read' : undefined;
+    if (failed !== undefined && this.#unreadable !== failed) this.#log.error(failed, { error: errors[0] });
+    this.#unreadable = failed;
     clearTimeout(late);
     this.#reading = undefined;
     done();

@@ -14,6 +14,7 @@ import type { Declared } from '../../custody/records/declarations.ts';
 import { checkpointShape, describeCheckpoint } from '../../log-tree/operations/tree.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
+import { StoreError } from '../../platform/database/contract.ts';
 import type { JobStatus } from '../../platform/database/nodes.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
 import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
@@ -100,6 +101,7 @@ const output = structure(
     ),
     /** Absent before the first one, and while the stored tree is refused. */
     Checkpoint: checkpointShape,
+    /** Absent if the database is too corrupt to list them. */
     Accounts: count,
     /** The latest reported theft of seal and data, and the number of accounts in which its thief can act. */
     Theft: structure({ Reported: text, UnsecuredAccounts: count }),
@@ -131,6 +133,7 @@ const output = structure(
   },
   [
     'Access',
+    'Accounts',
     'AdminEndpoint',
     'Checkpoint',
     'Database',
@@ -156,15 +159,18 @@ export const getStatus = (parts: OperatorParts) =>
     audit: [],
     async run() {
       const { server, clock, journal } = parts;
-      const [accounts, state, hsms, problems, seal] = await Promise.all([
-        Array.fromAsync(scanAllPastDamage(parts.rows, accountTable, ''), ({ value }) => value),
+      const [accounts, state, hsms, seal] = await Promise.all([
+        Array.fromAsync(scanAllPastDamage(parts.rows, accountTable, ''), ({ value }) => value).catch(
+          ignoreCorruption,
+        ),
         describeDomain(parts.engine),
-        parts.hsms(),
-        server.problems(),
+        parts.hsms().catch(ignoreCorruption),
         server.seal({ call: 'describe' }),
         // If this fails, the size is older, and the problems have the reason.
         journal.catchUp().catch(() => undefined),
       ]);
+      // This follows the other reads, so that it includes the corruption that they have found.
+      const problems = await server.problems();
       const { checkpoint, doubt } = await parts.tree.status();
       const theft = await getTheft(parts.rows).catch(() => undefined);
       // A status without this member would claim that no renewal is pending.
@@ -222,24 +228,30 @@ export const getStatus = (parts: OperatorParts) =>
           ...(parts.missingEntries === 0 ? {} : { MissingEntries: parts.missingEntries }),
         },
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
-        Accounts: accounts.length,
-        ...(theft && {
-          Theft: {
-            Reported: isoTime(theft.reported),
-            UnsecuredAccounts: accounts.filter((each) => !each || accessEnded(theft, each) === Infinity)
-              .length,
-          },
-        }),
+        ...(accounts && { Accounts: accounts.length }),
+        ...(theft &&
+          accounts && {
+            Theft: {
+              Reported: isoTime(theft.reported),
+              UnsecuredAccounts: accounts.filter((each) => !each || accessEnded(theft, each) === Infinity)
+                .length,
+            },
+          }),
         Backup: await parts.backup(),
         // A row that cannot be read must not hide the rest of the status.
         Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
         Facts: server.facts().map(declared),
         ...(server.access && { Access: describeAccess(server.access()) }),
         ...(signIn && { SignIn: signIn }),
-        ...hsms,
+        ...(hsms ?? { HsmClusters: [], KeyStores: [] }),
       };
     },
   });
+
+/** The status must be available for a corrupt database, because its problems have the next step. */
+function ignoreCorruption(error: unknown): undefined {
+  if (!(error instanceof StoreError && error.code === 'corrupt')) throw error;
+}
 
 /** Never rejects for an engine that does not answer, because a status must report that too. */
 async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | 'Domain'>> {

@@ -96,7 +96,6 @@ for (const [what, sql, code, message] of [
     'newer-schema',
     /Nothing was changed/,
   ],
-  ['with a page that belongs to no table', LOSE_PAGE, 'corrupt', /is damaged/],
 ] as const)
   test(`a database ${what} is not opened`, async (t) => {
     const path = await newPath(t);
@@ -105,12 +104,29 @@ for (const [what, sql, code, message] of [
     assert.throws(() => openDatabase(path), { code, message });
   });
 
-test('a start does not check every page of a large store', async (t) => {
+test('a start does not check every page', async (t) => {
   const path = await newPath(t);
   openDatabase(path).close();
   alter(path, LOSE_PAGE);
-  fs.truncateSync(path, 129 * 2 ** 20);
   assert.doesNotThrow(() => openDatabase(path).close());
+});
+
+test('a start rewrites and syncs the log that it finds before it changes the database, and then empties it', async (t) => {
+  const { path, call } = await serve(t);
+  await call('commit', { change: { put: [row('a')] } });
+  const crashed = await newPath(t);
+  for (const suffix of ['', '-wal']) fs.copyFileSync(path + suffix, crashed + suffix);
+  {
+    const write = t.mock.fn(fs.writeSync);
+    using _write = replaceBuiltin(fs, 'writeSync', write);
+    using _sync = replaceBuiltin(fs, 'fsyncSync', failingWith('EIO'));
+    assert.throws(() => openDatabase(crashed), { errcode: 1034 });
+    assert.equal(write.mock.calls[0]?.result, fs.statSync(`${crashed}-wal`).size);
+    assert.equal(fs.statSync(crashed).size, fs.statSync(path).size);
+  }
+  using db = openDatabase(crashed);
+  assert.equal(fs.statSync(`${crashed}-wal`).size, 0);
+  assert.equal(db.prepare('SELECT id FROM row').get()?.id, 'a');
 });
 
 test('a migration that fails or is missing stops the start', async (t) => {

@@ -62,12 +62,21 @@ describe('an invalid store file', () => {
     await refused('corrupt', /restore the last backup/);
   });
 
-  it('is refused when a page in it is torn', async () => {
+  it('fails only the reads of a torn page', async () => {
     await filled();
     const bytes = readFileSync(path);
     bytes.fill(0xa5, 20 * 4096, 20 * 4096 + 2048);
     writeFileSync(path, bytes);
-    await refused('corrupt', /restore the last backup/);
+    const store = await openSqliteStore(path);
+    try {
+      const cut = await store.cut();
+      await assert.rejects(store.scan('key', '', { limit: 1000 }), isCode('corrupt'));
+      await store.commit({ put: [row('new')] });
+      assert.ok(await store.get('key', 'r199'));
+      assert.deepEqual(await cut.ledger(), []);
+    } finally {
+      await store.close();
+    }
   });
 
   it('is refused when only its write-ahead log is left', async () => {
@@ -123,21 +132,6 @@ describe('an invalid store file', () => {
     for (const name of [path, `${path}-wal`, `${path}-shm`]) assert.equal(statSync(name).mode & 0o777, 0o600);
     await store.close();
     assert.equal(existsSync(`${path}-wal`), false);
-  });
-
-  it('fails every call once it is found damaged in use', async () => {
-    await filled(3000);
-    const store = await openSqliteStore(path);
-    try {
-      const bytes = readFileSync(path);
-      bytes.fill(0xa5, 4096);
-      writeFileSync(path, bytes);
-      await assert.rejects(store.scan('key', '', { limit: 10_000 }), isCode('corrupt'));
-      await assert.rejects(store.commit({ put: [row('new')] }), isCode('corrupt'));
-      await assert.rejects(store.position(), isCode('corrupt'));
-    } finally {
-      await store.close();
-    }
   });
 });
 

@@ -22,6 +22,7 @@ import { ACCOUNT } from '../../../support/kms.ts';
 import {
   clock,
   countFiles,
+  deletionGuard,
   files,
   keyArn,
   keyOf,
@@ -74,7 +75,7 @@ const expiries = {
   age(commit: Commit, isSuspended = () => false) {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     const reclaimer = withFaults(shared.reclaimer, { runInBackground: (work) => resolve(work(shared.rows)) });
-    startUploadExpiry({ ...shared, ...later, reclaimer, days: 1, isSuspended, commit })();
+    startUploadExpiry({ deletionGuard, ...shared, ...later, reclaimer, days: 1, isSuspended, commit })();
     return promise;
   },
 };

@@ -20,10 +20,13 @@ export class Channel {
   readonly #worker: Worker;
   readonly #calls = new PendingCalls<unknown>();
   readonly #opening = Promise.withResolvers<unknown>();
+  readonly #failing = Promise.withResolvers<StoreError>();
   #queue: Request[] = [];
   #ended: StoreError | undefined;
   /** Resolves when the worker has opened the store. */
   readonly opened = this.#opening.promise;
+  /** Resolves if the worker has had a fatal error, or has ended before `end` was called. */
+  readonly failed = this.#failing.promise;
   /** Called with the message of each reply that reports corruption. */
   onCorruption: ((message: string) => void) | undefined;
 
@@ -33,11 +36,11 @@ export class Channel {
       if ('percent' in message) onRebuild?.(message.percent);
       else for (const reply of message) this.#settle(reply);
     });
-    worker.on('error', (error) => this.end(`the store's worker failed: ${String(error)}`));
+    worker.on('error', (error) => this.#fail(`the store's worker failed: ${String(error)}`));
     worker.on('messageerror', (error) =>
-      this.end(`the store's worker sent an unreadable message: ${error.message}`),
+      this.#fail(`the store's worker sent an unreadable message: ${error.message}`),
     );
-    worker.on('exit', () => this.end("the store's worker ended"));
+    worker.on('exit', () => this.#fail("the store's worker ended"));
   }
 
   call<Name extends OperationName>(
@@ -59,6 +62,11 @@ export class Channel {
     void this.#worker.terminate();
   }
 
+  #fail(why: string): void {
+    if (!this.#ended) this.#failing.resolve(new StoreError('unavailable', why));
+    this.end(why);
+  }
+
   #flush(): void {
     const batch = this.#queue;
     this.#queue = [];
@@ -67,8 +75,11 @@ export class Channel {
 
   #settle(reply: Reply): void {
     const call = reply.seq === OPENED ? this.#opening : this.#calls.take(reply.seq);
-    if ('failure' in reply && reply.failure.code === 'corrupt') this.onCorruption?.(reply.failure.message);
-    if ('failure' in reply) call?.reject(new StoreError(reply.failure.code, reply.failure.message));
-    else call?.resolve(reply.value);
+    if (!('failure' in reply)) return void call?.resolve(reply.value);
+    const { code, message, isFatal } = reply.failure;
+    const error = new StoreError(code, message);
+    if (code === 'corrupt') this.onCorruption?.(message);
+    if (isFatal) this.#failing.resolve(error);
+    call?.reject(error);
   }
 }

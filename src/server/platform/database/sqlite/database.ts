@@ -1,9 +1,8 @@
 /**
- * Opens a store's database. A damaged one, or one of a newer version, is refused before anything is written.
+ * Opens a store's database. One whose header or schema is damaged, or that a newer version wrote, is refused
+ * before anything is written. Other damage fails only the requests that read it.
  */
-import { statSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
-import { StoreError } from '../contract.ts';
 import { prepareFile } from './file.ts';
 import { checkSchema, migrate } from './migrate.ts';
 import { PAGE_SIZE } from './padding.ts';
@@ -14,12 +13,8 @@ import {
   removeUnfinishedCopy,
   requireSpaceForRebuild,
 } from './rebuild.ts';
+import { hasWal, rewriteWal, truncateWal } from './wal-recovery.ts';
 
-/**
- * Checking a store of this size takes half a second. Larger ones are not checked at start: damage is found
- * when it is read.
- */
-const CHECKED_BYTES = 128 * 1024 * 1024;
 /** How long a statement waits for the lock of another process. */
 export const BUSY_MS = 5000;
 /** A commit truncates a longer WAL, once the database has all its pages. */
@@ -42,17 +37,6 @@ const settings = [
   `journal_size_limit = ${WAL_LIMIT_BYTES}`,
 ];
 
-function checkWhole(db: DatabaseSync, path: string): void {
-  if (statSync(path).size > CHECKED_BYTES) return;
-  const problem = Object.values(db.prepare('PRAGMA quick_check(1)').get() ?? {})[0];
-  if (problem === 'ok') return;
-  throw new StoreError(
-    'corrupt',
-    `store ${path} is damaged (${problem}); nothing was overwritten. Keep a copy of the folder and restore the ` +
-      'last backup',
-  );
-}
-
 /**
  * Uses a read-only connection, because closing a writable one would checkpoint the WAL into a rejected
  * database.
@@ -60,7 +44,6 @@ function checkWhole(db: DatabaseSync, path: string): void {
 function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
   using db = new DatabaseSync(path, { timeout: BUSY_MS, readOnly: true });
   checkSchema(db, path);
-  checkWhole(db, path);
   removeUnfinishedCopy(path);
   const isRebuildDue = needsRebuild(db);
   if (isRebuildDue) requireSpaceForRebuild(db, path);
@@ -97,6 +80,11 @@ export function connect(path: string, prepare?: (db: DatabaseSync) => void): Dat
 /** Opens or creates the database in WAL mode, and migrates it to the current schema. */
 export function openDatabase(path: string, report: RebuildProgress = () => undefined): DatabaseSync {
   prepareFile(path);
+  const isRecovering = hasWal(path);
+  if (isRecovering) rewriteWal(path);
   if (checkReadOnly(path).isRebuildDue) rebuild(path, report);
-  return connect(path, migrate);
+  return connect(path, (db) => {
+    if (isRecovering) truncateWal(db, path);
+    migrate(db);
+  });
 }

@@ -5,8 +5,8 @@ import { messageOf } from '../../../../base/errors.ts';
 import { freeSpace } from '../../../../base/files/disk-space.ts';
 import { connect } from './database.ts';
 import type { ErasureOutcome } from './erase.ts';
+import { SQLITE_FULL } from './failures.ts';
 
-const SQLITE_FULL = 13;
 /** The journal keeps growing during a vacuum. */
 const SPARE_BYTES = 4 * 1024 * 1024;
 

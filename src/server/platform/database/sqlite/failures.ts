@@ -3,7 +3,10 @@
 import { messageOf } from '../../../../base/errors.ts';
 import { StoreError, type StoreErrorCode } from '../contract.ts';
 
-/** After a fatal failure nothing more is read or written until the store is opened again. */
+/**
+ * After a fatal failure nothing more is read or written until the store is opened again. Corruption and
+ * failed reads are not fatal: reopening would not repair them, and the other pages are still usable.
+ */
 export interface Diagnosis {
   readonly error: StoreError;
   readonly fatal: boolean;
@@ -15,12 +18,17 @@ interface Rule {
   readonly advice: string;
 }
 
-const FULL = 13;
+export const SQLITE_FULL = 13;
+export const SQLITE_IOERR_FSYNC = 1034;
+const SQLITE_IOERR_READ = 266;
+const SQLITE_IOERR_SHORT_READ = 522;
+const SQLITE_IOERR_CORRUPTFS = 8458;
+
 const corrupt: Rule = {
   code: 'corrupt',
-  fatal: true,
+  fatal: false,
   advice:
-    'the store file is damaged; nothing was overwritten. Keep a copy of the folder and restore the last backup',
+    'the store file is damaged. Keep a copy of the folder, and restore the last backup with lockholm backup restore',
 };
 const rules: ReadonlyMap<number, Rule> = new Map([
   [
@@ -31,18 +39,22 @@ const rules: ReadonlyMap<number, Rule> = new Map([
       advice: 'another process has the store locked; end it and try again',
     },
   ],
-  [
-    8,
-    { code: 'unavailable', fatal: true, advice: 'the store file can no longer be written; check the disk' },
-  ],
+  // The file was writable when it was opened, so its header is damaged or it was replaced.
+  [8, corrupt],
   // A failed sync may have dropped pages from the cache, so the file's content is unknown until it is
   // reopened.
-  [10, { code: 'unavailable', fatal: true, advice: 'the disk failed; check it, then restart the server' }],
+  [10, { code: 'unavailable', fatal: true, advice: 'the disk failed; check it' }],
   [11, corrupt],
-  [FULL, { code: 'full', fatal: false, advice: 'no space is left for the store; free some and try again' }],
+  [
+    SQLITE_FULL,
+    { code: 'full', fatal: false, advice: 'no space is left for the store; free some and try again' },
+  ],
   [14, { code: 'unavailable', fatal: true, advice: 'the store file cannot be opened; check the folder' }],
   [19, { code: 'conflict', fatal: false, advice: 'a batch of this id is stored already' }],
   [26, corrupt],
+  [SQLITE_IOERR_READ, { code: 'unavailable', fatal: false, advice: 'the disk failed a read; check it' }],
+  [SQLITE_IOERR_SHORT_READ, corrupt],
+  [SQLITE_IOERR_CORRUPTFS, corrupt],
 ]);
 
 const resultCode = (error: unknown): number | undefined =>
@@ -56,7 +68,7 @@ const resultCode = (error: unknown): number | undefined =>
 export function diagnose(error: unknown, path: string): Diagnosis {
   if (error instanceof StoreError) return { error, fatal: false };
   const code = resultCode(error);
-  const rule = code === undefined ? undefined : rules.get(code & 0xff);
+  const rule = code === undefined ? undefined : (rules.get(code) ?? rules.get(code & 0xff));
   const detail = messageOf(error);
   if (!rule) return { error: new StoreError('unavailable', `store ${path}: ${detail}`, error), fatal: false };
   const message = `store ${path}: ${rule.advice} (SQLite ${code}: ${detail})`;

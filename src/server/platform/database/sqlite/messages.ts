@@ -65,6 +65,8 @@ export type RequestOf<Name extends OperationName> = Extract<Request, { op: Name 
 export interface Failure {
   readonly code: StoreErrorCode;
   readonly message: string;
+  /** Set if the store fails every further request. */
+  readonly isFatal?: true;
 }
 
 export type Reply =

@@ -17,6 +17,7 @@ import { diagnose } from './failures.ts';
 import type { Reply, Request, RequestOf, WorkerOptions } from './messages.ts';
 import { Reads } from './reads.ts';
 import { Sums } from './sums.ts';
+import { hasWal, rewriteWal } from './wal-recovery.ts';
 import { Writeback } from './writeback.ts';
 import { type Write, Writes } from './writes.ts';
 
@@ -156,6 +157,8 @@ export class Service {
   }
 
   #close(): void {
+    // Closing checkpoints the WAL, whose last frames may not be on the disk.
+    if (this.#failure && hasWal(this.#path)) rewriteWal(this.#path);
     this.#db.close();
     this.#writeback.close();
   }
@@ -250,7 +253,7 @@ export class Service {
 
   #failed(seq: number, cause: unknown): Reply {
     const { code, message } = this.#diagnose(cause);
-    return { seq, failure: { code, message } };
+    return { seq, failure: { code, message, ...(this.#failure && { isFatal: true }) } };
   }
 
   #diagnose(cause: unknown): StoreError {

@@ -61,6 +61,11 @@ export class SqliteStore implements Store {
     channel.onCorruption = (message) => integrity.report(message);
   }
 
+  /** Resolves if the store has stopped working, as after a failed sync. Only reopening it can end that. */
+  get failed(): Promise<Error> {
+    return this.#channel.failed;
+  }
+
   async get(table: TableName, id: string) {
     checkTable(table);
     checkId(id);

@@ -13,10 +13,10 @@
  */
 import { closeSync, fdatasync, openSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SQLITE_IOERR_FSYNC } from './failures.ts';
 
 /** SQLite writes a few megabytes in this time. */
 const PAUSE_MS = 10;
-const SQLITE_IOERR_FSYNC = 1034;
 
 export class Writeback {
   readonly #files: readonly number[];

@@ -64,6 +64,7 @@ export function tenantLogOf({ writes, action }: Declaration): 'account' | 'all' 
 export const declarations = {
   AcceptRows: { reveals: 'nothing', writes: 'safeguards', action: 'restore' },
   AcknowledgeClock: { reveals: 'server', writes: 'safeguards', action: 'clock' },
+  AcknowledgeRepairs: { reveals: 'server', writes: 'server' },
   AddExportReceipt: { reveals: 'inventory', writes: 'account' },
   AddSealSlot: { reveals: 'server', writes: 'safeguards', action: 'seal' },
   AnnounceRootRecipient: { reveals: 'inventory', writes: 'access', action: 'credentials' },
