@@ -243,21 +243,26 @@ const commands = new Map<string, Register>([
 /** The process of `serve` has the root key, so it loads no code that only other commands need. */
 const isServe = argv[2] === 'serve';
 
-async function programFor(words: readonly string[]): Promise<Command> {
+/** Returns the commands that `words` need. Without words it returns all, as the generated reference does. */
+export async function programFor(words: readonly string[]): Promise<Command> {
   const program = addVersionFlag(newProgram(), words);
+  // Commander prints the version before it looks for a command.
+  if (words.includes('--version') && !words.includes('--')) return program;
   const layout = isServe ? undefined : await import('./cli/help/layout.ts');
   if (layout !== undefined) program.configureHelp(layout.helpLayout);
   await registerCommands(program, commands, words, layout?.HEADINGS);
   if (words.some((word) => ['help', '-h', '--help', '--help-all'].includes(word)))
     (await import('./cli/help/add-examples.ts')).addExamples(program);
+  if (!isServe) await (await import('./cli/help/guesses.ts')).addGuessHint(program, words);
   return program;
 }
 
-/** tools/generate/commands.ts reads the tree of commands from this. */
-export const program = await programFor(argv.slice(2));
+const program = await programFor(argv.slice(2));
 resolveDataFolders(program, (given) => settingsFor(given).data);
-if (!isServe) {
+if (isServe) process.exitCode = await runProgram(program, argv, env);
+else {
+  using _ = (await import('./cli/partial-changes.ts')).reportPartialChanges(program);
   const { resolveAccountNames } = await import('./cli/id-arguments.ts');
   resolveAccountNames(program, () => import('./cli/operator-client.ts'));
+  process.exitCode = await runProgram(program, argv, env);
 }
-process.exitCode = await runProgram(program, argv, env);

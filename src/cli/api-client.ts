@@ -6,6 +6,7 @@ import { request as httpsRequest } from 'node:https';
 import aws4 from 'aws4';
 import type { InputOf, Model, NameIn, OutputOf } from '../base/aws/shapes/operation-model.ts';
 import { messageOf } from '../base/errors.ts';
+import { type AccountId, assertDefined, parseAccountId } from '../base/ids.ts';
 import { compileDecoder } from '../server/platform/api/json/decode.ts';
 import { compileEncoder } from '../server/platform/api/json/encode.ts';
 import { parseXml, type XmlNode } from '../server/platform/api/rest-xml/xml.ts';
@@ -103,9 +104,19 @@ export class ApiClient {
   }
 
   /** Calls an operation of IAM, and returns its result element if it has one. */
-  async iam(Action: string, input: Readonly<Record<string, string>>): Promise<XmlNode | undefined> {
-    const body = new URLSearchParams({ Action, Version: '2010-05-08', ...input }).toString();
-    const reply = await this.#send('iam', { method: 'POST', path: '/', body });
+  iam(Action: string, input: Readonly<Record<string, string>>): Promise<XmlNode | undefined> {
+    return this.#query('iam', Action, { Version: '2010-05-08', ...input });
+  }
+
+  /** Returns the id of the caller's account. This needs no permission. */
+  async fetchAccountId(): Promise<AccountId> {
+    const identity = await this.#query('sts', 'GetCallerIdentity', { Version: '2011-06-15' });
+    return assertDefined(parseAccountId(identity?.one('Account')?.text ?? ''), 'account');
+  }
+
+  async #query(service: string, Action: string, input: Readonly<Record<string, string>>) {
+    const body = new URLSearchParams({ Action, ...input }).toString();
+    const reply = await this.#send(service, { method: 'POST', path: '/', body });
     if (reply.status !== 200) throw xmlFailure(reply, 'ErrorResponse') ?? new ApiFailure(reply.status);
     return parseXml(reply.body, `${Action}Response`).one(`${Action}Result`);
   }

@@ -8,6 +8,7 @@ import { addBucketOptions, addSealOptions, type BackupSettings } from './backup/
 import { withRequestOptions } from './custodians/request.ts';
 import { Failure } from './failure.ts';
 import { print, printJson, printNotice } from './output.ts';
+import { recordChange } from './partial-changes.ts';
 import { withDataFolder } from './program.ts';
 import { findHoldStep } from './recover/holds.ts';
 import type { Step } from './recover/step.ts';
@@ -45,7 +46,10 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
           'The hold has ended, and more needs your decision. To continue, run lockholm recover again.',
         );
       // Each request is approved and run separately.
-      for (const step of steps) if (!(await step.run(options))) return;
+      for (const step of steps) {
+        if (!(await step.run(options))) return;
+        recordChange(`Step ${shown.indexOf(step) + 1} of those shown`, 'is done.');
+      }
       if (json) printJson({ Recovered: shown.map(({ finding }) => finding) });
       else if (shown.length === 0) print('There is nothing to recover.');
     },

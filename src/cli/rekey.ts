@@ -13,6 +13,7 @@ import { KEY_HELP, parseKeyArgument } from './key/alias.ts';
 import { confirmRekey, laterLines } from './key/rekey-preview.ts';
 import type { OptionsOf } from './options.ts';
 import { printJson, printLines, printNotice } from './output.ts';
+import { recordChange } from './partial-changes.ts';
 import { addServerOptions } from './program.ts';
 import { progressLine, readableSize } from './progress.ts';
 
@@ -53,7 +54,13 @@ async function rekey(name: string, options: Options): Promise<void> {
   const preview = options.key === undefined ? undefined : await confirmRekey(name, options.key, options);
   const api = await ApiClient.open(options, 's3');
   if (!options.despiteBackup) await announceNeed(pagesOf(api, request, { estimate: '' }));
-  const requestPage = pagesOf(api, request, options.despiteBackup ? { 'despite-backup': '' } : {});
+  const rekeyPage = pagesOf(api, request, options.despiteBackup ? { 'despite-backup': '' } : {});
+  const requestPage: RequestPage = async (marker) => {
+    const page = await rekeyPage(marker);
+    if (Number(page.text('Rekeyed')) > 0)
+      recordChange(`Some objects of ${name}`, 'are re-encrypted. Run the command again to continue.');
+    return page;
+  };
   const progress = progressLine();
   const result = await runRekey(requestPage, progress.show).finally(progress.end);
   const { Rekeyed, Unchanged, Left } = result;

@@ -17,11 +17,17 @@ export function registerReload(program: Command): void {
     );
   addServerOptions(withRequestOptions(command)).action(async ({ data, config, json, ...options }) => {
     if (await writeRequest(data, 'ApproveSettings', {}, options)) return;
+    const file = findSettingsFile(config);
+    if (file !== undefined) {
+      // A reload may be the remedy for a server that cannot report its status.
+      const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+      if (status?.SettingsFile !== undefined) await requireSameFile(file, status.SettingsFile);
+    }
     const reloaded = await callOperator(data, 'ReloadSettings', {});
     if (reloaded.Changed.includes('lone-snapshots')) await awaitSandbox(data);
     if (json) printJson(reloaded);
     else print(textOf(reloaded));
-    await requireSameFile(findSettingsFile(config), reloaded.SettingsFile);
+    await requireSameFile(file, reloaded.SettingsFile);
   });
 }
 

@@ -46,6 +46,42 @@ test('reload fails for a file that the server does not read', async () => {
   );
 });
 
+test('a command with invalid input does not reload the configuration', async () => {
+  writeFileSync(join(cwd, 'lockholm.yaml'), `${SETTINGS}key-quota: 8\n`);
+  // In another folder, the command has to ask the server for its configuration file.
+  const declare = (...args: readonly string[]) =>
+    lockholm(['custody', 'declare', '--data', join(cwd, 'here'), ...args], { cwd: '/' });
+  assert.equal((await declare()).code, 2);
+  assert.equal((await declare('--role', 'Ann=no-such-role')).code, 2);
+  await run(1, 'admin', 'reload', '--config', 'other.yaml');
+  assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
+  assert.match((await declare('--law', 'DE')).stdout, /They are in force/);
+});
+
+test('a command with invalid input creates nothing', async () => {
+  for (const [line, message] of [
+    ['key create k --user bobb --admin role/opps', /has no role opps.*has no user bobb/s],
+    ['key create k --user arn:aws:iam::111111111111:user/eve', /policy names: \S+user\/eve/],
+    ['xks create partner --key-store missing', /no key store missing/],
+    ['xks create partner --key missing', /alias\/missing/],
+    ['xks create partner --file lockholm.yaml', /Choose another file/],
+    ['key-store create vault --secrets lockholm.yaml/secrets', /^lockholm: .*not a directory\n$/],
+  ] as const)
+    assert.match(await run(1, ...line.split(' ')), message);
+  assert.match(await run(0, 'key', 'list'), /There is no key/);
+  assert.doesNotMatch(await run(0, 'xks', 'list'), /partner/);
+});
+
+test('a new key gets a custody verdict only once the hosting is declared', async () => {
+  const undeclared = await run(0, 'key', 'create', 'undeclared');
+  assert.doesNotMatch(undeclared, /Can they read/);
+  assert.match(undeclared, /hosts this server: lockholm custody declare/);
+  writeFileSync(join(cwd, 'material'), Buffer.alloc(32, 1));
+  assert.match(await run(0, 'key', 'import', 'imported', 'material'), /Keep your copy.*\n.*custody declare/);
+  await run(0, 'custody', 'declare', '--provider', 'nobody');
+  assert.match(await run(0, 'key', 'create', 'declared'), /^Can they read it without you\? Yes/m);
+});
+
 test('status names the version of an older server', async () => {
   const socket = (await findOperatorSocket(join(cwd, 'here'))) ?? assert.fail('no socket');
   rmSync(socket);

@@ -140,7 +140,8 @@ test('a disconnected store stays so without the password, even if it is created 
 
 test('an interrupted key has no alias, and is completed by the next run', async () => {
   const keys = await keyCount();
-  await runWith({ lose: 'EnableKeyRotation' }, 'lockholm key create half --rotate-days 90');
+  const failure = await runWith({ lose: 'EnableKeyRotation' }, 'lockholm key create half --rotate-days 90');
+  assert.match(failure, /left behind:\n +The key (\S+) has no alias.*lockholm key delete \1/);
   await assert.rejects(encrypt('alias/half'), { code: 'NotFoundException' });
   const { KeyId = '' } = await runWith({}, 'lockholm key create half --rotate-days 90 --json', 0).then(() =>
     encrypt('alias/half'),
@@ -175,7 +176,8 @@ test('an export to KMS warns first, needs consent, and leaves the HSM once even 
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
   assert.match(await run(again, 2), /You give up[\s\S]*Nothing was exported/);
-  await runWith({ lose: 'ImportKeyMaterial' }, `${again} --yes`);
+  const failure = await runWith({ lose: 'ImportKeyMaterial' }, `${again} --yes`);
+  assert.match(failure, /left behind.*has been exported/s);
   await runWith({}, `${again} --yes --json`, 0);
   await encrypt('alias/second');
   const receipts = await run(`${ALICE}lockholm hsm key receipts --filter attr.label=archive`);
@@ -306,7 +308,8 @@ test('the creation of a store continues after interruptions, and trusts no machi
   assert.match(await runWith({ forge: elsewhere }, create, 2), /--hsms-on HOST/);
   await runWith({ lose: 'TagResource' }, create);
   assert.deepEqual(readdirSync(join(folder, 'lockholm-secrets')), [`${clusterId}.txt`]);
-  await runWith({ lose: 'InitializeCluster' }, create);
+  const uninitialized = await runWith({ lose: 'InitializeCluster' }, create);
+  assert.match(uninitialized, /left behind.*The cluster cluster-.*has the secrets/s);
   // The first HSM exists, so this stops the second.
   const [id = ''] = /cluster-\w+/.exec(await runWith({ lose: 'CreateHsm' }, create)) ?? [];
   // This is the state after a kill just after, and then just before, the writing of the unlock code.
@@ -327,7 +330,8 @@ test('the creation of a store continues after interruptions, and trusts no machi
   // On a terminal, the command would ask instead.
   const info = await run(`lockholm hsm info --key-store other --hsm ${/--joining (\S+)/.exec(approve)?.[1]}`);
   await run(`${approve} --identity ${/identity +(\w+)/.exec(info)?.[1]}`);
-  await runWith({ lose: 'ConnectCustomKeyStore' }, create);
+  const unconnected = await runWith({ lose: 'ConnectCustomKeyStore' }, create);
+  assert.match(unconnected, /left behind.*other is not connected/s);
   assert.match(await runWith({}, create, 0), /"ConnectionState": "CONNECTED"/);
   const { Clusters = [] } = await api.call(cloudhsm, 'DescribeClusters', {});
   assert.deepEqual(
@@ -393,14 +397,4 @@ test('a data folder that another user has planted in a shared folder is not used
   const list = 'cd shared; unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE; lockholm key-store list';
   assert.match(await run(list, 2), /belongs to another user/);
   await run(`${list} --data data`);
-});
-
-test('a new key gets a custody verdict only once the hosting is declared', async () => {
-  const create = (name: string) =>
-    run(`lockholm key create ${name}\nopenssl rand 32 | lockholm key import ${name}-imported -`);
-  const undeclared = await create('undeclared');
-  assert.doesNotMatch(undeclared, /Can they read/);
-  assert.match(undeclared, /Keep your copy.*\n.*: lockholm custody declare$/m);
-  await run('lockholm custody declare --provider nobody');
-  assert.equal((await create('declared')).match(/^Can they read it without you\? Yes/gm)?.length, 2);
 });

@@ -1,13 +1,16 @@
 /** Every command's help has an example that parses, and the help follows its order. */
 import assert from 'node:assert/strict';
+import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import type { CommandUnknownOpts as Command } from 'commander';
 import { addExamples, examples } from '../../src/cli/help/add-examples.ts';
+import { GUESSES } from '../../src/cli/help/guesses.ts';
 import { FOR_PROVIDERS } from '../../src/cli/help/layout.ts';
 
-// The entry runs when it is imported. With this flag it registers every command, and runs none.
+// The entry runs when it is imported. With this flag it runs no command.
 process.argv.splice(2, Infinity, '--version');
-const { program } = await import('../../src/main.ts');
+const { programFor } = await import('../../src/main.ts');
+const program = await programFor([]);
 addExamples(program);
 
 const below = (parent: Command, path: string): (readonly [string, Command])[] =>
@@ -23,6 +26,49 @@ function helpOf(command: Command): string {
   command.configureOutput({ writeOut: (text) => written.push(text), getOutHelpWidth: () => 80 }).outputHelp();
   return written.join('');
 }
+
+/** Returns the error for a command line that names no command. */
+async function errorOf(line: string): Promise<string> {
+  const words = line.split(' ');
+  const root = await programFor(words);
+  const written: string[] = [];
+  for (const [, each] of [['', root] as const, ...below(root, '')])
+    each.configureOutput({ writeErr: (text) => written.push(text) });
+  await assert.rejects(root.parseAsync(words, { from: 'user' }), { code: 'commander.unknownCommand' }, line);
+  return written.join('');
+}
+
+test('--version loads no command', async () => {
+  assert.equal((await programFor(['--version'])).commands.length, 0);
+});
+
+test('the error for a guess of an AWS user names the command that does the job', async () => {
+  for (const [line, hint] of [
+    ['key describe payroll', /aws kms describe-key/],
+    ['hsm cluster create --hsm-type hsm2m.medium', /lockholm key-store create/],
+    ['encrypt file', /aws kms encrypt/],
+    ['generate-data-key', /aws kms generate-data-key$/m],
+    ['key-store delete vault', /aws kms delete-custom-key-store/],
+    ['volume describe', /aws ec2 describe-volumes/],
+    ['disable payroll', /lockholm key disable/],
+    ['key craete', /Did you mean create/],
+  ] as const)
+    assert.match(await errorOf(line), hint);
+});
+
+test('no guess is a command, and the commands and pages in its hint exist', () => {
+  for (const [guesses, hint] of GUESSES) {
+    for (const guess of guesses) {
+      const group = guess.slice(0, guess.lastIndexOf(' ') + 1);
+      assert.ok(group === '' || commands.has(group.trim()), guess);
+      for (const word of guess.slice(group.length).split('|')) assert.ok(!commands.has(group + word), guess);
+    }
+    for (const [, name = ''] of hint.matchAll(/lockholm((?: [a-z][a-z-]*)+)/g))
+      assert.ok(commands.has(name.trim()), hint);
+    for (const [page] of hint.matchAll(/docs\S+\.md/g))
+      assert.ok(existsSync(new URL(`../../${page}`, import.meta.url)), page);
+  }
+});
 
 /** Returns the arguments that a shell would pass, with a valid value for the variables that have a form. */
 const argumentsOf = (text: string): string[] =>

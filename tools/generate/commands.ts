@@ -10,9 +10,9 @@ import { assertDefined } from '../../src/base/ids.ts';
 import { writtenRows } from '../../src/server/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
 
-// The entry runs when it is imported. With this flag it registers every command, and runs none.
+// The entry runs when it is imported. With this flag it runs no command.
 process.argv.splice(2, Infinity, '--version');
-const { program } = await import('../../src/main.ts');
+const program = await (await import('../../src/main.ts')).programFor([]);
 
 const help = new Help();
 const nameOf = (command: Command): string =>

@@ -17,6 +17,7 @@ import type { JoinFile } from '../../server/operator/accounts/join-file.ts';
 import { awsFiles } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { appendSection, checkProfileLocation } from '../profile-file.ts';
 import { createPrivateFolder, writePrivateFile } from '../user-state.ts';
 
@@ -41,7 +42,10 @@ export async function saveProfiles(file: JoinFile, wanted: string | undefined): 
   for (const path of [config, credentials]) await createPrivateFolder(dirname(resolve(path)));
   await checkProfileLocation(credentials, undefined);
   if (ca) await writePrivateFile(caFileOf(config, ca), ca);
-  for (const [path, section] of missing) await appendSection(path, section);
+  for (const [path, section] of missing) {
+    await appendSection(path, section);
+    recordChange(`The file ${path}`, 'has a new profile. Run the command again to continue.');
+  }
   return profiles.map(([name]) => name);
 }
 

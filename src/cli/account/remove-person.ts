@@ -11,6 +11,7 @@ import { confirm } from '../confirm.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { OptionsOf } from '../options.ts';
 import { printJson, printLines, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, allPages } from '../task.ts';
 
 /** Damaged rows may hide people, keys or rights. */
@@ -99,6 +100,10 @@ async function removeAll(api: ApiClient, input: model.RemovePersonRequest): Prom
     const result = await api.call(model, 'RemovePerson', input);
     const ended = result.Keys.filter(({ Outcome }) => Outcome === 'deactivated');
     for (const key of ended) deactivated.set(key.AccessKeyId, key);
+    recordChange(
+      'The person',
+      `can no longer sign in, but may still have active access keys. Run the command again to continue.`,
+    );
     if (ended.length > 0) continue;
     const others = result.Keys.filter(({ AccessKeyId }) => !deactivated.has(AccessKeyId));
     return { ...result, Keys: [...deactivated.values(), ...others] };

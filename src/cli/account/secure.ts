@@ -21,6 +21,7 @@ import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { parsePath } from '../path-argument.ts';
 import { personalKeyPath } from '../personal-key.ts';
 import { filesWithKey, replaceKey } from '../profile-file.ts';
@@ -51,6 +52,10 @@ export function registerSecure(account: Command): void {
   defineCommand(account).action(async (options) => {
     await confirm(EFFECTS, 'Secure the account?', options.yes);
     const { profile, result: first } = await endStolenAccess(options);
+    recordChange(
+      'The access keys that were stolen',
+      'are deactivated, but the account is not secured yet. Run the command again to continue.',
+    );
     const api = new ApiClient(profile, options);
     const withoutKey = await renewProfiles(api, profile, first.Deactivated, options);
     const failures = await rotateKeys(profile, first.KeysToRotate);
@@ -129,6 +134,7 @@ async function endStolenAccess(options: Options) {
       'The access key is in no credentials file, where a new one could replace it. Use --profile.',
     );
   const credentials = (await askOperator(api, options)) ?? (await fetchRecoveryKey(api, options));
+  recordChange(`The root access key ${credentials.accessKeyId}`, 'was created.');
   await replaceKey(files, api.accessKeyId, credentials);
   printNotice(`The new root access key ${credentials.accessKeyId} is in ${files.join(' and ')}.`);
   const profile = { ...old, credentials };
@@ -182,6 +188,7 @@ async function renewProfiles(
 /** A user can have only two keys, and the thief may have added the second. */
 async function renewUserKey(api: ApiClient, UserName: string, AccessKeyId: string): Promise<ProfileKey> {
   await api.iam('DeleteAccessKey', { UserName, AccessKeyId });
+  recordChange(`The access key ${AccessKeyId} of ${UserName}`, 'was deleted.');
   const key = (await api.iam('CreateAccessKey', { UserName }))?.one('AccessKey');
   return {
     accessKeyId: key?.one('AccessKeyId')?.text ?? '',

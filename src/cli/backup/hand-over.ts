@@ -5,6 +5,7 @@ import { EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 
@@ -33,7 +34,12 @@ export function registerHandOver(backup: Command): void {
 async function handOver(options: Options): Promise<void> {
   const { data, timeout, json } = options;
   await callOperator(data, 'BeginHandOver', { Seconds: timeout });
+  recordChange(
+    'The hand-over',
+    `has begun, so the server may refuse calls. To cancel it: lockholm backup hand-over --cancel --data ${quoteForShell(data)}`,
+  );
   const { Stage, Detail, Losses, LastPoint } = await waitWhile(['draining', 'closing'], options);
+  recordChange('The hand-over', 'has ended.');
   if (Stage !== 'done')
     throw new Failure(
       `The hand-over has failed: ${Stage === 'failed' ? Detail : 'it was cancelled'}. The server serves again.`,

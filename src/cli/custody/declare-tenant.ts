@@ -8,6 +8,7 @@ import { ApiClient } from '../api-client.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal } from '../hsm/prompt.ts';
 import { print, printJson } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import type { TaskOptions } from '../task.ts';
 import { type Answers, answered, lawsIn } from './declared-answers.ts';
 
@@ -42,6 +43,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
     Laws.length > 0
       ? await api.call(model, 'PutAccountLaw', { Laws })
       : provider === undefined && (await api.call(model, 'GetAccountLaw', {}));
+  if (Laws.length > 0) recordChange('The account’s jurisdiction', `is declared as ${Laws.join(', ')}.`);
   if (provider && machine)
     await api.call(model, 'DeclareHsmMachine', { MachineId: machine.MachineId, ...provider });
   if (options.json) return printJson({ ...account, ...(machine && { MachineId: machine.MachineId }) });

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { parse } from 'yaml';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
@@ -17,6 +17,7 @@ import { kindOfFile } from '../machine/this-machine.ts';
 import { askServer, OperatorFailure } from '../operator-client.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addServerOptions } from '../program.ts';
 import { asUsageError, DEFAULT_FILE, findSettingsFile, isSameFile } from '../settings-file.ts';
 import { isTenant } from './connection.ts';
@@ -150,6 +151,7 @@ async function declareAsOperator(
     declareAnswers(file, answers, { ...about, known: all });
   }
   await file.write();
+  recordChange(`The file ${file.path}`, 'has your answers. To apply them: lockholm admin reload');
   const obstacle = await applyToServer(file.path, data);
   if (options.json) printJson(file.facts);
   else print(`Your answers are saved in ${file.path}.${obstacle ? '' : ' They are in force.'}`);
@@ -171,9 +173,15 @@ const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly strin
  * folder.
  */
 async function settingsFileOf(data: string): Promise<string> {
-  const running = await askServer(data, 'ReloadSettings', {});
-  if (!running?.SettingsFile) return join(running?.WorkingFolder ?? process.cwd(), DEFAULT_FILE);
-  if (isSettingsFile(running.SettingsFile)) return running.SettingsFile;
+  const running = await askServer(data, 'GetStatus', {});
+  if (running === undefined) return resolve(DEFAULT_FILE);
+  if (running.SettingsFile === undefined)
+    throw new Failure(
+      'The server runs an earlier release. Name its configuration file with --config.',
+      EXIT_USAGE,
+    );
+  if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))
+    return running.SettingsFile;
   throw new Failure(
     `The server reports that it reads ${running.SettingsFile}. If that is its settings file, name it with --config.`,
     EXIT_USAGE,

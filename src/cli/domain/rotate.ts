@@ -4,6 +4,7 @@ import type { DomainDescription } from '../../server/rotation/operations/describ
 import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addServerOptions } from '../program.ts';
 import { progressLine } from '../progress.ts';
 import { rotationLine } from './progress.ts';
@@ -23,6 +24,8 @@ export function registerRotate(domain: Command): void {
       return;
     }
     const begun = await begin(data).catch(ignoreRotationInProgress);
+    if (begun !== undefined)
+      recordChange('A rotation of the domain key', 'has started, and continues in the server.');
     const after = await untilInterrupted((interrupt) => {
       if (begun === undefined) printNotice('A rotation is already running; waiting for it to finish.');
       return waitForRotation(data, interrupt);

@@ -6,6 +6,7 @@ import { HSM_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { Failure } from '../failure.ts';
 import type { OptionsOf } from '../options.ts';
 import { printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { parsePath } from '../path-argument.ts';
 import { type Answer, setAnswerAction } from './answer.ts';
 import { savePin } from './cluster-key/pins.ts';
@@ -60,6 +61,10 @@ async function activate(options: Options): Promise<Answer> {
       const mode = await modeOf(connection);
       if (mode !== 'attended' && !unattended) throw notAttended(where);
       const { unlockCode, clusterKey } = await connection.call('activate', { user, password });
+      recordChange(
+        `The cluster ${connection.peer.clusterId}`,
+        'is active. If you did not get its unlock code, run before any restart: lockholm hsm unlock-code replace',
+      );
       await savePin(connection.peer, clusterKey);
       return { unlockCode, mode, clusterKey, clusterId: connection.peer.clusterId };
     });

@@ -12,6 +12,7 @@ import { Failure } from '../failure.ts';
 import { describeCluster, listClusters } from '../key-store/cluster.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
 
 const UNKNOWN = 'The custody report counts it as still having the keys, and its last exports as unknown.';
@@ -84,8 +85,11 @@ export async function giveUpConfirmed(
 ): Promise<void> {
   for (const cluster of machine.Clusters ?? []) {
     const regional = await clientFor(options, cluster);
-    for (const HsmId of cluster.HsmIds)
+    for (const HsmId of cluster.HsmIds) {
       await regional.call(model, 'GiveUpHsm', { ClusterId: cluster.ClusterId, HsmId });
+      recordChange(`The HSM ${HsmId}`, 'is marked as lost.');
+    }
   }
   await api.call(model, 'GiveUpHsmMachine', { MachineId: machine.MachineId });
+  recordChange(`The machine ${machine.MachineId}`, 'is marked as lost.');
 }

@@ -3,6 +3,7 @@ import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';
 import { hasQuorum } from '../hsm/quorum/state.ts';
+import { recordChange } from '../partial-changes.ts';
 import { abandonTask, addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
 import { type AsAdmin, adminSessions, resetKmsUser } from './cluster.ts';
 import { connectExternal, findExternalStore, printStore } from './external.ts';
@@ -52,13 +53,20 @@ export async function reconnectStore(
     // A quorum may take hours to approve the new password, and a working store must not be down meanwhile.
     const approved = (await hasQuorum(session.connection)) ? await resetKmsUser(session) : undefined;
     await disconnectStore(api, before);
+    recordChange(
+      `The key store ${name}`,
+      'is not connected, so its keys cannot be used. Run the command again to continue.',
+    );
     return approved ?? resetKmsUser(session);
   });
   showStep('Connecting the key store');
   await api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, KeyStorePassword });
   await api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId });
   const store = await settledStore(api, name);
-  if (store.ConnectionState === 'CONNECTED') return store;
+  if (store.ConnectionState === 'CONNECTED') {
+    recordChange(`The key store ${name}`, 'is connected.');
+    return store;
+  }
   throw new Failure(
     `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See "Connect it" in docs/use/custom-key-store.md.`,
   );

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { access, constants, rm } from 'node:fs/promises';
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { secretsTagCommand } from '../../base/aws/secrets-tag.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -10,8 +11,9 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { anchorPath, type ClusterProfile, readClusterProfile } from '../hsm/cluster-profile.ts';
 import { readPin } from '../hsm/device/login.ts';
 import { readAnchor } from '../hsm/selection.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, finishTask, showStep, withTaskLock } from '../task.ts';
-import { writeState } from '../user-state.ts';
+import { createPrivateFolder, writeState } from '../user-state.ts';
 import { adminSessions, describeCluster } from './cluster.ts';
 import { connectStore } from './connect.ts';
 import { addProxyOptions, createExternal } from './external.ts';
@@ -65,10 +67,16 @@ async function createStore(
     requireDevice(await describeCluster(api, found.CloudHsmClusterId), options.device);
   if (found !== undefined && !existsSync(unfinished)) return found;
   if (found === undefined) await requireReachableHsms(api, options);
+  if (found === undefined && options.secrets !== undefined) await requireWritableFolder(options.secrets);
   // A missing PIN is noticed before anything is created.
   const pin =
     found === undefined && options.device !== undefined ? await readPin(options.pinFile) : undefined;
   const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name, options.device));
+  if (found === undefined)
+    recordChange(
+      `The cluster ${clusterId}`,
+      'exists, with any HSMs created above, but has no key store yet. Run the command again to continue.',
+    );
   const asAdmin = adminSessions(api, name, clusterId, options);
   if (found === undefined) {
     await writeState(unfinished, {});
@@ -82,10 +90,17 @@ async function createStore(
       TrustAnchorCertificate: await readAnchor(anchorPath(clusterId)),
       KeyStorePassword: randomPassword(),
     });
+    recordChange(`The cluster ${clusterId}`, 'is active.');
   }
+  recordChange(`The key store ${name}`, 'exists, but is not connected. Run the command again to continue.');
   const store = await connectStore(api, name, asAdmin);
   await rm(unfinished, { force: true });
   return store;
+}
+
+async function requireWritableFolder(folder: string): Promise<void> {
+  await createPrivateFolder(resolve(folder));
+  await access(folder, constants.W_OK);
 }
 
 function secretsText(profile: ClusterProfile | undefined, { region, target }: ApiClient): string {

@@ -9,6 +9,7 @@ import { commandLine } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { parsePath } from '../path-argument.ts';
 import { ignoreError, type TaskOptions } from '../task.ts';
 
@@ -46,6 +47,10 @@ export async function createExternal(
   } as const;
   const api = await ApiClient.open(options);
   await api.call(kms, 'CreateCustomKeyStore', request).catch(explainUnreachable);
+  recordChange(
+    `The key store ${name}`,
+    `was created. To connect it: ${commandLine(options, 'key-store', 'connect', name)}`,
+  );
   const store = await connectExternal(api, await describe(api, name));
   const next = commandLine(options, 'key', 'create', 'my-key', '--key-store', name, '--external-key', 'ID');
   printStore(options, store, `To create a key in it:\n  ${next}`);

@@ -36,6 +36,7 @@ import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../hsm/recovery-key.ts'
 import { formatSecrets, readSecretsFile, secretsFileName } from '../hsm/secrets-file.ts';
 import { parseAddress, readAnchor } from '../hsm/selection.ts';
 import { printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { allPages, showStep } from '../task.ts';
 import { writePrivateFile } from '../user-state.ts';
 import { type AsAdmin, awaitCluster, deviceOf, hsmText, requireProfile, trustedAddress } from './cluster.ts';
@@ -169,6 +170,7 @@ async function createProfile(
     file,
     formatSecrets({ clusterId, password, unlockCode: undefined, recoveryKey, trustAnchor: anchor }),
   );
+  recordChange(`The file ${file}`, 'has the secrets of the cluster. Keep it.');
   await writePrivateFile(certificatePath(clusterId), certificate);
   await saveClusterProfile({
     clusterId,

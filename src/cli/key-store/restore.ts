@@ -30,6 +30,7 @@ import { readSecretsFile } from '../hsm/secrets-file.ts';
 import { parseAddress } from '../hsm/selection.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { parsePath } from '../path-argument.ts';
 import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../task.ts';
 import { readState, writePrivateFile, writeState } from '../user-state.ts';
@@ -256,6 +257,10 @@ async function restoreFirstHsm(
   await onceConnected(() =>
     api.call(model, 'RestoreHsm', { ClusterId: clusterId, AvailabilityZone: zone, BackupId: id }),
   );
+  recordChange(
+    `An HSM of ${clusterId} in ${zone}`,
+    `was restored from ${source}. Run the command again to continue.`,
+  );
 }
 
 /**
@@ -293,6 +298,7 @@ async function addHsms(opening: Opening, wanted: number): Promise<void> {
       await onceConnected(() =>
         api.call(cloudhsm, 'CreateHsm', { ClusterId: clusterId, AvailabilityZone: zone }),
       );
+      recordChange(`An HSM of ${clusterId} in ${zone}`, 'was created. Run the command again to continue.');
     } catch (error) {
       if (!(error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException')) throw error;
       printNotice(`New keys need an HSM in ${zone} too, which could not be created. ${error.message}`);

@@ -6,6 +6,7 @@ import type { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
 import { requireClusterId } from '../hsm/cluster-profile.ts';
+import { recordChange } from '../partial-changes.ts';
 import { allPages, ignoreError, poll, showStep, type TaskResult } from '../task.ts';
 
 export type DescribedKeyStore = kms.CustomKeyStoresListEntry & {
@@ -55,6 +56,7 @@ export async function disconnectStore(api: ApiClient, store: DescribedKeyStore):
   if (state === 'DISCONNECTED') return store;
   showStep('Disconnecting the key store, which needs every HSM to be unlocked');
   if (state !== 'DISCONNECTING') await api.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId });
+  recordChange(`The key store ${name}`, 'is disconnecting, unless another client connects it.');
   const settled = await settledStore(api, name);
   if (settled.ConnectionState !== 'DISCONNECTED')
     throw new Failure(`Another client has connected ${name} again.`);

@@ -4,9 +4,13 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { InvalidArgumentError } from 'commander';
+import { defaultKeyPolicy } from '../../base/aws/default-key-policy.ts';
 import { administratorActions, userActions } from '../../base/aws/key-roles.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
-import type { ApiClient } from '../api-client.ts';
+import { assertDefined } from '../../base/ids.ts';
+import { type ApiClient, ApiFailure } from '../api-client.ts';
+import { withTarget } from '../command-line.ts';
+import { Failure } from '../failure.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { showStep } from '../task.ts';
 import { aliasTaken, type Key } from './named-key.ts';
@@ -31,17 +35,70 @@ function addPrincipal(who: string, before: readonly string[] = []): readonly str
   throw new InvalidArgumentError('It takes a user’s name, role/NAME or an ARN.');
 }
 
-const arnOf = (who: string, { AWSAccountId, Arn = '' }: Key): string =>
-  who.startsWith('arn:')
-    ? who
-    : `arn:${Arn.split(':')[1]}:iam::${AWSAccountId}:${who.includes('/') ? who : `user/${who}`}`;
+const arnOf = (who: string, account: string): string =>
+  who.startsWith('arn:') ? who : `arn:aws:iam::${account}:${who.includes('/') ? who : `user/${who}`}`;
 
-const statementsFor = (options: AccessOptions, key: Key) =>
+const statementsFor = (options: AccessOptions, account: string) =>
   roles.flatMap(({ option, Sid, actions }) => {
-    const AWS = options[option]?.map((who) => arnOf(who, key));
+    const AWS = options[option]?.map((who) => arnOf(who, account));
     const Action = actions.map((action) => `kms:${action}`);
     return AWS === undefined ? [] : [{ Sid, Effect: 'Allow', Principal: { AWS }, Action, Resource: '*' }];
   });
+
+const principalsIn = ({ admin = [], user = [] }: AccessOptions) => [...new Set([...admin, ...user])];
+
+/**
+ * Creates a key whose policy already names its administrators and users, so that KMS creates no key if one
+ * of them does not exist.
+ */
+export async function createWithAccess(
+  api: ApiClient,
+  request: kms.CreateKeyRequest,
+  options: AccessOptions,
+): Promise<kms.CreateKeyResponse> {
+  if (principalsIn(options).length === 0) return api.call(kms, 'CreateKey', request);
+  const account = await api.fetchAccountId();
+  const policy = JSON.parse(defaultKeyPolicy(account)) as { Statement: Statement[] };
+  policy.Statement.push(...statementsFor(options, account));
+  return api
+    .call(kms, 'CreateKey', { ...request, Policy: JSON.stringify(policy) })
+    .catch((error: unknown) => explainRefusal(api, error, options, account));
+}
+
+/**
+ * KMS, like AWS's, does not say which principal of a policy is invalid, so this asks IAM. If the caller may
+ * not ask, the Failure lists all principals.
+ */
+async function explainRefusal(
+  api: ApiClient,
+  error: unknown,
+  options: AccessOptions,
+  account: string,
+): Promise<never> {
+  if (!(error instanceof ApiFailure && error.code === 'MalformedPolicyDocumentException')) throw error;
+  const arns = principalsIn(options).map((who) => arnOf(who, account));
+  const problems = (await Promise.all(arns.map((arn) => findProblem(api, arn, account)))).filter(
+    (each) => each !== undefined,
+  );
+  if (problems.length === 0) problems.push(error.message, `The key policy names: ${arns.join(', ')}`);
+  throw new Failure(problems.join('\n'), undefined, error);
+}
+
+/** Returns what is wrong with the ARN of a user or role of this account, if IAM reveals it. */
+async function findProblem(api: ApiClient, arn: string, account: string): Promise<string | undefined> {
+  const kind = ['user', 'role'].find((each) => arn.startsWith(arnOf(`${each}/`, account)));
+  if (kind === undefined) return undefined;
+  const element = kind === 'user' ? 'User' : 'Role';
+  const name = arn.slice(arn.lastIndexOf('/') + 1);
+  try {
+    const found = await api.iam(`Get${element}`, { [`${element}Name`]: name });
+    const actual = found?.one(element)?.one('Arn')?.text;
+    return actual === arn ? undefined : `Name the ${kind} ${name} by its exact ARN: ${actual}`;
+  } catch (error) {
+    if (!(error instanceof ApiFailure && error.code === 'NoSuchEntity')) return undefined;
+    return `Account ${account} has no ${kind} ${name}. To list its ${kind}s: ${withTarget(`aws iam list-${kind}s`, api.target)}`;
+  }
+}
 
 interface Statement {
   readonly Sid?: string;
@@ -64,7 +121,8 @@ export async function applyAccess(
   isNew: boolean,
   options: AccessOptions,
 ): Promise<void> {
-  const wanted = statementsFor(options, key);
+  const account = assertDefined(key.AWSAccountId, 'account');
+  const wanted = statementsFor(options, account);
   // A new key is checked even without options, because an interrupted run may have had some.
   if (wanted.length === 0 && !isNew) return;
   const name = { KeyId: key.KeyId, PolicyName: 'default' };
@@ -77,8 +135,10 @@ export async function applyAccess(
   if (isDeepStrictEqual(ours.map(normalized), wanted.map(normalized))) return;
   if (!isNew) throw aliasTaken(alias, 'it has other administrators or users');
   showStep('Setting the key policy');
-  await api.call(kms, 'PutKeyPolicy', {
-    ...name,
-    Policy: JSON.stringify({ ...policy, Statement: [...others, ...wanted] }),
-  });
+  await api
+    .call(kms, 'PutKeyPolicy', {
+      ...name,
+      Policy: JSON.stringify({ ...policy, Statement: [...others, ...wanted] }),
+    })
+    .catch((error: unknown) => explainRefusal(api, error, options, account));
 }

@@ -9,7 +9,7 @@ import { requireStore } from '../key-store/store.ts';
 import type { OptionsOf } from '../options.ts';
 import { printNotice } from '../output.ts';
 import { addTaskOptions, finishTask } from '../task.ts';
-import { addAccessOptions, applyAccess } from './access.ts';
+import { addAccessOptions, applyAccess, createWithAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
 import { aliasTaken, createNamedKey, type KeyPlan } from './named-key.ts';
 
@@ -93,6 +93,7 @@ async function planKey(api: ApiClient, alias: string, options: Options): Promise
   return {
     alias,
     request: await originOf(api, options),
+    create: (request) => createWithAccess(api, request, options),
     async complete(key, isNew) {
       await applyAccess(api, alias, key, isNew, options);
       if (rotateDays === undefined) return;

@@ -6,7 +6,7 @@ import { readInput } from '../hsm/files.ts';
 import { parsePath } from '../path-argument.ts';
 import { readableSize } from '../progress.ts';
 import { addTaskOptions, finishTask, type TaskOptions } from '../task.ts';
-import { type AccessOptions, addAccessOptions, applyAccess } from './access.ts';
+import { type AccessOptions, addAccessOptions, applyAccess, createWithAccess } from './access.ts';
 import { parseAlias } from './alias.ts';
 import { importMaterial, importParameters, requireAuthenticServer } from './material.ts';
 import { createNamedKey } from './named-key.ts';
@@ -34,6 +34,7 @@ async function importKey(alias: string, file: string, options: TaskOptions & Acc
   const result = await createNamedKey(api, {
     alias,
     request: { Origin: 'EXTERNAL' },
+    create: (request) => createWithAccess(api, request, options),
     async complete(key, isNew) {
       await applyAccess(api, alias, key, isNew, options);
       const { publicKey, token } = await importParameters(api, key);

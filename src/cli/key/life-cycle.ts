@@ -14,6 +14,7 @@ import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, type TaskOptions } from '../task.ts';
 import { KEY_HELP, parseKeyArgument } from './alias.ts';
 import type { Key } from './named-key.ts';
@@ -74,7 +75,10 @@ const disable: Change = async (api, { KeyId }, name, options) => {
 
 const enable: Change = async (api, { KeyId, KeyState }, name) => {
   const isDeleting = KeyState === 'PendingDeletion' || KeyState === 'PendingReplicaDeletion';
-  if (isDeleting) await api.call(kms, 'CancelKeyDeletion', { KeyId });
+  if (isDeleting) {
+    await api.call(kms, 'CancelKeyDeletion', { KeyId });
+    recordChange(`The deletion of ${name}`, 'was cancelled.');
+  }
   await api.call(kms, 'EnableKey', { KeyId });
   return `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
 };

@@ -6,7 +6,9 @@ import { rm } from 'node:fs/promises';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { assertDefined } from '../../base/ids.ts';
 import type { ApiClient } from '../api-client.ts';
+import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
+import { recordChange } from '../partial-changes.ts';
 import { ignoreError, showStep, type TaskResult, withTaskLock } from '../task.ts';
 import { readState, writeState } from '../user-state.ts';
 
@@ -18,6 +20,8 @@ export interface KeyPlan {
     kms.CreateKeyRequest,
     'Origin' | 'CustomKeyStoreId' | 'XksKeyId' | 'Description' | 'KeySpec' | 'KeyUsage'
   >;
+  /** Replaces the plain call of CreateKey, such as to add a key policy. */
+  create?(request: kms.CreateKeyRequest): Promise<kms.CreateKeyResponse>;
   /**
    * Completes the key, and MUST be repeatable. Unless `isNew`, the key had the alias before and may be in
    * use.
@@ -66,9 +70,8 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     // imported now.
     if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined)
       throw aliasTaken(alias, 'it is an empty key that was created in another way');
-    const key = named ?? (await resumeOrCreate(api, request, progressFile));
-    await plan.complete(key, named === undefined);
-    if (named === undefined) await api.call(kms, 'CreateAlias', { AliasName: alias, TargetKeyId: key.KeyId });
+    if (named !== undefined) await plan.complete(named, false);
+    const key = named ?? (await setUpKey(api, plan, progressFile));
     await rm(progressFile, { force: true });
     const done = (await findKey(api, key.KeyId)) ?? key;
     return {
@@ -78,9 +81,25 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     };
   });
 
+async function setUpKey(api: ApiClient, plan: KeyPlan, progressFile: string): Promise<Key> {
+  const key = await resumeOrCreate(api, plan, progressFile);
+  const { KeyId } = key;
+  recordChange(
+    `The key ${KeyId}`,
+    `has no alias yet. Run the command again to finish it, or delete it: ${commandLine(api.target, 'key', 'delete', KeyId)}`,
+  );
+  await writeState(progressFile, { KeyId });
+  await plan.complete(key, true);
+  // If only the response is lost, the key has its alias and may be in use, so deleting it would be unsafe.
+  recordChange(`The key ${KeyId}`, 'may have no alias yet. Run the command again to finish it.');
+  await api.call(kms, 'CreateAlias', { AliasName: plan.alias, TargetKeyId: KeyId });
+  recordChange(`The key ${KeyId}`, `was created as ${plan.alias}.`);
+  return key;
+}
+
 async function resumeOrCreate(
   api: ApiClient,
-  request: KeyPlan['request'],
+  { request, create }: KeyPlan,
   progressFile: string,
 ): Promise<Key> {
   const progress = await readState<{ KeyId: string }>(progressFile);
@@ -90,7 +109,6 @@ async function resumeOrCreate(
     return unfinished;
   }
   showStep('Creating the key');
-  const key = assertDefined((await api.call(kms, 'CreateKey', request)).KeyMetadata, 'new key');
-  await writeState(progressFile, { KeyId: key.KeyId });
-  return key;
+  const { KeyMetadata } = await (create?.(request) ?? api.call(kms, 'CreateKey', request));
+  return assertDefined(KeyMetadata, 'new key');
 }

@@ -28,6 +28,7 @@ import { EXIT_FAILURE, EXIT_USAGE, Failure } from '../failure.ts';
 import { askHidden, askOnControllingTerminal, terminal } from '../hsm/prompt.ts';
 import { defaultPlaces, filesBeside, type Layout } from '../init/layout.ts';
 import { print, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { findSettingsFile } from '../settings-file.ts';
 import { loadSettingsFile, setMachines } from './settings.ts';
 
@@ -79,8 +80,14 @@ export async function fetchKey(code: MachineCode, keyFile: string, replaced?: Ho
   const earlier = await keysToKeep(code, replaced);
   const key = await redeemCode(code.address, link, code.secret).catch(unreachable);
   if (key !== undefined) {
+    const subject = `The code of ${addressText(code.address)}`;
+    recordChange(subject, 'is used up. For another, run on the machine: lockholm machine code');
     using _owner = actAsOwner(dirname(keyFile));
-    return await replaceFileDurably(keyFile, keyFileText({ key, earlier }, link), 0o600);
+    await replaceFileDurably(keyFile, keyFileText({ key, earlier }, link), 0o600);
+    return recordChange(
+      subject,
+      `was exchanged for the key in ${keyFile}. You can repeat the command with the same code.`,
+    );
   }
   const stored = await readPresharedKey(keyFile, link).catch(() => undefined);
   if (stored === undefined || !(await isCurrentKey(code.address, link, stored).catch(unreachable)))

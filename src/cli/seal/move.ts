@@ -34,10 +34,11 @@ import { fetchKey, parseCode, readCodes } from '../machine/add.ts';
 import { setMachines } from '../machine/settings.ts';
 import { isThisMachine, LIMIT_OF_KEY_HOST } from '../machine/this-machine.ts';
 import { print } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import type { Flags } from '../program.ts';
 import { findSettingsFile } from '../settings-file.ts';
 
-const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
+const refusal = (text: string): Failure => new Failure(`${text} The seal was not changed.`, EXIT_USAGE);
 
 const nextSteps = (host: string): string => `
 The key host protects only the key material that is created after a rotation there.
@@ -86,6 +87,10 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
       ? 'is erased'
       : 'was not there (if its disk is not mounted, erase it later)';
     await eraseSeal(before.seal);
+    recordChange(
+      `The seal ${before.seal}`,
+      `${outcome}, but ${config} does not name the key host yet. Run the command again to continue.`,
+    );
     await writeSettings(site);
     print(`${before.seal} ${outcome}, and ${config} names the key host.\n${nextSteps(host)}`);
   });

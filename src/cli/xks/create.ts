@@ -2,10 +2,11 @@ import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, finishTask, ignoreError } from '../task.ts';
 import { createStoreCommands } from './aws-commands.ts';
-import { addFileOption, issueCredential } from './credentials.ts';
-import { addKeyOptions, exposeKey } from './keys.ts';
+import { addFileOption, checkCredentialFile, issueCredential } from './credentials.ts';
+import { addKeyOptions, checkKeyOptions, exposeKey } from './keys.ts';
 import { parseName } from './names.ts';
 
 export function registerCreate(group: Command): void {
@@ -17,9 +18,13 @@ export function registerCreate(group: Command): void {
     );
   addTaskOptions(addFileOption(addKeyOptions(command))).action(async (Name, options) => {
     const api = await ApiClient.open(options);
-    const { Proxy: found } =
-      (await api.call(xks, 'DescribeProxy', { Name }).catch(ignoreError('NotFoundException'))) ??
-      (await api.call(xks, 'CreateProxy', { Name }));
+    const before = (await api.call(xks, 'DescribeProxy', { Name }).catch(ignoreError('NotFoundException')))
+      ?.Proxy;
+    if (!before?.Keys.length) await checkKeyOptions(api, options);
+    if (!before?.Credentials.length) await checkCredentialFile(Name, options);
+    const found = before ?? (await api.call(xks, 'CreateProxy', { Name })).Proxy;
+    if (before === undefined)
+      recordChange(`The proxy ${Name}`, 'was created. Run the command again to continue.');
     const key = found.Keys[0] ?? (await exposeKey(api, found, Name, options));
     const file = found.Credentials.length > 0 ? undefined : await issueCredential(api, Name, options);
     const { Proxy: proxy } = await api.call(xks, 'DescribeProxy', { Name });

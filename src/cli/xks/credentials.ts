@@ -10,6 +10,7 @@ import { commandLine } from '../command-line.ts';
 import { Failure } from '../failure.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { addTaskOptions, ignoreError } from '../task.ts';
 import { updateStoreCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
@@ -20,25 +21,43 @@ export const addFileOption = optionGroup((command) =>
 
 export type FileOptions = OptionsOf<typeof addFileOption>;
 
+const credentialPath = (name: string, { file }: FileOptions): string => resolve(file ?? `${name}.xks.json`);
+
+const createFile = (path: string) =>
+  open(path, 'wx', 0o600).catch((error: unknown) => {
+    throw new Failure(`No credential was created: ${messageOf(error)}. Choose another file with --file.`);
+  });
+
+/** Rejects with a Failure if `issueCredential` could not create its file. */
+export async function checkCredentialFile(name: string, options: FileOptions): Promise<void> {
+  const path = credentialPath(name, options);
+  await (await createFile(path)).close();
+  await rm(path);
+}
+
 /**
  * Creates a credential, and writes it in the format that AWS's console imports. Resolves with the path of the
  * file.
  */
 export async function issueCredential(api: ApiClient, Name: string, options: FileOptions): Promise<string> {
-  const path = resolve(options.file ?? `${Name}.xks.json`);
+  const path = credentialPath(Name, options);
   // The secret is returned only once, so the file must exist first.
-  await using file = await open(path, 'wx', 0o600).catch((error: unknown) => {
-    throw new Failure(`No credential was created: ${messageOf(error)}. Choose another file with --file.`);
-  });
+  await using file = await createFile(path);
   const { UriPath, ...credential } = await api
     .call(xks, 'CreateProxyCredential', { Name })
     .catch(async (error) => {
       await rm(path);
       throw error;
     });
+  const subject = `The credential ${credential.AccessKeyId}`;
+  recordChange(
+    subject,
+    `was created, but not saved. Revoke it: ${commandLine(api.target, 'xks', 'revoke', Name, credential.AccessKeyId)}`,
+  );
   const content = { XksProxyUriPath: UriPath, XksProxyAuthenticationCredential: credential };
   await file.writeFile(`${JSON.stringify(content, null, 2)}\n`);
   await file.sync();
+  recordChange(subject, `is in ${path}.`);
   return path;
 }
 

@@ -12,7 +12,8 @@ import { createNamedKey } from '../key/named-key.ts';
 import { requireStore } from '../key-store/store.ts';
 import { namesOf, type OptionsOf, optionGroup } from '../options.ts';
 import { print } from '../output.ts';
-import { addTaskOptions, finishTask, showStep } from '../task.ts';
+import { recordChange } from '../partial-changes.ts';
+import { addTaskOptions, finishTask, ignoreError, showStep } from '../task.ts';
 import { createKeyCommands } from './aws-commands.ts';
 import { parseName } from './names.ts';
 
@@ -67,6 +68,13 @@ export function registerKeys(group: Command): void {
   });
 }
 
+/** Rejects with a Failure if the options name a key or key store that does not exist. */
+export async function checkKeyOptions(api: ApiClient, { key, keyStore }: KeyOptions): Promise<void> {
+  if (keyStore !== undefined) await requireStore(api, keyStore);
+  if (key !== undefined)
+    await api.call(kms, 'DescribeKey', { KeyId: key }).catch(ignoreError('AccessDeniedException'));
+}
+
 export const usageText = ({ Usage }: xks.ExternalKey): string => Usage.join(' and ').toLowerCase() || 'none';
 
 /**
@@ -84,6 +92,7 @@ export async function exposeKey(
   const Usage = options.usage === undefined ? known?.Usage : usages[options.usage];
   const answer = await api.call(xks, 'PutExternalKey', { Name: proxy.Name, KeyName, KeyId, Usage });
   const key = assertDefined(named(answer.Proxy), 'external key');
+  recordChange(`The key ${KeyName}`, `was added to the proxy ${proxy.Name}.`);
   if (options.key !== undefined) await allowProxy(api, proxy, key.KeyArn);
   return key;
 }

@@ -57,6 +57,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     version: lockholmVersion(),
     // The supervisor's process, because signals must go there.
     processId: process.ppid,
+    settingsFile: process.env.LOCKHOLM_CONFIG,
     started: front.started,
     data: settings.data,
     seal: front.seal,

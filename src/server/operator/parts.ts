@@ -59,6 +59,8 @@ export interface ServerFacts {
   readonly version: string;
   /** The process to signal in order to stop the server. */
   readonly processId: number;
+  /** The absolute path of the configuration file that a reload reads. */
+  readonly settingsFile?: string | undefined;
   /** Milliseconds since the epoch. */
   readonly started: number;
   /** Returns the URL that clients use. It is available once the server is listening. */

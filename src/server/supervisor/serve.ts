@@ -51,14 +51,22 @@ const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEn
     ? Object.fromEntries(CREDENTIAL_VARIABLES.map((name) => [name, process.env[name]]))
     : {};
 
-/** Returns how a supervisor starts a front with these settings. */
-export const frontProgram = (settings: Settings, plan: (current: Settings) => LaunchPlan = frontPlan) => ({
+/** Returns how a supervisor starts a front with these settings. The front only reports `settingsFile`. */
+export const frontProgram = (
+  settings: Settings,
+  plan: (current: Settings) => LaunchPlan = frontPlan,
+  settingsFile = 'lockholm.yaml',
+) => ({
   main: programFile('server/front/main'),
   argv: [],
   settings: plainData(settings),
   sandbox: (current: JsonObject) =>
     isSandboxed(settings) ? plan(current as unknown as Settings) : undefined,
-  env: { ...frontEnvironment, ...bucketCredentials(backupBucket(settings)) },
+  env: {
+    ...frontEnvironment,
+    ...bucketCredentials(backupBucket(settings)),
+    LOCKHOLM_CONFIG: resolve(settingsFile),
+  },
 });
 
 /**
@@ -110,7 +118,7 @@ export async function serve(
   let refusal: string | undefined;
   const supervisor = superviseNodes(
     nodes.map(({ place, ready }) => ({
-      front: frontProgram({ ...settings, ...place }, plan),
+      front: frontProgram({ ...settings, ...place }, plan, settingsFile()),
       data: place.data,
       ...(hsmHome.path !== data && { hsmHome: hsmHome.path }),
       keys,

@@ -11,6 +11,7 @@ import { importMaterial, importParameters, requireAuthenticServer, WRAPPING } fr
 import { createNamedKey, type Key } from '../../key/named-key.ts';
 import { callOperator } from '../../operator-client.ts';
 import { printNotice } from '../../output.ts';
+import { recordChange } from '../../partial-changes.ts';
 import { finishTask, showStep } from '../../task.ts';
 import { readState, statePath, writeState } from '../../user-state.ts';
 import { localClusters } from '../cluster-profile.ts';
@@ -117,6 +118,10 @@ async function transfer(
   if (key.KeyState === 'PendingImport') {
     const progress = await resumeOrStart(api, key, file);
     const { wrapped, receipt } = 'wrapped' in progress ? progress : await wrap(hsm, handle, progress, file);
+    recordChange(
+      `The HSM key ${keyReference(handle)}`,
+      'has been exported, wrapped for KMS. Run the command again to finish its import.',
+    );
     await submitReceipt(data, hsm, key, receipt);
     await importMaterial(api, key, Buffer.from(progress.token, 'base64'), Buffer.from(wrapped, 'base64'));
   } else printNotice('The KMS key already has material, so nothing was exported or compared with it.');

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
 import { Failure } from '../../failure.ts';
 import { print } from '../../output.ts';
+import { recordChange } from '../../partial-changes.ts';
 import { parsePath } from '../../path-argument.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';
 import { updateClusterProfile } from '../cluster-profile.ts';
@@ -45,6 +46,10 @@ export function registerReplace(unlockCode: Command): void {
           .catch((error: Error) => {
             throw new Failure(`${NOT_CONFIRMED} (${error.message}). The new code: ${code}`, undefined, error);
           });
+        recordChange(
+          `The unlock code of ${clusterId}`,
+          'was replaced. If you did not get the new code, run the command again before any restart.',
+        );
         await updateClusterProfile(clusterId, { unlockCodeFile: file && resolve(file) });
         const steps = [isGuarded ? stepsAfterReplacement(clusterId, user) : UPDATE_FILE];
         return { code, clusterId, steps };

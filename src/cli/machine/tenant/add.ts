@@ -122,6 +122,7 @@ export async function registerMachine(
   { address, zones, ...answers }: AddOptions,
   replacement?: Replacement,
 ): Promise<Registered> {
+  const provider = providerIn(answers);
   const colon = host.address.lastIndexOf(':');
   const named = await resolveName(address ?? host.address.slice(0, colon));
   const Address = ['0.0.0.0', '::'].includes(named) ? await addressTowards(api.endpoint.hostname) : named;
@@ -141,7 +142,6 @@ export async function registerMachine(
     await replacement.giveUp();
   }
   const { MachineId } = await add();
-  const provider = providerIn(answers);
   if (provider) await api.call(model, 'DeclareHsmMachine', { MachineId, ...provider });
   return { MachineId, Address, Port };
 }

@@ -73,6 +73,8 @@ const output = structure(
     /** The default Region in generated client profiles. */
     ClientRegion: text,
     DataFolder: text,
+    /** The configuration file that a reload reads. It need not exist. Version 0.5.0 does not report it. */
+    SettingsFile: text,
     /** `s3://BUCKET/PREFIX at ENDPOINT`, if the content of objects is not in the data folder. */
     ObjectBucket: text,
     /** Present while a disk is full, or too full for uploads. */
@@ -144,6 +146,7 @@ const output = structure(
     'PendingRenewal',
     'Rotation',
     'Sandbox',
+    'SettingsFile',
     'SignIn',
     'Theft',
   ],
@@ -206,6 +209,7 @@ export const getStatus = (parts: OperatorParts) =>
           ),
         ClientRegion: server.region,
         DataFolder: server.data,
+        ...(server.settingsFile !== undefined && { SettingsFile: server.settingsFile }),
         ...(server.objectBucket !== undefined && { ObjectBucket: server.objectBucket }),
         ...(diskProblem === undefined ? {} : { DiskProblem: diskProblem }),
         Seal: {

@@ -12,15 +12,11 @@ export type ReloadOutcome =
 
 export type ReloadedSettings = ValueOf<typeof output>;
 
-/**
- * `SettingsFile` is empty if the server has none. It then reads a lockholm.yaml that appears in
- * `WorkingFolder`.
- */
+/** `SettingsFile` is empty if the server has none. */
 const output = structure({
   Changed: listOf(text),
   NeedRestart: listOf(text),
   SettingsFile: text,
-  WorkingFolder: text,
 });
 
 /** Reads the settings again, as a SIGHUP does. `heldBack` names those that custodians have yet to approve. */
@@ -46,7 +42,6 @@ export const reloadSettings = (reload: () => Promise<ReloadOutcome>, heldBack: (
         Changed: changed,
         NeedRestart: needRestart,
         SettingsFile: outcome.file ?? '',
-        WorkingFolder: process.cwd(),
       };
     },
   });

@@ -1,3 +1,4 @@
+import { defaultKeyPolicy } from '../../../../base/aws/default-key-policy.ts';
 import { structure, text } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
@@ -5,7 +6,6 @@ import { putKey } from '../change.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
 import { findKeyManager } from '../key-access.ts';
 import type { Kms } from '../kms.ts';
-import { defaultKeyPolicy } from '../rules/key-policy.ts';
 import { findNamedKey } from './find-key.ts';
 
 /**

@@ -2,6 +2,7 @@
  * Default key policies, and the checks of a new policy: size, syntax, and that the caller is not locked out.
  */
 import type { Target } from '../../../../base/aws/call.ts';
+import { defaultKeyPolicy } from '../../../../base/aws/default-key-policy.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { type AccountId, rootArn } from '../../../../base/ids.ts';
 import { type PolicyDocument, PolicyError, parsePolicy } from '../../../../policy/document.ts';
@@ -12,27 +13,6 @@ import type { ManagedService } from './managed-services.ts';
 
 /** Bytes: the service quota "Key policy document size". */
 const MAX_POLICY_BYTES = 32_768;
-
-/** Returns AWS's default policy, which delegates all access to the account and its identity policies. */
-export function defaultKeyPolicy(account: AccountId): string {
-  return JSON.stringify(
-    {
-      Version: '2012-10-17',
-      Id: 'key-default-1',
-      Statement: [
-        {
-          Sid: 'Enable IAM User Permissions',
-          Effect: 'Allow',
-          Principal: { AWS: rootArn(account) },
-          Action: 'kms:*',
-          Resource: '*',
-        },
-      ],
-    },
-    null,
-    2,
-  );
-}
 
 /**
  * Returns the policy of an AWS managed key: its service uses it for the account, which can only read its
