@@ -51,6 +51,7 @@ services:
     image: docker.io/library/postgres:15
     environment:
       POSTGRES_USER: lockholm
+      POSTGRES_INITDB_ARGS: --data-checksums
       POSTGRES_PASSWORD_FILE: /run/secrets/database-password
     secrets: [database-password]
     volumes: ["database:/var/lib/postgresql/data"]

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
 import { type Check, type Checkup, type DoctorParts, examine, type Finding, fault } from './doctor/check.ts';
-import { dataChecks } from './doctor/data.ts';
+import { dataChecks, postgresChecks } from './doctor/data.ts';
 import { checksOf, machineChecks } from './doctor/machine.ts';
 import { operationChecks } from './doctor/operation.ts';
 import { checksWithKeyHost } from './doctor/with-key-host.ts';
@@ -11,11 +11,15 @@ import { print, printJson, printLines } from './output.ts';
 import { addServerOptions, givenFlags } from './program.ts';
 
 const serverChecks = { ...operationChecks, ...dataChecks, ...accessChecks };
-const names = Object.keys({ ...serverChecks, ...machineChecks });
+const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks });
 
 function checksFor({ kind, settings }: Checkup): Readonly<Record<string, Check>> {
   if (kind !== undefined) return checksOf(kind);
-  return settings.keyHost === null ? serverChecks : { ...serverChecks, ...checksWithKeyHost };
+  return {
+    ...serverChecks,
+    ...(settings.store !== null && postgresChecks),
+    ...(settings.keyHost !== null && checksWithKeyHost),
+  };
 }
 
 type NamedFinding = Finding & { readonly Check: string };

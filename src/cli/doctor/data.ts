@@ -223,6 +223,23 @@ const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) 
   );
 };
 
+const checksums: Check = ({ status }) => {
+  const isOn = status?.Database?.DataChecksums;
+  if (isOn === undefined)
+    return skipped('It needs a running node of this release that can reach its database.');
+  return passUnless(
+    !isOn &&
+      problem(
+        'PostgreSQL does not verify data checksums, so a damaged page can lose keys and objects unnoticed. ' +
+          'Keep ignore_checksum_failure off. On each database machine, stop PostgreSQL, and run:',
+        'pg_checksums --enable --pgdata /POSTGRES-DATA',
+      ),
+  );
+};
+
+/** The checks that apply only to nodes. */
+export const postgresChecks = { checksums };
+
 export const dataChecks = {
   data: dataFolder,
   seal,

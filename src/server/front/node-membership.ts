@@ -198,7 +198,10 @@ async function watchPostgres(
         (await postgres.isReplicationAsynchronous()) ? database.name : undefined,
       loneStandby: () => findLoneStandby(database),
     },
-    facts: { node: { name: front.node, election }, database: { name: database.name, space } },
+    facts: {
+      node: { name: front.node, election },
+      database: { name: database.name, space, verifiesChecksums: () => postgres.verifiesChecksums() },
+    },
     archives: archivesInDatabase(database, free),
     rowSpace: { free, reusable: async () => space.reusable },
     journalSpace: free,

@@ -85,7 +85,13 @@ export interface ServerFacts {
   /** Present on one node of several. */
   readonly node?: { readonly name: string; readonly election: Pick<Election, 'readRoster'> } | undefined;
   /** Present on a node. `name` is the URL without its password. */
-  readonly database?: { readonly name: string; readonly space: { readonly free: FreeSpace } } | undefined;
+  readonly database?:
+    | {
+        readonly name: string;
+        readonly space: { readonly free: FreeSpace };
+        readonly verifiesChecksums: () => Promise<boolean>;
+      }
+    | undefined;
   /** Returns everything that needs the operator now. */
   readonly problems: () => Promise<readonly Problem[]>;
   readonly certificates: () => readonly TrustEntry[];

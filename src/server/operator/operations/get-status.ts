@@ -61,7 +61,10 @@ const output = structure(
     /** Absent for a server on SQLite. */
     Nodes: listOf(node),
     /** Absent for a server on SQLite. `Url` has no password, and `Space` is absent if it is not known. */
-    Database: structure({ Url: text, Space: structure({ Bytes: count, FreeBytes: count }) }, ['Space']),
+    Database: structure(
+      { Url: text, Space: structure({ Bytes: count, FreeBytes: count }), DataChecksums: flag },
+      ['Space', 'DataChecksums'],
+    ),
     /** Everything that needs the operator, the most urgent first. */
     Problems: listOf(
       structure({ Kind: text, Alert: text, Level: text, Summary: text, Detail: text, Advice: text }, [
@@ -193,7 +196,7 @@ export const getStatus = (parts: OperatorParts) =>
         Endpoint: server.endpoint(),
         ...(server.adminEndpoint !== undefined && { AdminEndpoint: server.adminEndpoint }),
         ...(server.node && { Nodes: await describeNodes(server.node) }),
-        ...(server.database && { Database: describeDatabase(server.database) }),
+        ...(server.database && { Database: await describeDatabase(server.database) }),
         Problems: problems.map(({ kind, alert = kind, level, summary, detail, advice }) => ({
           Kind: kind,
           Alert: alert,
@@ -292,9 +295,14 @@ const describeAccess = ({ dev, anonymousRequests, trustedProxies, adminListen }:
   AdminHost: adminListen?.host ?? '',
 });
 
-function describeDatabase({ name, space }: NonNullable<ServerFacts['database']>) {
+async function describeDatabase({ name, space, verifiesChecksums }: NonNullable<ServerFacts['database']>) {
   const { bytes, total } = space.free;
-  return { Url: name, ...(Number.isFinite(total) && { Space: { Bytes: total, FreeBytes: bytes } }) };
+  const DataChecksums = await verifiesChecksums().catch(() => undefined);
+  return {
+    Url: name,
+    ...(DataChecksums !== undefined && { DataChecksums }),
+    ...(Number.isFinite(total) && { Space: { Bytes: total, FreeBytes: bytes } }),
+  };
 }
 
 const jobs = (

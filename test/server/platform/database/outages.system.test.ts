@@ -115,6 +115,10 @@ describe('outages', { concurrency: true }, () => {
     const { code, stdout } = await lockholm(['doctor', '--data', data]);
     assert.equal(code, 1);
     assert.match(stdout, /LoneSynchronousStandby \(walreceiver\)/);
+    // The default depends on the version of PostgreSQL.
+    const isOn =
+      (await sql(postgres.url, "SELECT WHERE current_setting('data_checksums') = 'on'")).length > 0;
+    assert.match(stdout, isOn ? /^Passed: .*checksums/m : /^PROBLEM checksums: /m);
     await addStandby();
     await until('the problem has ended', async () => !(await isReported()));
     // The standbys end before the node, whose last commits would wait for them.

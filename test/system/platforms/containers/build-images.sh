@@ -30,7 +30,7 @@ END
 cat > "$downloads/entrypoint" << 'END'
 #!/bin/sh -e
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
-  initdb --username "$POSTGRES_USER" --pwfile "$POSTGRES_PASSWORD_FILE" --encoding UTF8 --no-sync
+  initdb --username "$POSTGRES_USER" --pwfile "$POSTGRES_PASSWORD_FILE" --encoding UTF8 --no-sync $POSTGRES_INITDB_ARGS
   echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
   echo "CREATE DATABASE $POSTGRES_USER" | postgres --single postgres
 fi

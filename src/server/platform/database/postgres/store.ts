@@ -200,6 +200,13 @@ export class PostgresStore implements Store {
     return undefined;
   }
 
+  /** Whether a read of a damaged page fails. */
+  async verifiesChecksums(): Promise<boolean> {
+    const sql =
+      "SELECT WHERE current_setting('data_checksums') = 'on' AND current_setting('ignore_checksum_failure') = 'off'";
+    return (await this.database.query(sql)).length > 0;
+  }
+
   /** Whether the database has standbys, and commits wait for none of them. */
   async isReplicationAsynchronous(): Promise<boolean> {
     const sql = "SELECT FROM pg_stat_replication WHERE current_setting('synchronous_standby_names') = ''";
