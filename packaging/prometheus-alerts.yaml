@@ -342,6 +342,15 @@ groups:
           description: Add space, and the content catches up. So it does after `lockholm backup prune --now`, which erases the
             earlier restore points of all accounts, unless the present content alone does not fit. The repository keeps
             overwritten and deleted content for `backup-days`, which no account’s limit counts.
+      - alert: LockholmDatabaseCorrupt
+        expr: lockholm_problem{kind="DatabaseCorrupt"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The database file is corrupt, so keys and objects may be missing or unreadable.
+          description: Check the disk, and restore the backup with the command that `lockholm status` shows. Do not run `REINDEX`
+            or `VACUUM`. Until the restore, the backup is not pruned, so it also keeps deleted keys.
       - alert: LockholmDataDamaged
         expr: lockholm_problem{kind="DataDamaged"} == 1
         for: 0m

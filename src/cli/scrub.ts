@@ -112,7 +112,7 @@ const HEADINGS = {
 async function findProblems(found: ScrubDescription, { data, report }: Options): Promise<readonly string[]> {
   const recover = commandLine({ data }, 'recover');
   const steps: Record<Damage['Kind'], string> = {
-    row: `To give up the damaged rows: ${recover}`,
+    row: `To look for the damaged rows in the backup, or to give them up: ${recover}`,
     content:
       'Have the owners upload or delete the damaged objects, or copy them from an older restored backup.',
     log: `To keep the damaged entries, restore the backup (docs/operate/backup.md). To give them up: ${recover}`,
@@ -122,7 +122,8 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   const stepFor = ({ State, Kind }: Damage): string =>
     State === 'lost' ? steps[Kind] : 'Fix the causes that are shown. The server retries automatically.';
   const failed = found.Checks.filter((check) => check.Failure !== undefined);
-  const { Rows, Incomplete, Held } = await callOperator(data, 'CheckRows', {});
+  const { Rows, Incomplete, Held, Corruption } = await callOperator(data, 'CheckRows', {});
+  if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
   const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
   return [
     ...failed.map(({ Name, Failure: failure }) => `The check of ${Name} ended early: ${failure}`),

@@ -20,25 +20,36 @@ export function findRowStep(data: string, found: Found, inspected: string | unde
   const command = commandLine({ data }, 'recover', '--rows', Digest, '--yes');
   // Other rows may have been put back since the operator looked.
   const requireInspected = (verb: string): void => {
-    if (inspected !== Digest)
-      throw new Failure(`No row was ${verb}. Look at the list, and then run: ${command}`);
+    const next = found.IsBackupUnavailable
+      ? 'The backup may have good copies.'
+      : `Look at the list, and then run: ${command}`;
+    if (inspected !== Digest) throw new Failure(`No row was ${verb}. ${next}`);
   };
   const step = Rows.some(({ InBackup }) => InBackup) ? putBack : accept;
   const { remedy, run } = step(data, found, requireInspected);
-  return { finding: findingOf(found), remedy: `${remedy} It needs: ${command}`, run };
+  const wait = `Make the backup available, and run this command again. If it is lost for good, see docs/operate/recover.md#refused-rows; the digest is ${Digest}.`;
+  const mayHaveCopies = found.IsBackupUnavailable && inspected !== Digest;
+  return { finding: findingOf(found), remedy: mayHaveCopies ? wait : `${remedy} It needs: ${command}`, run };
 }
 
-const findingOf = ({ Count, Incomplete, IsBackupUnavailable, LostEntries, Rows }: Found): string =>
+const findingOf = ({
+  Corruption,
+  Count,
+  Incomplete,
+  IsBackupUnavailable,
+  LostEntries,
+  Rows,
+}: Found): string =>
   [
     `Rows that are damaged or contradict the audit log: ${Count}${Incomplete ? ', and perhaps others' : ''}.`,
     ...Rows.map(({ Kind, Table, Id, InBackup }) =>
       printable(`  ${Kind}: ${Table} ${Id}${InBackup ? ' (in the backup)' : ''}`),
     ),
     ...LostEntries.map((name) => `  damaged: ${name}`),
-    ...(IsBackupUnavailable
-      ? ['The backup could not be read, and may have these rows. Make it available before you give any up.']
-      : []),
-    'Find out who can write to the database.',
+    ...(IsBackupUnavailable ? ['The backup could not be read, and may have these rows.'] : []),
+    Corruption === undefined
+      ? 'Find out who can write to the database.'
+      : `The database is corrupt: ${Corruption}`,
   ].join('\n');
 
 type RowStep = (
@@ -47,12 +58,14 @@ type RowStep = (
   requireInspected: (verb: string) => void,
 ) => Pick<Step, 'remedy' | 'run'>;
 
-const putBack: RowStep = (data, { Digest, Held, Count }, requireInspected) => ({
+const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInspected) => ({
   remedy: 'This puts back the rows that the backup has in their current state.',
   async run({ request }) {
     if (request !== undefined) throw new Failure('Putting rows back needs no approval. Leave out --request.');
     requireInspected('put back');
     const done = await callOperator(data, 'PutBackRows', { Digest });
+    if (Corruption !== undefined)
+      throw new Failure(`Rows put back: ${done.Count}. The database is still corrupt: ${Corruption}`);
     const next =
       done.Count < Count ? ' For the others, run lockholm recover again.' : Held ? ` ${RESTART}` : '';
     printNotice(`Rows put back: ${done.Count}.${next}`);
@@ -60,10 +73,10 @@ const putBack: RowStep = (data, { Digest, Held, Count }, requireInspected) => ({
   },
 });
 
-const accept: RowStep = (data, { Digest, LostEntries }, requireInspected) => ({
+const accept: RowStep = (data, { Digest, LostEntries, RestoreCommand }, requireInspected) => ({
   remedy:
-    'This uses the rows as they are, and gives up what is damaged, which may undo revocations. ' +
-    'It is better to put the right rows back, or to restore a backup: docs/operate/recover.md.',
+    `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operate/recover.md'}\n` +
+    'The last resort uses the rows as they are, and gives up what is damaged, which may delete keys and undo revocations.',
   async run(options) {
     if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
     requireInspected('accepted');

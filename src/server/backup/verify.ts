@@ -12,7 +12,7 @@ import { checkArchive, openArchive, readRecords } from './repository/archive.ts'
 import { readCopy } from './repository/copies.ts';
 import { readIdentity } from './repository/identity.ts';
 import type { ContentSummary, Point } from './repository/point.ts';
-import { ABANDONED_MS, shortfallText, staleClusterText } from './repository/point.ts';
+import { ABANDONED_MS, shortfallText, snapshotWarnings, staleClusterText } from './repository/point.ts';
 import type { Repository } from './repository/repository.ts';
 import {
   copyName,
@@ -150,7 +150,7 @@ class Verification implements AsyncDisposable {
     const snapshot = await checkArchive<Point>(this.#repository, name).catch(this.#collect);
     if (snapshot === undefined) return;
     for (const path of snapshot.summary.segments) await this.#checkCopy(copyName(path));
-    this.#lost = [];
+    this.#lost = [...snapshotWarnings(snapshot.summary)];
     await this.#checkContent(snapshot, pending);
   }
 

@@ -1,9 +1,13 @@
 /** Lets a start that has met damage mend it from the backup, and begin again. */
 
+import { messageOf } from '../../base/errors.ts';
 import { inOwnProcess, openGoodCopies } from '../backup/copies/open.ts';
+import { RolledBackError } from '../backup/errors.ts';
 import { repositoryBucket } from '../backup/start.ts';
+import { StoreError } from '../platform/database/contract.ts';
 import { engineAuthenticator } from '../platform/database/engine-authenticator.ts';
 import { RowError } from '../platform/database/rows-contract.ts';
+import { describeCorruption } from '../scrub/corruption.ts';
 import { mendRowsForStart } from '../scrub/failed-start.ts';
 import type { Engines, Opening, StoreAndJournal } from './stages.ts';
 
@@ -16,12 +20,23 @@ const isRowError = (error: unknown): boolean =>
   error instanceof RowError || (error instanceof Error && isRowError(error.cause));
 
 /**
- * Returns RepairedError if a damaged row has caused `error`, and rows were repaired. Else it returns `error`.
+ * Returns RepairedError if a damaged row has caused `error`, and rows were repaired. Otherwise, if the
+ * database is corrupt, it returns an error with the restore command. In all other cases it returns `error`.
  */
 export async function repairAfter(
   error: unknown,
   front: Opening & StoreAndJournal & Engines,
 ): Promise<unknown> {
+  const remaining = await repairRows(error, front);
+  if (remaining instanceof RepairedError || remaining instanceof RolledBackError) return remaining;
+  // Hidden rows can fail a start with any error, whose advice would then be wrong.
+  await front.store.verify().catch(() => undefined);
+  const corruption = describeCorruption(front);
+  if (corruption === undefined) return error;
+  return new StoreError('corrupt', `${messageOf(error)}\nThe database is corrupt: ${corruption}`, error);
+}
+
+async function repairRows(error: unknown, front: Opening & StoreAndJournal & Engines): Promise<unknown> {
   const { settings, log } = front;
   if (settings.backup === null || !isRowError(error)) return error;
   try {

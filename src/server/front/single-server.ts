@@ -1,5 +1,6 @@
 /** The deployment without `--store`: one server has its database, journal and hosts in its data folder. */
 
+import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { journalPath, storePath } from '../../base/files/data-files.ts';
@@ -17,7 +18,7 @@ import { prepareClients } from '../operator/accounts/first-account.ts';
 import { restoreAuthority } from '../operator/tls/stored-authority.ts';
 import { archivesInFolder } from '../orders/archive-store.ts';
 import { openLocalStore } from '../platform/audit/journal/local/store.ts';
-import { StoreError } from '../platform/database/contract.ts';
+import { isCorruption, StoreError } from '../platform/database/contract.ts';
 import { Leadership } from '../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../platform/database/sqlite/store.ts';
 import type { Settings } from '../settings/settings.ts';
@@ -33,6 +34,9 @@ import { importRestoredLog } from './restored-log.ts';
 import type { OpenFront } from './stages.ts';
 
 const REBUILDING = 'the database is being rebuilt';
+
+/** A larger database is not checked after a start, but only by the scrub and before data is deleted. */
+const CHECKED_AT_START_BYTES = 128 * 1024 * 1024;
 
 const DISK_FAILING = 'the database cannot be recovered until its disk accepts writes';
 const REOPEN_MS = 2000;
@@ -137,9 +141,19 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
     rotation: { requireAlone: done, endEarlierSeal: done },
     async join(front) {
       closing.defer(() => saveRowStates(front));
+      checkInBackground(sqlite, context);
       return soleMembership(front, sqlite);
     },
   };
+}
+
+function checkInBackground(sqlite: SqliteStore, { settings, log }: StartContext): void {
+  if (statSync(storePath(settings.data)).size > CHECKED_AT_START_BYTES) return;
+  sqlite.verify().catch((error: unknown) => {
+    // The scrub reports a check that cannot run.
+    if (isCorruption(error))
+      log.error('the database is corrupt', { cause: error.message, advice: 'run lockholm status' });
+  });
 }
 
 function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {

@@ -13,6 +13,12 @@ import {
 } from '../../base/aws/operator-shapes.ts';
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import { operatorOperation } from '../platform/service/operator/operation.ts';
+import {
+  blameCorruption,
+  type CorruptionParts,
+  requireIntactStructure,
+  requireNoCorruption,
+} from './corruption.ts';
 import { type Mender, sideOf } from './mender.ts';
 import type { Finding, Item, Pass, Progress, ScrubRecords, ScrubRequest } from './records.ts';
 
@@ -66,7 +72,7 @@ const description = structure(
 
 export type ScrubDescription = ValueOf<typeof description>;
 
-export interface ScrubApiParts {
+export interface ScrubApiParts extends CorruptionParts {
   readonly records: ScrubRecords;
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   readonly mender: Pick<Mender, 'waiting'>;
@@ -79,7 +85,7 @@ const isRunning = (request: ScrubRequest | undefined, progress: Progress): boole
   request?.id !== progress.request || Object.values(progress.passes).some(({ isRequested }) => isRequested);
 
 /** Has all checks run now. If a request of the same kind is still running, it joins that one. */
-export const startScrub = ({ records, wake }: ScrubApiParts) =>
+export const startScrub = ({ records, wake, ...parts }: ScrubApiParts) =>
   operatorOperation({
     name: 'StartScrub',
     input: structure({ InBackground: flag, IgnoreBudget: flag }, ['InBackground', 'IgnoreBudget']),
@@ -87,21 +93,27 @@ export const startScrub = ({ records, wake }: ScrubApiParts) =>
     readOnly: false,
     audit: ['InBackground', 'IgnoreBudget'],
     async run({ InBackground = false, IgnoreBudget = false }, { time }) {
-      const [last, progress] = await Promise.all([records.request(), records.progress()]);
+      // The fault may have been in a cable or in memory, and a check that passes ends the alert.
+      if (parts.store.damage() !== undefined) await requireIntactStructure(parts);
+      const [last, progress] = await Promise.all([records.request(), records.progress()]).catch(
+        blameCorruption(parts),
+      );
       const isSame = last?.isHurried === !InBackground && last.ignoresBudget === IgnoreBudget;
       if (isSame && isRunning(last, progress)) return { WasRunning: true };
-      await records.setRequest({
-        id: randomUUID(),
-        time,
-        isHurried: !InBackground,
-        ignoresBudget: IgnoreBudget,
-      });
+      await records
+        .setRequest({
+          id: randomUUID(),
+          time,
+          isHurried: !InBackground,
+          ignoresBudget: IgnoreBudget,
+        })
+        .catch(blameCorruption(parts));
       wake();
       return { WasRunning: false };
     },
   });
 
-export const describeScrub = ({ records, deletionGuard, mender, hasBackup }: ScrubApiParts) =>
+export const describeScrub = ({ records, deletionGuard, mender, hasBackup, ...parts }: ScrubApiParts) =>
   operatorOperation({
     name: 'DescribeScrub',
     input: structure({}),
@@ -109,6 +121,8 @@ export const describeScrub = ({ records, deletionGuard, mender, hasBackup }: Scr
     readOnly: true,
     audit: [],
     async run() {
+      // The findings of a corrupt database would suggest giving up items that a restore brings back.
+      requireNoCorruption(parts);
       // The findings are read last, so that they are complete if the count and the progress say so.
       const { waiting } = mender;
       const [request, progress] = [await records.request(), await records.progress()];

@@ -1,14 +1,15 @@
-/** The alert for damage that the scrub could not repair. */
+/** The alerts for damage that the scrub could not repair. */
 
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import type { Suspect } from './contract.ts';
+import { type CorruptionParts, describeCorruption } from './corruption.ts';
 import { sideOf } from './mender.ts';
 import type { Finding, Progress, ScrubRecords } from './records.ts';
 
 const COUNTED = 100;
 
-export interface WatchedScrub {
+export interface WatchedScrub extends CorruptionParts {
   readonly records: ScrubRecords;
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   /** Returns why the backup removes nothing, if damage has stopped its pruning. */
@@ -67,6 +68,15 @@ export const scrubProblems: Problems<WatchedScrub, ScrubState> = {
     inconsistency: await deletionGuard.findInconsistency(),
   }),
   kinds: {
+    DatabaseCorrupt: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'The database file is corrupt, so keys and objects may be missing or unreadable.',
+      advice:
+        'Check the disk, and restore the backup with the command that `lockholm status` shows. Do not run `REINDEX` or `VACUUM`. ' +
+        'Until the restore, the backup is not pruned, so it also keeps deleted keys.',
+      detect: (scrub) => describeCorruption(scrub),
+    },
     DataDamaged: {
       level: 'critical',
       minutes: 0,

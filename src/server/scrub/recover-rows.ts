@@ -6,6 +6,9 @@
  * journal may be the side that lost its end. The operator can have the backup's copy put back. That needs no
  * approval, since it only restores the state that the journal has. Accepting a row as it is, or giving up a
  * damaged one, can undo a revocation, and needs the custodians.
+ *
+ * If the database is corrupt, a row may only be hidden, and a restore brings it back. Rows can then be put
+ * back, but never accepted or given up.
  */
 
 import { hash } from 'node:crypto';
@@ -16,19 +19,27 @@ import { INDEX_JOB } from '../log-tree/rebuild-indexes.ts';
 import type { FreshRows, RefusedRow } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { keyOf, stateOf } from '../platform/audit/fresh-rows/state-map.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
-import type { Row, RowRef } from '../platform/database/contract.ts';
+import { ignoreCorruption, type Row, type RowRef } from '../platform/database/contract.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { joinChanges } from '../platform/database/table.ts';
 import { schedule } from '../platform/jobs/job-record.ts';
 import { copyEventTo } from '../platform/service/custodians/copy-event.ts';
 import { operatorOperation } from '../platform/service/operator/operation.ts';
+import {
+  blameCorruption,
+  type CorruptionParts,
+  describeCorruption,
+  requireIntactStructure,
+  requireNoCorruption,
+  restoreCommand,
+} from './corruption.ts';
 import type { Mender } from './mender.ts';
 import type { Finding, ScrubRecords } from './records.ts';
 import type { RowRepairs } from './rows.ts';
 
 const MAX_LISTED = 1000;
 
-export interface RecoveryParts {
+export interface RecoveryParts extends CorruptionParts {
   readonly freshRows: FreshRows;
   readonly rows: Rows;
   readonly records: ScrubRecords;
@@ -38,23 +49,35 @@ export interface RecoveryParts {
 
 const digestInput = structure({ Digest: { type: 'string', max: 64 } });
 
-const checked = structure({
-  Count: count,
-  /** The first 1,000. A `damaged` row had no good copy when the scrub last looked. */
-  Rows: listOf(
-    structure({ Table: text, Id: text, Kind: oneOf('old', 'missing', 'revived', 'damaged'), InBackup: flag }),
-  ),
-  /** Set if the repository could not be read, so that it may have rows that are not marked `InBackup`. */
-  IsBackupUnavailable: flag,
-  /** Names the damaged entries of the audit log that have no good copy. */
-  LostEntries: listOf(text),
-  /** Whether the states of some rows are lost, so that not all such rows can be listed. */
-  Incomplete: flag,
-  /** Whether the server serves only its operator until it is restarted. */
-  Held: flag,
-  /** Identifies exactly these rows, in the states in which they were found. */
-  Digest: text,
-});
+const checked = structure(
+  {
+    Count: count,
+    /** The first 1,000. A `damaged` row had no good copy when the scrub last looked. */
+    Rows: listOf(
+      structure({
+        Table: text,
+        Id: text,
+        Kind: oneOf('old', 'missing', 'revived', 'damaged'),
+        InBackup: flag,
+      }),
+    ),
+    /** Set if the repository could not be read, so that it may have rows that are not marked `InBackup`. */
+    IsBackupUnavailable: flag,
+    /** Names the damaged entries of the audit log that have no good copy. */
+    LostEntries: listOf(text),
+    /** Whether the states of some rows are lost, so that not all such rows can be listed. */
+    Incomplete: flag,
+    /** Whether the server serves only its operator until it is restarted. */
+    Held: flag,
+    /** Identifies exactly these rows, in the states in which they were found. */
+    Digest: text,
+    /** The cause and the next step, if the database is corrupt. */
+    Corruption: text,
+    /** The command that restores an earlier TIME, if this is a single server with a repository. */
+    RestoreCommand: text,
+  },
+  ['Corruption', 'RestoreCommand'],
+);
 
 export const recoveryOperations = (parts: RecoveryParts) => [
   checkRows(parts),
@@ -70,9 +93,15 @@ const checkRows = (parts: RecoveryParts) =>
     readOnly: true,
     audit: [],
     async run() {
-      const { refused, damaged, blocks, isIncomplete, digest } = await findUnusable(parts);
+      const { refused, damaged, blocks, isIncomplete, digest, hasAny } = await findUnusable(parts).catch(
+        blameCorruption(parts),
+      );
+      if (hasAny) await parts.store.verify().catch(ignoreCorruption);
       // The rows can be listed, and accepted, while the repository is unavailable.
       const copies = await findCopies(parts, { refused, damaged }).catch(() => undefined);
+      if (!copies?.size) requireNoCorruption(parts);
+      const corruption = describeCorruption(parts);
+      const { settings } = parts;
       const all = [...refused, ...damaged.map((row) => ({ ...row, kind: 'damaged' as const }))];
       return {
         Count: all.length,
@@ -87,6 +116,9 @@ const checkRows = (parts: RecoveryParts) =>
         Incomplete: isIncomplete,
         Held: parts.freshRows.mode === 'held',
         Digest: digest,
+        ...(corruption !== undefined && { Corruption: corruption }),
+        ...(settings.backup !== null &&
+          settings.store === null && { RestoreCommand: restoreCommand(settings, 'TIME') }),
       };
     },
   });
@@ -103,7 +135,7 @@ const putBackRows = (parts: RecoveryParts) =>
       const copies = await findCopies(parts, await requireSame(parts, Digest));
       for (const { copy, found } of copies.values()) {
         const { table, id } = copy;
-        await repairs.write(copy, found, copy);
+        await repairs.write(copy, found, copy).catch(blameCorruption(parts));
         await mender.noteRepair({ kind: 'row', table, id }, `row ${table} ${id}`);
       }
       await freshRows.compare();
@@ -134,6 +166,7 @@ const acceptRows = (parts: RecoveryParts) =>
     audit: ['Digest'],
     async run({ Digest }, call) {
       const { freshRows, rows, records, mender } = parts;
+      await requireIntactStructure(parts);
       const { refused, damaged, blocks, isIncomplete } = await requireSame(parts, Digest);
       await copyEventTo('all', call, rows);
       // The record of an earlier acceptance cannot be read or replaced while it is unusable itself.

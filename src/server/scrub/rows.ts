@@ -8,11 +8,11 @@
 
 import { type Clock, DAY_MS } from '../../base/clock.ts';
 import { assertDefined } from '../../base/ids.ts';
-import type { BackupCopies } from '../backup/copies/contract.ts';
+import type { BackupCopies, WantedRow } from '../backup/copies/contract.ts';
 import { HAND_OVER_ROW, progressTable } from '../backup/nodes/records.ts';
 import { recordTampering } from '../log-tree/tampering.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
-import { keyOf, stateOf } from '../platform/audit/fresh-rows/state-map.ts';
+import { ABSENT, keyOf, stateOf } from '../platform/audit/fresh-rows/state-map.ts';
 import { entryOfDamaged } from '../platform/database/charges.ts';
 import type { Row, RowRef, Store } from '../platform/database/contract.ts';
 import { leaderTable } from '../platform/database/nodes.ts';
@@ -104,10 +104,20 @@ export class RowRepairs {
     return row === undefined || (await authenticator.verify([row]))[0] ? undefined : row;
   }
 
-  /** Returns the backup's newest copies of the rows, if they are authentic, by key. */
+  /**
+   * Returns the backup's authentic copies of the rows, by key: the copy with the journal's state if the
+   * journal knows the row, and otherwise the newest.
+   */
   async lookUp(refs: readonly RowRef[]): Promise<ReadonlyMap<string, Row>> {
-    const { copies, authenticator } = this.#parts;
-    const rows = (await copies?.findRows(refs.map(({ table, id }) => ({ table, id })))) ?? [];
+    const { copies, authenticator, freshRows } = this.#parts;
+    const wanted = refs.map(async ({ table, id }): Promise<WantedRow> => {
+      const current = await freshRows.stateInJournal({ table, id });
+      return typeof current === 'string' || current.state === ABSENT
+        ? { table, id }
+        : { table, id, ...current };
+    });
+    const all = await Promise.all(wanted);
+    const rows = (await copies?.findRows(all)) ?? [];
     const valid = await authenticator.verify(rows);
     return new Map(rows.filter((_, i) => valid[i]).map((row) => [keyOf(row), row]));
   }

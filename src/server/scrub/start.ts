@@ -21,6 +21,7 @@ import { s3Content, s3Service } from '../services/s3/index.ts';
 import type { StartContext } from '../settings/start-context.ts';
 import { type ContentParts, ContentRepairs, contentCheck, listingCheck, suspectsOfCopy } from './content.ts';
 import { type Check, type Examine, inBatches, type Step, type Suspect } from './contract.ts';
+import { structureCheck } from './corruption.ts';
 import type { StartedScrub } from './index.ts';
 import { type JobParts, ScrubJob } from './job.ts';
 import { examineSegment, logCheck, segmentOf } from './log.ts';
@@ -82,6 +83,9 @@ export async function openScrub(front: ScrubStart): Promise<Scrub> {
   await reportFailedReads(front, parts, mender);
   const leading: Leading = { job: undefined };
   return {
+    store: front.store,
+    settings: front.settings,
+    copies,
     records,
     freshRows,
     rows,
@@ -183,6 +187,7 @@ function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobPa
       ? parts.objects.isGone(finding.suspect)
       : sideOf(finding.suspect) === 'server';
   const ofServer = [
+    ...(front.database === undefined ? [structureCheck(front)] : []),
     findingsCheck('the server', () => RETRY_LOST_MS, records, isCheap),
     findingsCheck('buckets', parts.everyMs, records, isCostly),
     rowsCheck(front),
@@ -201,7 +206,9 @@ function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobPa
     ),
     ...(copies ? repositoryChecks({ copies, isBucket, everyMs: parts.everyMs }) : []),
   ];
-  return () => (front.isPaused() ? [] : [...ofServer, ...(front.isBackupActive() ? ofBackup : [])]);
+  // A repair of the backup needs a new snapshot, and none is taken from a corrupt database.
+  const canRepairBackup = () => front.isBackupActive() && front.store.damage() === undefined;
+  return () => (front.isPaused() ? [] : [...ofServer, ...(canRepairBackup() ? ofBackup : [])]);
 }
 
 type IsWanted = (finding: Recorded) => MaybePromise<boolean>;

@@ -119,6 +119,8 @@ export function memoryServer() {
     authenticator,
     rows: memoryRows(),
     store: {
+      verify: ignore,
+      damage: () => undefined,
       position: async () => String(commits.length),
       changes: async (since: string) => commits.slice(Number(since)),
     },

@@ -78,6 +78,10 @@ test('the answer gives the date on which the repository loses deleted material, 
   assert.deepEqual([first?.after?.level, later?.next], ['only-through', first?.next]);
   assert.match(String(overdue?.steps), /^Backup .* beyond its retention/);
   assert.doesNotMatch(JSON.stringify([first, later, overdue]), /prune --now/);
+  const kept = backups.map((each) => ({ ...each, isPruningStopped: true as const }));
+  const stopped = await reporterOf(kms, { backups: kept }).ask('operator', KeyId);
+  assert.match(String(stopped.steps), /damage keeps it from expiring/);
+  assert.doesNotMatch(JSON.stringify(stopped), /Wait until/);
 });
 
 test('a repository in a bucket is never called overdue, and one that is no longer written gets no date', async () => {

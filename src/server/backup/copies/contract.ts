@@ -10,13 +10,21 @@ import type { LogFrame } from '../../platform/audit/journal/backup-frames.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
 
+export interface WantedRow extends RowRef {
+  /**
+   * The state that the journal confirms as current (`stateOf`). If it is set, only a record with this state
+   * is returned, and all retained archives are searched for it, even if newer ones lack the row.
+   */
+  readonly state?: string;
+}
+
 /** Looks up good copies. It writes nothing, and works on any node, also while the server is held. */
 export interface GoodCopies {
   /**
    * Returns the newest record with a valid MAC of each row. A row is left out if there is none, or if it was
    * deleted since. The backup may lag, so a record MUST NOT be used without a second witness.
    */
-  findRows(refs: readonly RowRef[]): Promise<readonly Row[]>;
+  findRows(refs: readonly WantedRow[]): Promise<readonly Row[]>;
   /** Returns the bytes of each range, or undefined if no copy matches its `gmac`. */
   readRanges(refs: readonly FileRef[]): Promise<readonly (Buffer | undefined)[]>;
   /**
@@ -83,4 +91,9 @@ export interface BackupCopies extends GoodCopies {
    * have been repaired since that snapshot read it. Another is taken after an hour, and shows that.
    */
   readonly awaitsRetry: boolean;
+  /**
+   * Set if the newest point depends on a snapshot of a damaged database, and earlier points do not. It is the
+   * latest time that restores one of those, in milliseconds since the epoch.
+   */
+  readonly lastGoodTime: number | undefined;
 }

@@ -86,6 +86,9 @@ export function openBackupCopies({
     get pruningStopped() {
       return backup.state.pruningStopped;
     },
+    get lastGoodTime() {
+      return backup.state.lastGoodTime;
+    },
     get awaitsRetry() {
       return backup.state.awaitsRetry === true;
     },

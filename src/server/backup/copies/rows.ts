@@ -1,29 +1,32 @@
 /** Finds the last good copies of rows. */
 
+import { stateOf } from '../../platform/audit/fresh-rows/state-map.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';
 import { ignoreDamage } from '../errors.ts';
 import { checkArchive } from '../repository/archive.ts';
 import { type RecordHead, rowOfRecord } from '../repository/point.ts';
 import { listNumbered, pointNumberOf, type Repository } from '../repository/repository.ts';
 import { salvageRecords } from '../repository/salvage.ts';
+import type { WantedRow } from './contract.ts';
 
 export const rowKey = ({ table, id }: RowRef): string => `${table} ${id}`;
 
 export type RowRecord = readonly [Extract<RecordHead, { 0: 'row' }>, Buffer];
 
 /**
- * Returns the newest record of each row that passes `isGood`. The search for a row ends at its deletion, and
- * at an intact snapshot that lacks it. So it usually reads no further back than the last snapshot. Without
- * `recordsOf`, it searches damaged archives too, so `isGood` MUST check the MAC.
+ * Returns the newest record of each row that passes `isGood`. Unless a row's state is given, the search for
+ * it ends at its deletion, and at an intact snapshot that lacks it. So it usually reads no further back than
+ * the last snapshot. Without `recordsOf`, it searches damaged archives too, so `isGood` MUST check the MAC.
  */
 export async function findRows(
   repository: Repository,
-  refs: readonly RowRef[],
+  refs: readonly WantedRow[],
   isGood: (row: Row, archive: string) => Promise<boolean> | boolean,
   lastPoint = Number.POSITIVE_INFINITY,
   recordsOf = (name: string): AsyncIterable<RowRecord> => salvageRecords(repository, name, 'row'),
 ): Promise<readonly Row[]> {
   let wanted = new Set(refs.map(rowKey));
+  const states = new Map(refs.flatMap((ref) => (ref.state === undefined ? [] : [[rowKey(ref), ref.state]])));
   const found: Row[] = [];
   const archives = [
     ...(await listNumbered(repository, 'points')),
@@ -32,23 +35,24 @@ export async function findRows(
   for (const name of archives.sort((a, b) => pointNumberOf(a) - pointNumberOf(b)).reverse()) {
     if (wanted.size === 0) break;
     if (pointNumberOf(name) > lastPoint) continue;
-    const bad = new Set<string>();
+    const existing = new Set(states.keys());
     for await (const [head, body] of recordsOf(name)) {
       const key = rowKey({ table: head[1], id: head[2] });
       if (!wanted.has(key)) continue;
       const row = rowOfRecord(head, Buffer.from(body));
+      if (states.has(key) && states.get(key) !== stateOf(row)) continue;
       const isDeletion = row.version === 0 && body.length === 0;
       if (!isDeletion && (row.isDamaged || !(await isGood(row, name)))) {
-        bad.add(key);
+        existing.add(key);
         continue;
       }
       if (!isDeletion) found.push(row);
       wanted.delete(key);
       if (wanted.size === 0) break;
     }
-    const lacksSome = name.startsWith('snapshots/') && !wanted.isSubsetOf(bad);
+    const lacksSome = name.startsWith('snapshots/') && !wanted.isSubsetOf(existing);
     if (lacksSome && (await checkArchive(repository, name).catch(ignoreDamage)))
-      wanted = wanted.intersection(bad);
+      wanted = wanted.intersection(existing);
   }
   return found;
 }

@@ -80,7 +80,20 @@ export interface Point {
    * serves again.
    */
   readonly isFinal?: true;
+  /**
+   * In a snapshot, whether it is known to have all rows of the database (../write/snapshot-rows.ts). It is
+   * absent in the snapshots of 0.5.0, which checked nothing.
+   */
+  readonly isVerified?: boolean;
+  /** Set if the server knew at this instant that its database was corrupt. */
+  readonly isDatabaseCorrupt?: true;
 }
+
+/** Returns the warning for a snapshot that failed its verification, or none. */
+export const snapshotWarnings = ({ isVerified, time }: Point): readonly string[] =>
+  isVerified === false
+    ? [`the snapshot of ${isoTime(time)} was taken from a damaged database, and may lack keys and objects`]
+    : [];
 
 /** A running server writes a point every minute. After this time, pending content is no longer expected. */
 export const ABANDONED_MS = 120_000;

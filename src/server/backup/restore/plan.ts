@@ -38,6 +38,9 @@ export interface RestorePlan {
 /**
  * Finds the newest point, at or before `at`, that can be reached from an intact snapshot through intact
  * points. Rejects with BackupError if there is none.
+ *
+ * A snapshot that may lack rows is used only if no earlier snapshot leads to the same point. The points in
+ * between have only changes, so they do not depend on a scan of the damaged database.
  */
 export async function planRestore(
   repository: Repository,
@@ -50,6 +53,7 @@ export async function planRestore(
   const otherDamage: string[] = [];
   let chain: { target: Archive<Point>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
   let later: Point | undefined;
+  let fallback: RestorePlan | undefined;
   for (const name of (await listPoints(repository, first)).toReversed()) {
     const point = await openPoint(repository, name).catch(collectDamage(damage));
     if (point === undefined) continue;
@@ -59,6 +63,7 @@ export async function planRestore(
       damage.push(`${pointName(later.number - 1)} is missing or was replaced`);
       chain = undefined;
     }
+    if (fallback !== undefined && (chain === undefined || isOutline(point))) break;
     later = summary;
     if (chain === undefined && summary.time > at) continue;
     if (isOutline(point)) throw needsOtherSeal(point, damage);
@@ -71,14 +76,23 @@ export async function planRestore(
       );
       if (snapshot) {
         const identity = await findIdentityDamage(repository, chain.target.summary.repository);
-        if (identity !== undefined) otherDamage.push(identity);
-        return { snapshot, changes: chain.changes.reverse(), target: chain.target, damage, otherDamage };
+        const plan: RestorePlan = {
+          snapshot,
+          changes: chain.changes.toReversed(),
+          target: chain.target,
+          damage: [...damage],
+          otherDamage: identity === undefined ? [...otherDamage] : [...otherDamage, identity],
+        };
+        // A snapshot of 0.5.0 has no verdict, and may be younger than the corruption.
+        if (snapshot.summary.isVerified ?? !chain.target.summary.isDatabaseCorrupt) return plan;
+        fallback = plan;
       }
     }
     if (needsSnapshot || !(await checkArchive(repository, name).catch(collectDamage(damage))))
       chain = undefined;
     else chain.changes.push({ name, hash: point.hash });
   }
+  if (fallback !== undefined) return fallback;
   // The points may be unreadable because they have a later format.
   await readIdentity(repository).catch(collectDamage(damage));
   const when = Number.isFinite(at) ? ` up to ${isoTime(at)}` : '';
@@ -92,7 +106,8 @@ export async function planRestore(
 /** Returns the time of the newest point before `target` that has all its content, if there is one. */
 export async function lastCompleteTime(repository: Repository, target: Point): Promise<number | undefined> {
   const hasContent = async (name: string): Promise<boolean> => {
-    const { content } = (await openArchive<Point>(repository, name)).summary;
+    const { content, isVerified } = (await openArchive<Point>(repository, name)).summary;
+    if (isVerified === false) return false;
     if (content === null) return true;
     await checkArchive(repository, rangesName(content));
     const index = await checkArchive<ContentSummary>(repository, content);

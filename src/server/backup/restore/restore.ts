@@ -44,7 +44,7 @@ import { BackupError } from '../errors.ts';
 import { proofRow } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
 import type { Point } from '../repository/point.ts';
-import { staleClusterText } from '../repository/point.ts';
+import { snapshotWarnings, staleClusterText } from '../repository/point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointName, requireRepository } from '../repository/repository.ts';
 import { withProgress } from '../verify.ts';
@@ -228,7 +228,8 @@ async function restorePoint(
       `${plan.damage[0]} in ${path}: use another copy of the backup, or go back with --at ${new Date(point.time).toISOString()}. Nothing was changed`,
     );
   const { staleClusters, clusters: images } = selection ? { staleClusters: [], clusters: [] } : point;
-  const losses = [...plan.damage, ...plan.otherDamage, ...staleClusters.map(staleClusterText)];
+  const warnings = snapshotWarnings(plan.snapshot.summary);
+  const losses = [...plan.damage, ...plan.otherDamage, ...warnings, ...staleClusters.map(staleClusterText)];
   options.chosen?.(point.time, losses);
   using store = openStoreLoader(storePath(files.folder));
   if (point.schema > store.schema)
@@ -317,7 +318,9 @@ async function restorePoint(
     volumeTimes: volumes?.volumeTimes ?? {},
     keepsVolumeHost: volumes === undefined && (await hasDisks(files.folder)),
     lastComplete:
-      selection || wanted.entries('').next().done ? undefined : await lastCompleteTime(repository, point),
+      selection || (warnings.length === 0 && wanted.entries('').next().done)
+        ? undefined
+        : await lastCompleteTime(repository, point),
   };
   // If the repository's disk has dropped out, intact files were counted as missing.
   await requireRepository(repository);

@@ -40,6 +40,8 @@ export interface BackupState {
   readonly pruningStopped?: string;
   /** See `BackupCopies.awaitsRetry`. */
   readonly awaitsRetry?: boolean;
+  /** See `BackupCopies.lastGoodTime`. */
+  readonly lastGoodTime?: number;
 }
 
 export interface DrainResult {

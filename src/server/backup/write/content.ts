@@ -6,7 +6,7 @@ import { EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
 import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
 import { BucketError } from '../../platform/bucket/errors.ts';
-import { StoreError } from '../../platform/database/contract.ts';
+import { isCorruption, StoreError } from '../../platform/database/contract.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import { RowError } from '../../platform/database/rows-contract.ts';
 import type { FileRef } from '../../platform/database/table.ts';
@@ -192,7 +192,7 @@ export class ContentWriter {
   async #ownerOf(bucket: string): Promise<string> {
     if (this.#damagedBuckets.has(bucket)) return bucket;
     const stored = await this.#source.rows.get(bucketTable, bucket).catch((error: unknown) => {
-      if (!(error instanceof RowError)) throw error;
+      if (!(error instanceof RowError) && !isCorruption(error)) throw error;
       this.#damagedBuckets.add(bucket);
     });
     return stored?.value.account ?? bucket;

@@ -29,6 +29,7 @@ export function describeInstant(
     id: randomUUID(),
     timeline: timeline(),
     ...(seal > 1 && { seal }),
+    ...(source.store.damage() !== undefined && { isDatabaseCorrupt: true as const }),
     hasChanges,
     lockholm,
     node,
@@ -49,6 +50,7 @@ export async function addsNothing(point: Point, before: Point, source: BackupSou
     canonicalJson([journal, clusters, staleClusters, isFinal === true, folder]);
   return (
     state(point) === state(before) &&
+    point.isDatabaseCorrupt === before.isDatabaseCorrupt &&
     Math.abs(point.time - before.time) < IDLE_MS &&
     (point.position === before.position || (point.hasChanges && (await hasOnlyHeartbeats(before, source))))
   );

@@ -5,6 +5,7 @@
 import { DAY_MS } from '../../../base/clock.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { printable } from '../../../base/text/printable.ts';
+import { ignoreCorruption } from '../../platform/database/contract.ts';
 import type { ClockGuard } from '../../platform/jobs/clock-guard.ts';
 import { BackupError, FileDamage, ignoreDamage } from '../errors.ts';
 import { getBackup, updateBackup, withIncompletePoints, withoutPointsBefore } from '../record.ts';
@@ -17,7 +18,14 @@ import { type ChainParts, checkChain, mendMarkers } from './chain.ts';
 import type { PointWriter } from './point-writer.ts';
 import type { KnownSnapshot } from './prune.ts';
 import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWriter } from './prune.ts';
-import { ALLOW_INCOMPLETE, lacking, noCompletePoint, nothingPruned } from './prune-errors.ts';
+import {
+  ALLOW_INCOMPLETE,
+  lacking,
+  noCompletePoint,
+  nothingPruned,
+  REFUSED,
+  requireIntactDatabase,
+} from './prune-errors.ts';
 import type { BackupSource } from './source.ts';
 import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 
@@ -102,23 +110,6 @@ async function mendChain(parts: MaintenanceParts, writePoint: WritePoint): Promi
   await takeSnapshot(parts, writePoint);
 }
 
-const REFUSED = 'rows contradict the audit log';
-
-/** See `BackupCopies.pruningStopped`. */
-export function whyPruningStopped({ source, state }: PruningParts): string | undefined {
-  const newest = state.snapshots.at(-1);
-  if (source.hasRefusedRows()) return REFUSED;
-  // This goes into an alert, whose readers may not be allowed to see the names of objects.
-  const lostRows = newest?.lostRows?.filter((row) => !/^(?:object|upload)/.test(row)) ?? [];
-  return (newest?.lost ?? 0) > 0 ? lacking({ lostRows }) : state.obstacle?.reason;
-}
-
-/** See `BackupCopies.awaitsRetry`. */
-export function awaitsRetry({ source, state }: PruningParts): boolean {
-  const [last, before] = state.snapshots.toReversed();
-  return Boolean(last?.lost) && !before?.lost && !source.hasRefusedRows();
-}
-
 /**
  * Returns the time after which the next snapshot is due. One that lacks something is repeated early, but only
  * once: nothing is pruned meanwhile, so more of them would fill the repository.
@@ -136,13 +127,13 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   damage.mayBeRepaired = false;
   // A snapshot that cannot be complete would only use up the reserve.
   if (writer.shortfall.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
-  const isDue = isSnapshotDue(parts, interval);
+  const isDue = parts.source.store.damage() === undefined && isSnapshotDue(parts, interval);
   await captureVolumes(parts, writePoint, isDue);
   if (isDue) await takeSnapshot(parts, writePoint);
   const kept = await findFirstToKeep(parts);
   // Each attempt reads a whole snapshot, and would meet the same damage.
   if (kept !== undefined && state.obstacle?.attempt !== attemptOf(parts, kept))
-    await pruneBefore(parts, kept).then(() => parts.reserve.resume());
+    await pruneBefore(parts, kept).then(() => parts.reserve.resume(), ignoreCorruption);
   if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
 }
 
@@ -158,7 +149,7 @@ export async function canCatchUp(
   mayGuess: boolean,
 ): Promise<boolean> {
   const shortfall = writer.shortfall.current;
-  if (shortfall === undefined) return false;
+  if (shortfall === undefined || source.store.damage() !== undefined) return false;
   const space = await reserve.available();
   const last = state.snapshots.at(-1);
   const forSnapshot = 2 * (last?.size ?? 0);
@@ -214,9 +205,11 @@ async function replaceLastComplete(parts: MaintenanceParts, writePoint: WritePoi
 /** Keeps only a new snapshot. */
 async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsIncomplete: boolean) {
   const { source, state, reserve } = parts;
+  requireIntactDatabase(source);
   if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(REFUSED);
   const last = state.snapshots.at(-1);
   let unread = await renewSnapshot(parts, writePoint, allowsIncomplete);
+  requireIntactDatabase(source);
   if (!allowsIncomplete && (await makeSpaceForNewest(parts)))
     unread = await replaceLastComplete(parts, writePoint);
   const newest = state.snapshots.at(-1);
@@ -244,7 +237,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
  */
 export async function freeSpace(parts: PruningParts, now: boolean, allowsIncomplete: boolean): Promise<void> {
   const { source, pruner, state } = parts;
-  if (source.hasRefusedRows() && !allowsIncomplete) return;
+  if (source.store.damage() !== undefined || (source.hasRefusedRows() && !allowsIncomplete)) return;
   const { repository } = pruner;
   const complete = state.snapshots.findLast(isComplete);
   const kept = now ? complete : await findFirstToKeep(parts);
@@ -276,6 +269,7 @@ async function thin(parts: PruningParts, base: Point, options: Omit<SupersededOp
     writer,
     pruner: { repository },
   } = parts;
+  if (source.store.damage() !== undefined) return false;
   const hasRemoved = await removeSuperseded(repository, source, base, {
     ...options,
     requireSoleWriter: () => requireSoleWriter(repository, writer),
@@ -347,14 +341,18 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const { due } = damage;
   await writePoint(true);
   await writer.copied();
+  const last = state.snapshots.at(-1);
+  state.snapshots = await listSnapshots(pruner.repository, source);
+  const isDiscarded = source.store.damage() !== undefined && state.snapshots.at(-1)?.id === last?.id;
+  if (isDiscarded) return;
   damage.settle(due);
   state.isSuccessor = false;
-  state.snapshots = await listSnapshots(pruner.repository, source);
 }
 
 /** Returns the oldest snapshot that the retention needs, or undefined if nothing may be pruned now. */
 async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> {
   const { id, source, days, guard, pruner, state } = parts;
+  if (source.store.damage() !== undefined) return undefined;
   // The snapshot may have taken days, and the guard would take an old reading for a jump of the clock.
   const time = source.clock.now();
   if ((await guard.check(time)) !== undefined || source.hasRefusedRows()) return undefined;
@@ -378,6 +376,8 @@ async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> 
 
 async function pruneBefore(parts: PruningParts, kept: Point): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
+  // The snapshot may be one that 0.5.0 took, and the captures of volumes are kept by a scan of their rows.
+  await source.store.verify();
   await writer.checkNotReplaced();
   await pruner.prune(kept, writer).catch(async (error: unknown) => {
     if (!(error instanceof FileDamage)) throw error;

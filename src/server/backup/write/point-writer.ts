@@ -11,7 +11,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import type { StoreCut } from '../../platform/database/contract.ts';
+import { ignoreCorruption, type StoreCut, StoreError } from '../../platform/database/contract.ts';
 import { getRotationRecord } from '../../rotation/rotation-record.ts';
 import { BackupError, blameFile, FileDamage, ignoreDamage, ReplacedError } from '../errors.ts';
 import type { Archive } from '../repository/archive.ts';
@@ -35,6 +35,7 @@ import { addsNothing, describeInstant } from './describe-point.ts';
 import { writeBlocks, writeLogFiles } from './log-copy.ts';
 import { takeRemoteImages } from './remote-images.ts';
 import { ShortfallCounter } from './shortfall.ts';
+import { writeSnapshotRows } from './snapshot-rows.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { writeRows } from './source.ts';
 
@@ -58,7 +59,7 @@ export interface PointWriterParts {
   readonly announce: (point: Point) => Promise<void>;
   /** Called when work in the background fails. */
   readonly failed: (error: unknown) => void;
-  /** Called when the server no longer had some content of a point, or found it damaged. */
+  /** Called when the server no longer had some rows or content of a point, or found them damaged. */
   readonly lost?: () => void;
 }
 
@@ -209,7 +210,10 @@ export class PointWriter {
     if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
     if (withSnapshot)
       void inBackground(
-        this.#writeSnapshot(point, instant).then((snapshot) => this.#copyContentOf(snapshot)),
+        this.#writeSnapshot(point, instant).then(
+          (snapshot) => this.#copyContentOf(snapshot),
+          ignoreCorruption,
+        ),
       );
     return published.summary;
   }
@@ -312,16 +316,27 @@ export class PointWriter {
     return this.head;
   }
 
+  /**
+   * If the database is corrupt, this rejects with StoreError `corrupt`, and restores keep using the last good
+   * snapshot. Only a snapshot that begins a chain is published anyway, since later changes depend on it.
+   */
   async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
     const archive = new ArchiveWriter(repository, snapshotName(point));
     this.#pending.add(snapshotName(point));
     this.shortfall.beginSnapshot(point);
-    await writeRows(archive, source, instant, undefined);
+    const isVerified = await writeSnapshotRows(archive, source, instant).catch(ignoreCorruption);
     await this.#release(instant.cut);
+    const corruption = source.store.damage();
+    if (isVerified === undefined || (corruption !== undefined && point.hasChanges)) {
+      await repository.removeUnique(archive.uploadId);
+      this.#pending.delete(snapshotName(point));
+      throw new StoreError('corrupt', corruption ?? 'the database is corrupt');
+    }
+    if (!isVerified) this.#parts.lost?.();
     const segments = await writeLogFiles(repository, source, instant);
     const content = numberedName('content', point.number, `${point.id}-all`);
-    return archive.publish({ ...point, segments, content }, source.authenticator);
+    return archive.publish({ ...point, segments, content, isVerified }, source.authenticator);
   }
 
   async #copyContentOf(archive: Archive<Point>): Promise<void> {

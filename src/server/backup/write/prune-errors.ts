@@ -1,16 +1,62 @@
-/** The words for why pruning has stopped, and for what to do then. */
+/** Explains why pruning has stopped, and what the operator can do. */
 
 import { printable } from '../../../base/text/printable.ts';
 import { BackupError } from '../errors.ts';
 import type { KnownSnapshot } from './prune.ts';
+import type { BackupSource } from './source.ts';
 
 export const ALLOW_INCOMPLETE = 'lockholm backup prune --now --allow-incomplete';
+
+export const REFUSED = 'rows contradict the audit log';
+const CORRUPT = 'the database is corrupt';
+const ROWS_MISSING =
+  'the newest snapshot lacks rows that have vanished from the database (to get them back, use ' +
+  'lockholm backup restore: see docs/operate/scrub.md#missing-rows)';
+
+interface PruningState {
+  readonly source: Pick<BackupSource, 'store' | 'hasRefusedRows'>;
+  readonly state: {
+    readonly snapshots: readonly KnownSnapshot[];
+    readonly obstacle?: { readonly reason: string } | undefined;
+  };
+}
+
+/** See `BackupCopies.pruningStopped`. */
+export function whyPruningStopped({ source, state }: PruningState): string | undefined {
+  const newest = state.snapshots.at(-1);
+  if (source.store.damage() !== undefined) return CORRUPT;
+  if (source.hasRefusedRows()) return REFUSED;
+  // This goes into an alert, whose readers may not be allowed to see the names of objects.
+  const lostRows = newest?.lostRows?.filter((row) => !/^(?:object|upload)/.test(row)) ?? [];
+  return (newest?.lost ?? 0) > 0 ? lacking({ ...newest, lostRows }) : state.obstacle?.reason;
+}
+
+/** See `BackupCopies.awaitsRetry`. */
+export function awaitsRetry({ source, state }: PruningState): boolean {
+  const [last, before] = state.snapshots.toReversed();
+  return Boolean(last?.lost) && last?.isVerified !== false && !before?.lost && !source.hasRefusedRows();
+}
+
+/** See `BackupCopies.lastGoodTime`. */
+export function findLastGoodTime(snapshots: readonly KnownSnapshot[]): number | undefined {
+  const good = snapshots.findLastIndex(({ isVerified }) => isVerified !== false);
+  const newChain = good < 0 ? undefined : snapshots.slice(good + 1).find(({ hasChanges }) => !hasChanges);
+  return newChain && newChain.time - 1;
+}
+
+/** Throws BackupError if the database is known to be corrupt. No flag overrides this. */
+export function requireIntactDatabase({ store }: Pick<BackupSource, 'store'>): void {
+  if (store.damage() !== undefined)
+    throw new BackupError('damaged', `${CORRUPT}, so nothing is pruned: lockholm status shows the next step`);
+}
 
 const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
   lostRows?.length ? ` (${printable(lostRows.join(', '))})` : '';
 
-export const lacking = (snapshot: Pick<KnownSnapshot, 'lostRows'> | undefined): string =>
-  `the newest snapshot lacks content that is lost or damaged${examplesOf(snapshot)}`;
+export const lacking = (snapshot: Pick<KnownSnapshot, 'lostRows' | 'isVerified'> | undefined): string =>
+  snapshot?.isVerified === false
+    ? ROWS_MISSING
+    : `the newest snapshot lacks content that is lost or damaged${examplesOf(snapshot)}`;
 
 export const nothingPruned = (reason: string): BackupError =>
   new BackupError(

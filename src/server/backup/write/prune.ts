@@ -32,7 +32,10 @@ import { unusedCopies } from './unused-copies.ts';
 const UNUSED_AT_ONCE = 10_000;
 
 export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
-  /** See `ContentSummary.lost`. Undefined while the content is being copied. */
+  /**
+   * See `ContentSummary.lost`. A failed verification counts as one more loss. Undefined while the content is
+   * being copied.
+   */
   readonly lost: number | undefined;
   /** The bytes of its rows and small objects, which a new snapshot stores again. */
   readonly size: number;
@@ -81,7 +84,8 @@ async function readSnapshots(
       continue;
     const content = await read<ContentSummary>(snapshot.content);
     const ranges = await repository.size(rangesName(snapshot.content)).catch(ignoreDamage);
-    found.push({ ...content, ...snapshot, lost: content?.lost, size: snapshot.records.size + (ranges ?? 0) });
+    const lost = content && content.lost + (snapshot.isVerified === false ? 1 : 0);
+    found.push({ ...content, ...snapshot, lost, size: snapshot.records.size + (ranges ?? 0) });
   }
   return found;
 }

@@ -15,18 +15,17 @@ import type { BackupState } from './backup.ts';
 import { SpaceGauge } from './bulk-space.ts';
 import { KnownDamage } from './damage.ts';
 import {
-  awaitsRetry,
   canCatchUp,
   freeSpace,
   type MaintenanceParts,
   maintain,
   type SessionState,
   type WritePoint,
-  whyPruningStopped,
 } from './maintenance.ts';
 import { readOwnHead, type SessionParts } from './own-head.ts';
 import { PointWriter } from './point-writer.ts';
 import { type KnownSnapshot, listSnapshots, Pruner, requireSoleWriter } from './prune.ts';
+import { awaitsRetry, findLastGoodTime, whyPruningStopped } from './prune-errors.ts';
 import type { BackupSource } from './source.ts';
 
 export interface BackupSession {
@@ -131,6 +130,7 @@ function describeSession(parts: MaintenanceParts): BackupState {
   const point = writer.head?.summary;
   const shortfall = volumes.addSkippedTo(writer.shortfall.current);
   const pruningStopped = whyPruningStopped(parts);
+  const lastGoodTime = findLastGoodTime(parts.state.snapshots);
   return {
     id,
     ...(point && {
@@ -145,6 +145,7 @@ function describeSession(parts: MaintenanceParts): BackupState {
     incomplete: writer.incomplete,
     volumes: volumes.oldest,
     ...(pruningStopped !== undefined && { pruningStopped, awaitsRetry: awaitsRetry(parts) }),
+    ...(lastGoodTime !== undefined && { lastGoodTime }),
   };
 }
 

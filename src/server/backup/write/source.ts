@@ -3,7 +3,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { Tiles } from '../../log-tree/tree/tiles.ts';
 import type { EncodedEvent, ServerJournal } from '../../platform/audit/contract.ts';
-import type { Store, StoreCut } from '../../platform/database/contract.ts';
+import type { Row, Store, StoreCut } from '../../platform/database/contract.ts';
 import { macText } from '../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { FileRef, Table, Tables } from '../../platform/database/table.ts';
@@ -82,12 +82,12 @@ export interface Instant {
 export async function writeRows(
   archive: ArchiveWriter,
   source: BackupSource,
-  { cut, unnumbered }: Instant,
+  { cut, unnumbered }: Pick<Instant, 'unnumbered'> & { readonly cut: Pick<StoreCut, 'next'> },
   since: string | undefined,
   forIndex?: (row: CopiedRow) => void,
 ): Promise<void> {
   for (let page = await cut.next(since); page.length > 0; page = await cut.next(since)) {
-    const copied = page.filter(({ table }) => findTable(source, table)?.backup !== 'never');
+    const copied = page.filter((row) => isCopied(row, findTable(source, row.table)));
     for (const row of await markDamaged(copied, source)) {
       const { table, id, version, isDamaged } = row;
       const head = ['row', table, id, version, macText(row)] as const;
@@ -97,6 +97,16 @@ export async function writeRows(
     }
   }
   await writeUnnumbered(archive, unnumbered);
+}
+
+/**
+ * A changed row that cannot be read (`StoreCut.next`) is stored as damaged if it names content, so that a
+ * restore reports the loss. Any other keeps its last state in the backup, because a start may need it. If
+ * that row is deciding, the restored journal shows that the state is old.
+ */
+function isCopied({ version, content, mac }: Row, table: Table<object> | undefined): boolean {
+  const isUnreadable = version > 0 && content.length === 0 && mac.length === 0;
+  return table?.backup !== 'never' && !(isUnreadable && table?.files === 'none');
 }
 
 /** Returns undefined for an unknown table, because damage can hit the name of a row's table too. */

@@ -81,19 +81,21 @@ const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (da
 const hasRetention = ({ days }: KnownBackup): boolean => days !== undefined;
 
 /**
- * Whether pruning has fallen behind, so that a date would be a false promise. The record of a repository in a
- * bucket cannot show that: it keeps the time of its first point, because the provider may keep that point.
+ * Whether pruning has stopped or fallen behind, so that a date would be a false promise. The record of a
+ * repository in a bucket cannot show a delay: it keeps the time of its first point, because the provider may
+ * keep that point.
  */
 const isOverdue = (repository: KnownBackup, now: number): boolean =>
-  repository.where !== 'bucket' && expiryOf(repository, repository.created) < now;
+  repository.isPruningStopped ??
+  (repository.where !== 'bucket' && expiryOf(repository, repository.created) < now);
 
 export const dayAfter = (time: number): string => toIsoTime(time + DAY_MS).slice(0, 10);
 
 const waitingStep = (date: string, hasLeft: boolean): string =>
   `Wait until ${date} (UTC). The last backup with the old ciphertext expires by then${hasLeft ? '' : ', if you finish the other steps now'}.`;
 
-const stalledStep = ({ id, created }: KnownBackup): string =>
-  `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, beyond its retention. The operator must get it pruned again: see lockholm status.`;
+const stalledStep = ({ id, created, isPruningStopped }: KnownBackup): string =>
+  `Backup ${id} still goes back to ${toIsoTime(created).slice(0, 10)}, ${isPruningStopped ? 'and damage keeps it from expiring' : 'beyond its retention'}. The operator must get it pruned again: see lockholm status.`;
 
 export function deletionSteps({ id, where }: KnownBackup): readonly string[] {
   if (id === PULLED_COPY) return OUTLAST_PULLED_COPY;

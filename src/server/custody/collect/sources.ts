@@ -105,6 +105,8 @@ export interface KnownBackup {
    * absent if the server no longer writes to the repository, which then never expires.
    */
   readonly days?: number;
+  /** Set while damage keeps the repository from being pruned, so that nothing in it expires. */
+  readonly isPruningStopped?: true;
   /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
   /**

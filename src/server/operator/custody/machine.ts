@@ -216,10 +216,14 @@ async function everHeld(rows: Rows, backups: readonly BackupRecord[]): Promise<B
 export async function knownBackups(
   rows: Rows,
   { data, backup }: Pick<Settings, 'data' | 'backup'>,
+  isPruningStopped = false,
 ): Promise<readonly KnownBackup[]> {
   const all = (await listCopies(rows, data)).filter(({ holds }) => holds !== undefined);
   // The server prunes only the repository that it writes to.
-  return Promise.all(all.map((each) => toKnownBackup(each, backup !== null && !each.isLeft)));
+  const known = await Promise.all(all.map((each) => toKnownBackup(each, backup !== null && !each.isLeft)));
+  return known.map((each) =>
+    isPruningStopped && each.days !== undefined ? { ...each, isPruningStopped } : each,
+  );
 }
 
 /** Returns the backups that the custody report may still count: all but those that the server has removed. */

@@ -14,6 +14,7 @@ import { rowWarnings } from '../../log-tree/operations/refused-rows.ts';
 import type { ServerTree } from '../../log-tree/tree/tree.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
+import type { Store } from '../../platform/database/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import { kindNames } from '../../platform/machines/names.ts';
@@ -36,6 +37,8 @@ import { settingSecrets } from './setting-files.ts';
 
 interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly rows: Rows;
+  readonly store: Pick<Store, 'damage'>;
+  readonly scrub: { pruningStopped(): string | undefined };
   readonly domain: Domain;
   readonly audit: Audit;
   readonly freshRows: FreshRows;
@@ -43,6 +46,9 @@ interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly host: ServiceHost;
   readonly isNode: boolean;
 }
+
+const CORRUPTION_WARNING =
+  'The database is corrupt, so this report may omit objects. Until the server is restored, its backup keeps deleted keys and objects beyond the retention period.';
 
 export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
 
@@ -76,6 +82,9 @@ async function sourcesOf(
   const { s3 } = await host.use(s3Service);
   const { materials } = await host.use(kmsService);
   const readings = new ReportReadings(cloudHsm);
+  const isCorrupt = () => front.store.damage() !== undefined;
+  const backups = () =>
+    knownBackups(rows, settings, isCorrupt() || front.scrub.pruningStopped() !== undefined);
   const now = () => clock.now();
   const machine = async () => ({
     ...(await readSharedMachines(register)),
@@ -91,7 +100,7 @@ async function sourcesOf(
     now,
     machine,
     copied: () => copiedHsmBackups(rows, data),
-    serverBackups: () => knownBackups(rows, settings),
+    serverBackups: backups,
     otherMachine: settings.hsmHost?.host,
     moreMachines: settings.hsmHosts.map(({ address }) => address.host),
     isOtherHere: (id) =>
@@ -121,13 +130,9 @@ async function sourcesOf(
     },
     declarations: () => declarationsIn(rows),
     declarationsEntries: audit.declarations,
-    backups: () => knownBackups(rows, settings),
+    backups,
     filesTogether: async () =>
-      findFilesTogether(
-        settings,
-        await server.seal({ call: 'describe' }),
-        await knownBackups(rows, settings),
-      ),
+      findFilesTogether(settings, await server.seal({ call: 'describe' }), await backups()),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
@@ -136,6 +141,7 @@ async function sourcesOf(
       ...(await rowWarnings(front.freshRows, rows)),
       ...(await newLogWarnings(rows)),
       ...(await gapWarnings(rows)),
+      ...(isCorrupt() ? [CORRUPTION_WARNING] : []),
       ...replacedWarnings(data),
       ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],

@@ -193,7 +193,8 @@ export interface CutFacts {
 export interface StoreCut extends CutFacts {
   /**
    * Returns the next page of all rows, or of those that changed after the position `since`, with version 0
-   * for a deleted row. An empty page is the end.
+   * for a deleted row. A changed row that corruption has made unreadable has its version, but no content
+   * and no MAC. An empty page is the end.
    */
   next(since?: string): Promise<readonly Row[]>;
   /** Returns the next page of one table's rows, in byte order. An empty page is the end. */
@@ -273,6 +274,14 @@ export type StoreErrorCode =
 /** A store failure, with a code that is the same for every database. */
 export class StoreError extends CodedError<StoreErrorCode> {
   override readonly name = 'StoreError';
+}
+
+export const isCorruption = (error: unknown): error is StoreError =>
+  error instanceof StoreError && error.code === 'corrupt';
+
+/** Catches the error of a corrupt database, whose cause `Store.damage` keeps. */
+export function ignoreCorruption(error: unknown): undefined {
+  if (!isCorruption(error)) throw error;
 }
 
 /**

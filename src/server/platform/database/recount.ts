@@ -34,6 +34,16 @@ export const countTable = defineTable<LastCount>({
 });
 const LAST = 'last';
 
+/** Whether a row is the record of a finished recount. The ledger of its cut then covers all rows. */
+export function provesCompleteLedger(row: Row): boolean {
+  if (row.table !== countTable.name || row.id !== LAST) return false;
+  try {
+    return decodeRow<LastCount>(row).value.hasTallies === true;
+  } catch {
+    return false;
+  }
+}
+
 export interface RecountParts {
   readonly store: Pick<Store, 'cut' | 'get' | 'position' | 'verify'>;
   readonly rows: Pick<FrontRows, 'commit' | 'findDamaged'>;

@@ -7,6 +7,7 @@ import type { LedgerEntry, Row, TableName } from '../contract.ts';
 import { StoreError } from '../contract.ts';
 import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
 import type { StoredTally } from '../tally-contract.ts';
+import { readChangedRows } from './changed-rows.ts';
 import type { OpenedCut } from './messages.ts';
 import { schemaOf } from './migrate.ts';
 import { Reads } from './reads.ts';
@@ -18,9 +19,6 @@ const PAGE_BYTES = 1024 * 1024;
 const ROWS = 'SELECT tbl AS "table", id, CAST(version AS REAL) AS version, content, mac FROM row';
 const ALL = `${ROWS} ORDER BY tbl, id`;
 const OF_TABLE = `${ROWS} WHERE tbl = ? ORDER BY id`;
-const CHANGED = `
-  SELECT tbl AS "table", id, CAST(coalesce(version, 0) AS REAL) AS version, coalesce(content, x'') AS content, coalesce(mac, x'') AS mac
-  FROM (SELECT DISTINCT tbl, id FROM change WHERE position > ?) LEFT JOIN row USING (tbl, id)`;
 
 interface OpenCut {
   readonly db: DatabaseSync;
@@ -56,17 +54,18 @@ export class Cuts {
   }
 
   next(cut: number, since: string | undefined): readonly Row[] {
-    return since === undefined ? this.#nextPage(cut, ALL) : this.#nextPage(cut, CHANGED, BigInt(since));
+    return since === undefined
+      ? this.#nextPage(cut, 'all', (db) => db.prepare(ALL).iterate())
+      : this.#nextPage(cut, `since ${since}`, (db) => readChangedRows(db, since));
   }
 
   nextOf(cut: number, table: TableName): readonly Row[] {
-    return this.#nextPage(cut, OF_TABLE, table);
+    return this.#nextPage(cut, `table ${table}`, (db) => db.prepare(OF_TABLE).iterate(table));
   }
 
-  #nextPage(cut: number, sql: string, ...values: readonly (string | bigint)[]): readonly Row[] {
+  #nextPage(cut: number, query: string, start: (db: DatabaseSync) => Iterator<unknown>): readonly Row[] {
     const { db, cursors } = this.#require(cut);
-    const query = [sql, ...values].join();
-    const cursor = cursors.getOrInsertComputed(query, () => db.prepare(sql).iterate(...values));
+    const cursor = cursors.getOrInsertComputed(query, () => start(db));
     const page: Row[] = [];
     for (let bytes = 0; page.length < PAGE_ROWS && bytes < PAGE_BYTES; ) {
       const { done, value } = cursor.next();

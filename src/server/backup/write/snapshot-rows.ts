@@ -1,0 +1,49 @@
+/**
+ * Writes the rows of a snapshot, and verifies that none is missing.
+ *
+ * A snapshot replaces the recovery points before it: a restore starts from it, and pruning deletes all
+ * content that it does not name. One scan is not enough evidence for that, because a damaged index or page
+ * hides rows without an error. So two independent checks must pass:
+ *
+ * 1. The database's structure is intact. This is checked after the scan, to cover damage during the scan.
+ * 2. No table has fewer rows than the ledger counts in the same cut. This also finds rows that vanished from
+ *    an intact database, for example after a `REINDEX` by hand. Tables of deciding rows are left out, because
+ *    they are compared with the journal (`BackupSource.hasRefusedRows`).
+ */
+
+import { ignoreCorruption, type Row, type StoreCut } from '../../platform/database/contract.ts';
+import { provesCompleteLedger } from '../../platform/database/recount.ts';
+import type { ArchiveWriter } from '../repository/archive.ts';
+import { type BackupSource, findTable, type Instant, writeRows } from './source.ts';
+
+/**
+ * Returns whether both checks have passed. If the first fails, `Store.damage` has the cause. Rejects with
+ * StoreError `corrupt` if the scan cannot finish.
+ */
+export async function writeSnapshotRows(
+  archive: ArchiveWriter,
+  source: BackupSource,
+  { cut, unnumbered }: Instant,
+): Promise<boolean> {
+  const found = new Map<string, number>();
+  let hasLedger = false;
+  async function next(): Promise<readonly Row[]> {
+    const page = await cut.next();
+    for (const { table } of page) found.set(table, (found.get(table) ?? 0) + 1);
+    hasLedger ||= page.some(provesCompleteLedger);
+    return page;
+  }
+  await writeRows(archive, source, { cut: { next }, unnumbered }, undefined);
+  await source.store.verify().catch(ignoreCorruption);
+  if (source.store.damage() !== undefined) return false;
+  return !hasLedger || hasCountedRows(found, cut, source);
+}
+
+/** The ledger omits the rows that no account pays for, so a table may have more rows than it counts. */
+async function hasCountedRows(found: ReadonlyMap<string, number>, cut: StoreCut, source: BackupSource) {
+  for (const [table, entries] of Map.groupBy(await cut.ledger(), (entry) => entry.table)) {
+    const counted = entries.reduce((sum, { rowCount }) => sum + rowCount, 0);
+    if (findTable(source, table)?.isDeciding === false && (found.get(table) ?? 0) < counted) return false;
+  }
+  return true;
+}

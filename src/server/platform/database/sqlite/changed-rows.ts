@@ -1,0 +1,53 @@
+/**
+ * Reads the rows that have changed since a position of the change feed, for an incremental backup.
+ *
+ * A row counts as deleted only if the feed says so. A damaged index can hide a row that was just written, and
+ * the backup would otherwise record a deletion. Such rows are searched for in the table itself.
+ */
+
+import type { DatabaseSync } from 'node:sqlite';
+import type { Row } from '../contract.ts';
+import { diagnose } from './failures.ts';
+import { Reads } from './reads.ts';
+
+/** SQLite takes `version` from the entry with the highest position (sqlite.org/lang_select.html#bareagg). */
+const LAST_CHANGES = `
+  SELECT tbl AS "table", id, CAST(version AS REAL) AS version, CAST(max(position) AS REAL)
+  FROM change WHERE position > ? GROUP BY tbl, id`;
+/** New rows have the highest rowids, so this scan usually ends early. */
+const WITHOUT_INDEX = `
+  SELECT tbl AS "table", id, CAST(version AS REAL) AS version, content, mac FROM row NOT INDEXED
+  WHERE tbl || ' ' || id IN (SELECT value FROM json_each(?)) ORDER BY rowid DESC`;
+
+const EMPTY = { content: new Uint8Array(), mac: new Uint8Array() };
+
+/** Yields the rows as `StoreCut.next` describes them. `db` MUST be in a transaction. */
+export function* readChangedRows(db: DatabaseSync, since: string): Generator<Row> {
+  const reads = new Reads(db);
+  const hidden = new Map<string, Row>();
+  for (const change of db.prepare(LAST_CHANGES).iterate(BigInt(since))) {
+    const { table, id, version } = change as Pick<Row, 'table' | 'id' | 'version'>;
+    const found = unlessCorrupt(() => reads.get(table, id));
+    const row = found ?? { table, id, version, ...EMPTY };
+    if (found !== undefined || version === 0) yield row;
+    else hidden.set(`${table} ${id}`, row);
+  }
+  if (hidden.size === 0) return;
+  const scan: Iterator<unknown> = db.prepare(WITHOUT_INDEX).iterate(JSON.stringify([...hidden.keys()]));
+  while (hidden.size > 0) {
+    const row = unlessCorrupt(() => scan.next().value as Row | null);
+    if (!row) break;
+    if (hidden.delete(`${row.table} ${row.id}`)) yield row;
+  }
+  yield* hidden.values();
+}
+
+/** One damaged page must not keep all other changes out of the backup. */
+function unlessCorrupt<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (diagnose(error, '').error.code !== 'corrupt') throw error;
+    return undefined;
+  }
+}

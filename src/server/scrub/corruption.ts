@@ -1,0 +1,69 @@
+/**
+ * Checks the structure of the database, and tells the operator how to recover from corruption. The scrub
+ * cannot repair pages and indexes, so the remedy is a restore: docs/operate/scrub.md, "A corrupt database".
+ */
+
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import { DAY_MS } from '../../base/clock.ts';
+import { ServiceError } from '../../base/errors.ts';
+import { quoteForShell } from '../../base/text/printable.ts';
+import type { BackupCopies } from '../backup/copies/contract.ts';
+import { ignoreCorruption, type Store } from '../platform/database/contract.ts';
+import type { Settings } from '../settings/settings.ts';
+import type { Check } from './contract.ts';
+
+export interface CorruptionParts {
+  readonly store: Pick<Store, 'verify' | 'damage'>;
+  readonly settings: Pick<Settings, 'data' | 'backup' | 'store'>;
+  readonly copies?: Pick<BackupCopies, 'lastGoodTime'> | undefined;
+}
+
+/** Corruption has its own alert, so it does not count as a failure of the check. */
+export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check => ({
+  name: 'structure of the database',
+  everyMs: () => DAY_MS,
+  async *walk() {
+    await store.verify().catch(ignoreCorruption);
+    yield {};
+  },
+});
+
+/** Returns the command that restores a backup beside the data folder. It overwrites nothing. */
+export const restoreCommand = ({ data, backup }: CorruptionParts['settings'], at?: string): string =>
+  `lockholm backup restore ${quoteForShell(backup ?? 'BACKUP')} --data ${quoteForShell(`${data}-restored`)}` +
+  (at === undefined ? '' : ` --at ${at}`);
+
+/** Returns the cause of known corruption and the next step, or undefined. It reads only memory. */
+export function describeCorruption({ store, settings, copies }: CorruptionParts): string | undefined {
+  const cause = store.damage();
+  if (cause === undefined) return undefined;
+  const at = copies?.lastGoodTime;
+  const command = restoreCommand(settings, at === undefined ? undefined : isoTime(at));
+  return settings.backup === null
+    ? `${cause}. This server has no backup repository, so keep its data folder, and read ` +
+        `docs/operate/scrub.md#a-corrupt-database. To restore an on-demand backup: ${command}`
+    : `${cause}. Stop the server, keep its data folder, and run: ${command}`;
+}
+
+/** Throws DatabaseCorruptException if the database is known to be corrupt. */
+export function requireNoCorruption(parts: CorruptionParts): void {
+  const corruption = describeCorruption(parts);
+  if (corruption !== undefined)
+    throw new ServiceError('DatabaseCorruptException', `The database is corrupt: ${corruption}`);
+}
+
+/** Checks the database now. Rejects with DatabaseCorruptException if the check fails. */
+export async function requireIntactStructure(parts: CorruptionParts): Promise<void> {
+  await parts.store.verify().catch(ignoreCorruption);
+  requireNoCorruption(parts);
+}
+
+/** Returns a handler that replaces an error with DatabaseCorruptException if the database is corrupt. */
+export const blameCorruption =
+  (parts: CorruptionParts) =>
+  async (error: unknown): Promise<never> => {
+    // If the check cannot run, the original error says more.
+    if (parts.store.damage() === undefined) await parts.store.verify().catch(() => undefined);
+    requireNoCorruption(parts);
+    throw error;
+  };

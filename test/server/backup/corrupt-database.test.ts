@@ -1,0 +1,127 @@
+/** The backup of a database whose scans miss rows. */
+
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../../src/base/clock.ts';
+import { storePath } from '../../../src/base/files/data-files.ts';
+import { findRows } from '../../../src/server/backup/copies/rows.ts';
+import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
+import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
+import { verifyRepository } from '../../../src/server/backup/verify.ts';
+import { openSession } from '../../../src/server/backup/write/session.ts';
+import { stateOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';
+import { noAmounts } from '../../../src/server/platform/database/charges.ts';
+import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';
+import { untypedTable } from '../../../src/server/platform/database/table.ts';
+import { findPage, overwrite, ROW_INDEX } from '../../support/sqlite-pages.ts';
+import { row } from '../platform/database/fixtures.ts';
+import { setUp, usualParts } from './fixture.ts';
+import { ignore } from './in-memory.ts';
+
+/** Returns a server whose backup has a snapshot with the notes `b` and `c`. */
+async function openServer(t: TestContext) {
+  const { source, store, rows, folder, clock, restore } = await setUp(t);
+  const path = join(source.data, 'db');
+  const access = guardRemovals({ ...folder, copy: (name, from) => writeCopy(folder, name, from, ignore) });
+  const session = await openSession({ ...usualParts, source: { ...source, rows }, path: '' }, access, ignore);
+  async function save(withSnapshot = false): Promise<void> {
+    await session.writer.write(withSnapshot);
+    await session.writer.copied();
+  }
+  async function put(id: string) {
+    await writeFile(join(source.data, 'notes', id), id);
+    const note = row(id, 1, JSON.stringify({ path: `notes/${id}` }), 'note');
+    const entry = { ...noAmounts(), account: '', bucket: 'notes', table: 'note', rowCount: 1 };
+    await store.commit({ put: [note], entries: [entry] });
+    return note;
+  }
+  await store.commit({ put: [row('last', 1, '{"hasTallies":true}', 'ledger-count')] });
+  await put('b');
+  const last = await put('c');
+  await save();
+  return {
+    store,
+    session,
+    folder,
+    last,
+    put,
+    save,
+    /** Lowers the cell count of the index, which hides its last entry. */
+    hideLastRow() {
+      const { offset, bytes } = findPage(path, ROW_INDEX, 'noteb');
+      overwrite(path, offset + 4, Buffer.of(bytes.readUInt8(4) - 1));
+    },
+    deleteLastRow() {
+      using database = new DatabaseSync(path);
+      database.exec("DELETE FROM row WHERE id = 'c'");
+    },
+    async passDays(days: number) {
+      clock.time += days * DAY_MS;
+      await session.maintain(save, false);
+    },
+    async restore(at?: number) {
+      const { losses, lastComplete } = await restore(at);
+      using restored = openUnverifiedRows(storePath(join(source.data, 'restored')));
+      const notes = await restored.scan(untypedTable('note'), '', { limit: 10 });
+      return { ids: notes.map(({ id }) => id).join(''), losses, ...(lastComplete && { lastComplete }) };
+    },
+  };
+}
+
+test('the last good snapshot of a corrupt database outlasts the retention, and new changes are saved', async (t) => {
+  const server = await openServer(t);
+  server.hideLastRow();
+  await server.passDays(1);
+  await server.put('a');
+  await server.save();
+  await server.passDays(8);
+  assert.deepEqual(await server.restore(), { ids: 'abc', losses: [] });
+  assert.equal(server.session.snapshots().length, 1);
+  assert.match(server.session.describe().pruningStopped ?? '', /corrupt/);
+  await assert.rejects(server.session.maintain(server.save, true, true), /nothing is pruned/);
+});
+
+test('a new row that the index hides is backed up, and nothing is pruned before a check', async (t) => {
+  const server = await openServer(t);
+  await server.passDays(1);
+  await server.passDays(6.5);
+  await server.put('d');
+  server.hideLastRow();
+  await server.save();
+  assert.deepEqual(await server.restore(), { ids: 'bcd', losses: [] });
+  await server.passDays(0.6);
+  assert.equal((await server.folder.list('snapshots')).length, 3);
+});
+
+test('a snapshot with fewer rows than the ledger counts replaces no earlier one', async (t) => {
+  const server = await openServer(t);
+  server.deleteLastRow();
+  await server.passDays(1);
+  await server.passDays(8);
+  assert.deepEqual(await server.restore(), { ids: 'bc', losses: [] });
+  assert.match(server.session.describe().pruningStopped ?? '', /lockholm backup restore/);
+
+  // Older snapshots are searched only for the state that the journal confirms.
+  const count = async (known: { readonly state?: string }) =>
+    (await findRows(server.folder, [{ table: 'note', id: 'c', ...known }], () => true)).length;
+  assert.equal(await count({ state: stateOf(server.last) }), 1);
+  assert.equal(await count({ state: stateOf({ ...server.last, version: 2 }) }), 0);
+  assert.equal(await count({}), 0);
+});
+
+test('if a new chain must begin from a corrupt database, the operator is led to the earlier one', async (t) => {
+  const server = await openServer(t);
+  await server.passDays(0.1);
+  server.hideLastRow();
+  server.session.writer.breakChain();
+  await server.save();
+  await server.passDays(8);
+  const { losses, lastComplete } = await server.restore();
+  for (const reported of [losses, (await verifyRepository(server.folder)).losses])
+    assert.match(reported.join(), /taken from a damaged database/);
+  for (const at of [lastComplete, server.session.describe().lastGoodTime])
+    assert.deepEqual(await server.restore(at), { ids: 'bc', losses: [] });
+});
