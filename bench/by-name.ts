@@ -11,6 +11,10 @@ const benchmarks: NamedPrograms = {
   aws: { file: 'bench/aws-report.ts', about: 'the report on a large AWS account' },
   bucket: { file: 'bench/bucket.ts', about: 'large objects that are kept in a bucket' },
   ceilings: { file: 'bench/ceilings.ts', about: 'the commit lock and the leader' },
+  integrity: {
+    file: 'bench/integrity.ts',
+    about: 'the integrity check of a million objects, and what waits for it',
+  },
   migrate: { file: 'bench/migrate.ts', about: 'copying buckets from another store, beside rclone' },
   nodes: { file: 'bench/nodes.ts', about: 'the CPU time of calls on SQLite and on nodes' },
   order: { file: 'bench/order.ts', about: 'a legal order over much data' },

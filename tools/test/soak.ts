@@ -34,6 +34,11 @@ const soaks: NamedPrograms = {
     file: 'test/server/many-names.ts',
     about: 'sweeps and prunes 17 million simulated files in under 512 MiB: [MILLIONS]',
   },
+  pages: {
+    file: 'test/server/scrub/page-soak.ts',
+    about: 'damages a raw page of the database 200 times, and recovers: [--rounds N] [--first N] [--seed N]',
+    needsBuild: true,
+  },
   scrub: {
     file: 'test/server/scrub/soak.ts',
     about: 'damages a server or its backup 500 times, and restores it: [--hits N] [--seed N] [--kind TEXT]',

@@ -91,7 +91,7 @@ function contentOf(folder: string, row: Row): readonly string[] {
   });
 }
 
-const tenantRows = (folder: string, rows: readonly Row[] = rowsIn(folder)) =>
+export const tenantRows = (folder: string, rows: readonly Row[] = rowsIn(folder)) =>
   rows
     .filter(({ table, id }) => TENANT_TABLE.test(table) && !id.includes(VICTIM))
     .map((row) => `${row.table} ${row.id} ${stateOf(row)} ${contentOf(folder, row)}`);

@@ -1,0 +1,169 @@
+/**
+ * Damages a page of a crashed server's database, and checks that no acknowledged key or object is lost.
+ *
+ * The server is filled and killed once, and each round begins with a copy of that state. A round damages the
+ * database, starts the server, which sweeps, and adds an object and a key. It then runs the other jobs that
+ * delete data: compaction, a snapshot, and pruning without any retention. After a scrub, either everything
+ * is served, or the server has printed the steps that recover it. In both cases,
+ * the backup must have everything.
+ */
+
+import assert from 'node:assert/strict';
+import { cpSync, lstatSync, rmSync, writeFileSync } from 'node:fs';
+import { messageOf } from '../../../src/base/errors.ts';
+import { storePath } from '../../../src/base/files/data-files.ts';
+import { callOperator } from '../../../src/cli/operator-client.ts';
+import { registerScrub } from '../../../src/cli/scrub.ts';
+import { succeeded } from '../../support/any-service.ts';
+import { inThisProcess, lockholm } from '../../support/command-line.ts';
+import type { Random } from '../../support/random.ts';
+import { type Site, startSite } from '../backup/site.ts';
+import { Estate, followRecover, openDatabase } from './estate.ts';
+import { type Layout, type PageFault, readLayout } from './page-faults.ts';
+import { tenantRows } from './rounds.ts';
+
+const TAMPERED = { refusesRows: true };
+const FOLDERS = ['data', 'repo'];
+const RESTORED = 'data-restored';
+const OBJECTS = 100;
+const LATE_OBJECT = '/files/late';
+
+/**
+ * - `served`: the fault was harmless, or the scrub or `lockholm recover` repaired it.
+ * - `restored`: the running server reported the fault, and its restore command recovered everything.
+ * - `refused`: the server did not start, and the restore that it advised recovered everything.
+ */
+export const PAGE_RESULTS = ['served', 'restored', 'refused'] as const;
+export type PageResult = (typeof PAGE_RESULTS)[number];
+
+const ignore = (): undefined => undefined;
+
+const copyFolder = (from: string, to: string): void =>
+  cpSync(from, to, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+
+export class PageRounds implements AsyncDisposable {
+  readonly site: Site;
+  /** Describes the fault of the current round. */
+  damage = '';
+  readonly #estate: Estate;
+  readonly #copyLayout: () => Layout;
+  /** The rows of keys, permissions and objects, with the hashes of their content. */
+  readonly #expected: ReadonlySet<string>;
+
+  private constructor(site: Site, estate: Estate) {
+    this.site = site;
+    this.#estate = estate;
+    this.#copyLayout = readLayout(storePath(site.path('data')));
+    this.#expected = new Set(tenantRows(site.path('data')));
+    for (const name of FOLDERS) copyFolder(site.path(name), site.path(`intact-${name}`));
+  }
+
+  /** Fills a server. One half of its data is in a snapshot, and the other half in later recovery points. */
+  static async prepare(): Promise<PageRounds> {
+    const site = await startSite(['--backup-days', '0'], undefined, undefined, TAMPERED);
+    const estate = new Estate(site);
+    await estate.add('first');
+    // Long names spread the index over several pages.
+    for (let i = 0; i < OBJECTS; i++) {
+      const body = Buffer.alloc(i % 10 === 0 ? 150_000 : 100, i);
+      succeeded(await site.s3('PUT', `/files/${i}-${'x'.repeat(100)}`, { body }));
+    }
+    await site.operator('PruneBackup');
+    await estate.add('second');
+    await site.saved();
+    await site.server().kill();
+    addFreePages(site.path('data'));
+    return new PageRounds(site, estate);
+  }
+
+  /**
+   * Plays a round, and rejects if anything is lost. `inspect` runs while the damaged server is still up.
+   */
+  async play(fault: PageFault, random: Random, inspect?: () => Promise<void>): Promise<PageResult> {
+    const { site } = this;
+    const data = site.path('data');
+    await site.server().kill();
+    for (const name of [...FOLDERS, RESTORED])
+      rmSync(site.path(name), { recursive: true, force: true, maxRetries: 5 });
+    for (const name of FOLDERS) copyFolder(site.path(`intact-${name}`), site.path(name));
+    const layout = this.#copyLayout();
+    this.damage = fault(layout, random);
+    writeFileSync(storePath(data), layout.file);
+
+    const refusal = await site.use('data', undefined, TAMPERED).then(ignore, messageOf);
+    if (refusal !== undefined) {
+      assert.match(refusal, /lockholm backup restore/);
+      await this.#restore(['backup', 'restore', site.path('repo'), '--data', site.path(RESTORED)]);
+      return 'refused';
+    }
+    const requireLateChanges = await this.#addLateChanges();
+    for (const job of ['PruneBackup', 'EraseStorage']) await site.operator(job).catch(ignore);
+    await this.#estate.requireSafe();
+    await inspect?.();
+    const command = await this.#findRestoreCommand();
+    if (command !== undefined) {
+      await site.server().stop();
+      await this.#restore(command.split(' '));
+      await requireLateChanges();
+      return 'restored';
+    }
+    await this.#estate.requireWhole();
+    await requireLateChanges();
+    await site.server().kill();
+    assert.deepEqual((await site.restore(RESTORED)).losses, []);
+    for (const name of ['data', RESTORED]) this.#requireRows(name);
+    return 'served';
+  }
+
+  /** Tries to add an object and a key. Returns a function that checks those that were acknowledged. */
+  async #addLateChanges(): Promise<() => Promise<void>> {
+    const { s3, kms } = this.site;
+    const { status } = await s3('PUT', LATE_OBJECT, { body: 'late' });
+    const created = await kms('CreateKey').catch(ignore);
+    return async () => {
+      if (status === 200) assert.equal((await s3('GET', LATE_OBJECT)).text, 'late');
+      if (created) await kms('Encrypt', { KeyId: created.KeyMetadata.KeyId, Plaintext: 'AAAA' });
+    };
+  }
+
+  /** Runs the scrub, and follows its advice. If that is a restore, it returns the command's arguments. */
+  async #findRestoreCommand(): Promise<string | undefined> {
+    const data = this.site.path('data');
+    const { code, stderr } = await inThisProcess(registerScrub, ['scrub', '--data', data], {});
+    if (code === 0) return undefined;
+    const command = /run: lockholm (backup restore .*)/.exec(stderr)?.[1];
+    if (command === undefined) {
+      assert.match(stderr, /lockholm recover/);
+      await followRecover(data);
+      await this.site.use('data', undefined, TAMPERED);
+      return undefined;
+    }
+    const { Problems } = await callOperator(data, 'GetStatus', {});
+    const problem = Problems.find(({ Kind }) => Kind === 'DatabaseCorrupt');
+    assert.deepEqual([problem?.Level, problem?.Detail.endsWith(command)], ['critical', true]);
+    return command;
+  }
+
+  async #restore(args: readonly string[]): Promise<void> {
+    const { site } = this;
+    const { code, stderr } = await lockholm(args, { env: { LOCKHOLM_SEAL: site.path('seal') } });
+    assert.equal(code, 0, stderr);
+    this.#requireRows(RESTORED);
+    await site.use(RESTORED);
+    await site.operator('PromoteServer', { UpToDate: true });
+    await this.#estate.requireWhole();
+  }
+
+  #requireRows(folder: string): void {
+    assert.deepEqual([...this.#expected.difference(new Set(tenantRows(this.site.path(folder))))], []);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.site[Symbol.asyncDispose]();
+  }
+}
+
+function addFreePages(data: string): void {
+  using database = openDatabase(data);
+  database.exec('CREATE TABLE filler AS SELECT zeroblob(40000); DROP TABLE filler');
+}
