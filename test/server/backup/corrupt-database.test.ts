@@ -26,7 +26,11 @@ async function openServer(t: TestContext) {
   const { source, store, rows, folder, clock, restore } = await setUp(t);
   const path = join(source.data, 'db');
   const access = guardRemovals({ ...folder, copy: (name, from) => writeCopy(folder, name, from, ignore) });
-  const session = await openSession({ ...usualParts, source: { ...source, rows }, path: '' }, access, ignore);
+  const session = await openSession(
+    { ...usualParts, source: { ...source, rows, store }, path: '' },
+    access,
+    ignore,
+  );
   async function save(withSnapshot = false): Promise<void> {
     await session.writer.write(withSnapshot);
     await session.writer.copied();

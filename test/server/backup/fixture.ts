@@ -52,7 +52,8 @@ export async function setUp(t: TestContext) {
   const clock = { time: Date.now() };
   const source = {
     data,
-    store,
+    // The integrity check starts a thread for each snapshot. Tests that need it use `store` itself.
+    store: { ...store, verify: async () => undefined },
     journal,
     cut: () => cutInstant({ store: journal.store, journal, authenticator }),
     node: NODE,

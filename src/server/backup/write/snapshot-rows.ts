@@ -43,7 +43,8 @@ export async function writeSnapshotRows(
 async function hasCountedRows(found: ReadonlyMap<string, number>, cut: StoreCut, source: BackupSource) {
   for (const [table, entries] of Map.groupBy(await cut.ledger(), (entry) => entry.table)) {
     const counted = entries.reduce((sum, { rowCount }) => sum + rowCount, 0);
-    if (findTable(source, table)?.isDeciding === false && (found.get(table) ?? 0) < counted) return false;
+    const { isDeciding, backup } = findTable(source, table) ?? {};
+    if (isDeciding === false && backup !== 'never' && (found.get(table) ?? 0) < counted) return false;
   }
   return true;
 }
