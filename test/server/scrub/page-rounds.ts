@@ -6,12 +6,16 @@
  * delete data: compaction, a snapshot, and pruning without any retention. After a scrub, either everything
  * is served, or the server has printed the steps that recover it. In both cases,
  * the backup must have everything.
+ *
+ * A start costs more than the rest of a round. So every restore is compared by its rows and content, but only
+ * some are run through the command line, started, and compared through the API.
  */
 
 import assert from 'node:assert/strict';
 import { cpSync, lstatSync, rmSync, writeFileSync } from 'node:fs';
 import { messageOf } from '../../../src/base/errors.ts';
 import { storePath } from '../../../src/base/files/data-files.ts';
+import { quoteForShell } from '../../../src/base/text/printable.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import { registerScrub } from '../../../src/cli/scrub.ts';
 import { succeeded } from '../../support/any-service.ts';
@@ -26,7 +30,7 @@ const TAMPERED = { refusesRows: true };
 const FOLDERS = ['data', 'repo'];
 const RESTORED = 'data-restored';
 const OBJECTS = 100;
-const LATE_OBJECT = '/files/late';
+const RESTORES_PER_START = 5;
 
 /**
  * - `served`: the fault was harmless, or the scrub or `lockholm recover` repaired it.
@@ -49,6 +53,10 @@ export class PageRounds implements AsyncDisposable {
   readonly #copyLayout: () => Layout;
   /** The rows of keys, permissions and objects, with the hashes of their content. */
   readonly #expected: ReadonlySet<string>;
+
+  /** Patterns for the rows that the damaged server has acknowledged in this round. */
+  #lateRows: readonly string[] = [];
+  #restores = 0;
 
   private constructor(site: Site, estate: Estate) {
     this.site = site;
@@ -89,41 +97,40 @@ export class PageRounds implements AsyncDisposable {
     const layout = this.#copyLayout();
     this.damage = fault(layout, random);
     writeFileSync(storePath(data), layout.file);
+    this.#lateRows = [];
 
     const refusal = await site.use('data', undefined, TAMPERED).then(ignore, messageOf);
     if (refusal !== undefined) {
       assert.match(refusal, /lockholm backup restore/);
-      await this.#restore(['backup', 'restore', site.path('repo'), '--data', site.path(RESTORED)]);
+      await this.#restore();
       return 'refused';
     }
-    const requireLateChanges = await this.#addLateChanges();
+    this.#lateRows = await this.#addLateChanges();
     for (const job of ['PruneBackup', 'EraseStorage']) await site.operator(job).catch(ignore);
     await this.#estate.requireSafe();
     await inspect?.();
     const command = await this.#findRestoreCommand();
     if (command !== undefined) {
       await site.server().stop();
-      await this.#restore(command.split(' '));
-      await requireLateChanges();
+      await this.#restore(command);
       return 'restored';
     }
     await this.#estate.requireWhole();
-    await requireLateChanges();
     await site.server().kill();
     assert.deepEqual((await site.restore(RESTORED)).losses, []);
     for (const name of ['data', RESTORED]) this.#requireRows(name);
     return 'served';
   }
 
-  /** Tries to add an object and a key. Returns a function that checks those that were acknowledged. */
-  async #addLateChanges(): Promise<() => Promise<void>> {
+  /** Tries to add an object and a key. Returns patterns for the rows of those that were acknowledged. */
+  async #addLateChanges(): Promise<readonly string[]> {
     const { s3, kms } = this.site;
-    const { status } = await s3('PUT', LATE_OBJECT, { body: 'late' });
-    const created = await kms('CreateKey').catch(ignore);
-    return async () => {
-      if (status === 200) assert.equal((await s3('GET', LATE_OBJECT)).text, 'late');
-      if (created) await kms('Encrypt', { KeyId: created.KeyMetadata.KeyId, Plaintext: 'AAAA' });
-    };
+    const { status } = await s3('PUT', '/files/late', { body: 'late' });
+    const key = (await kms('CreateKey').catch(ignore))?.KeyMetadata.KeyId;
+    return [
+      ...(status === 200 ? ['^object files/late '] : []),
+      ...(key ? [`^key .*${key}`, `^material .*${key}`] : []),
+    ];
   }
 
   /** Runs the scrub, and follows its advice. If that is a restore, it returns the command's arguments. */
@@ -144,8 +151,14 @@ export class PageRounds implements AsyncDisposable {
     return command;
   }
 
-  async #restore(args: readonly string[]): Promise<void> {
+  async #restore(printed?: string): Promise<void> {
     const { site } = this;
+    const args = ['backup', 'restore', site.path('repo'), '--data', site.path(RESTORED)];
+    if (printed !== undefined) assert.equal(printed, args.map(quoteForShell).join(' '));
+    if (this.#restores++ % RESTORES_PER_START !== 0) {
+      assert.deepEqual((await site.restore(RESTORED)).losses, []);
+      return this.#requireRows(RESTORED);
+    }
     const { code, stderr } = await lockholm(args, { env: { LOCKHOLM_SEAL: site.path('seal') } });
     assert.equal(code, 0, stderr);
     this.#requireRows(RESTORED);
@@ -155,7 +168,13 @@ export class PageRounds implements AsyncDisposable {
   }
 
   #requireRows(folder: string): void {
-    assert.deepEqual([...this.#expected.difference(new Set(tenantRows(this.site.path(folder))))], []);
+    const rows = tenantRows(this.site.path(folder));
+    assert.deepEqual([...this.#expected.difference(new Set(rows))], []);
+    for (const pattern of this.#lateRows)
+      assert.ok(
+        rows.some((row) => row.match(pattern)),
+        `no row matches ${pattern}`,
+      );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
