@@ -14,7 +14,7 @@ import type { Check } from './contract.ts';
 
 export interface CorruptionParts {
   readonly store: Pick<Store, 'verify' | 'damage'>;
-  readonly settings: Pick<Settings, 'data' | 'backup' | 'store'>;
+  readonly settings: Pick<Settings, 'data' | 'backup'>;
   readonly copies?: Pick<BackupCopies, 'lastGoodTime'> | undefined;
 }
 

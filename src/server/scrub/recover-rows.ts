@@ -40,6 +40,8 @@ import type { RowRepairs } from './rows.ts';
 const MAX_LISTED = 1000;
 
 export interface RecoveryParts extends CorruptionParts {
+  /** The name of the database, if it is not in the data folder. A restore then needs an empty one. */
+  readonly database: string | undefined;
   readonly freshRows: FreshRows;
   readonly rows: Rows;
   readonly records: ScrubRecords;
@@ -118,7 +120,7 @@ const checkRows = (parts: RecoveryParts) =>
         Digest: digest,
         ...(corruption !== undefined && { Corruption: corruption }),
         ...(settings.backup !== null &&
-          settings.store === null && { RestoreCommand: restoreCommand(settings, 'TIME') }),
+          parts.database === undefined && { RestoreCommand: restoreCommand(settings, 'TIME') }),
       };
     },
   });

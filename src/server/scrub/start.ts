@@ -85,6 +85,7 @@ export async function openScrub(front: ScrubStart): Promise<Scrub> {
   return {
     store: front.store,
     settings: front.settings,
+    database: front.database,
     copies,
     records,
     freshRows,

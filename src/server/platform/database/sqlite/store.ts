@@ -165,7 +165,7 @@ export class SqliteStore implements Store {
     };
   }
 
-  /** The cut makes the worker treat the check as one of its own readers, so erasures wait instead of failing. */
+  /** The open cut makes erasures wait for the check. Its reads would otherwise make them fail. */
   readonly verify = coalesceRuns(async () => {
     const cut = await this.cut();
     await this.#integrity.check().finally(() => cut.close());
