@@ -13,11 +13,13 @@ import { addServerOptions, givenFlags } from './program.ts';
 const serverChecks = { ...operationChecks, ...dataChecks, ...accessChecks };
 const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks });
 
-function checksFor({ kind, settings }: Checkup): Readonly<Record<string, Check>> {
+function checksFor({ kind, settings, status }: Checkup): Readonly<Record<string, Check>> {
   if (kind !== undefined) return checksOf(kind);
+  // A node may have been started with --store, which its configuration file does not show.
+  const isNode = settings.store !== null || status?.Database !== undefined;
   return {
     ...serverChecks,
-    ...(settings.store !== null && postgresChecks),
+    ...(isNode && postgresChecks),
     ...(settings.keyHost !== null && checksWithKeyHost),
   };
 }
