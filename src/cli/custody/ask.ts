@@ -110,7 +110,6 @@ export function nextParagraphs(found: AskCustodyResponse, hint: string): readonl
   const { Answer, Because, Noticed, Assumed, Next, After } = found;
   const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
   const step = After ? `${next} ${hint}`.trim() : next;
-  return [Assumed, Assumed && After ? step?.replace(/^Next:/, 'Otherwise:') : step].filter(
-    (text) => text !== undefined,
-  );
+  const advice = Assumed && After ? step?.replace(/^Next:/, 'If the assumption is correct,') : step;
+  return [Assumed, advice].filter((text) => text !== undefined);
 }

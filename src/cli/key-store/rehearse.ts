@@ -12,8 +12,6 @@ import { readClusterSecrets } from './secrets.ts';
 const HEADER_ONLY =
   "The operator's machine holds these HSMs, so only the header of the backup was opened, and the server listed its keys.";
 
-const NEWER_BACKUP = 'For a backup with all records, the operator runs: lockholm hsm backup';
-
 export function registerRehearse(keyStore: Command): void {
   const command = keyStore
     .command('rehearse')
@@ -35,7 +33,10 @@ export function registerRehearse(keyStore: Command): void {
     const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup, device)}`;
     if (options.json)
       printJson({ ClusterId: clusterId, BackupId: id, KeyIds: keys, MissingKeyIds: missingKeys });
-    if (missingKeys.length > 0) throw new Failure(device === undefined ? text : `${text}\n${NEWER_BACKUP}`);
+    if (missingKeys.length > 0)
+      throw new Failure(
+        `${text}\nTo create a newer backup, the operator runs: lockholm hsm backup --cluster-id ${clusterId}`,
+      );
     if (!options.json) print(blob === undefined ? `${text}\n${HEADER_ONLY}` : text);
   });
 }

@@ -258,7 +258,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
     '',
     'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.',
     '',
-    'Otherwise: run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
+    'If the assumption is correct, run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
   assert.match(full, /\d\. On your own machine, .*They can control the machine.*what is possible/s);

@@ -107,7 +107,19 @@ for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
       const [, prepare = ''] = Object.entries(prerequisites).find(([part]) => commands.includes(part)) ?? [];
       await run(`${prepare}\n${commands}`);
     });
+  if (commands.includes('key create payroll'))
+    test('a rehearsal that misses the new key prints the command that backs it up', async () => {
+      const rehearse = 'lockholm key-store rehearse vault --from data/hsm-backups';
+      const output = await run(rehearse, 1);
+      const [backUp] = /lockholm hsm backup.*/.exec(output) ?? assert.fail(output);
+      assert.match(await run(`${backUp}\n${rehearse}`), /It has every KMS key/);
+    });
 }
+
+test('the provider cannot read the file once the server is declared as self-hosted', async () => {
+  await run('lockholm custody declare --self-hosted yes --provider nobody --law DE');
+  assert.match(await run('lockholm custody ask provider s3://papers/plan.txt'), /^No\./);
+});
 
 test('the server for tests works with the variables that it prints', async () => {
   const { code, stdout, stderr } = await runShell(
