@@ -1,13 +1,13 @@
 /** What a restore refuses, what it takes from a hostile repository, and what it leaves after a failure. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { laterCallsPath, pendingRestorePath } from '../../../src/base/files/data-files.ts';
 import { numberedName, pointName } from '../../../src/server/backup/repository/repository.ts';
 import { endRestore } from '../../../src/server/backup/restore/finish.ts';
-import { lockPartialFolder } from '../../../src/server/backup/restore/partial-folder.ts';
+import { lockPartialFolder, partialFolder } from '../../../src/server/backup/restore/partial-folder.ts';
 import { readPendingRestore, verifyRestored } from '../../../src/server/backup/restore/pending-restore.ts';
 import { type RestoreOptions, restoreBackup } from '../../../src/server/backup/restore/restore.ts';
 import { TargetBucket } from '../../../src/server/backup/restore/target-bucket.ts';
@@ -68,6 +68,23 @@ test('a restore that was killed can be run again', async (t) => {
   await writeFile(join(folder, '.data.restoring.lock'), '');
   await restore({});
   assert.ok(await readPendingRestore(data));
+});
+
+test('a restore that fails after it has filled the database says so, and can be finished', async (t) => {
+  const { restore, data } = await backupOf(t);
+  const committed: object[] = [];
+  const database = {
+    name: 'db',
+    query: async () => committed,
+    async transaction() {
+      committed.push({ id: (await readPendingRestore(partialFolder(data)))?.id });
+      await mkdir(join(data, 'obstacle'), { recursive: true });
+    },
+  } as unknown as Database;
+  await assert.rejects(restore({ database }), /may already have the restored rows/);
+  await rm(data, { recursive: true });
+  await restore({ database });
+  assert.deepEqual(committed, [{ id: (await readPendingRestore(data))?.id }]);
 });
 
 test('a backup for another seal, or of a later or an earlier version, is refused', async (t) => {

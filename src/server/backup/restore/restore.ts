@@ -19,6 +19,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { messageOf } from '../../../base/errors.ts';
 import { nodePath, pendingRestorePath, storePath } from '../../../base/files/data-files.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
@@ -132,7 +133,8 @@ const UNKNOWN_LOSSES =
 
 /**
  * Restores a backup. If it rejects, nothing was changed, because the folder is renamed only when it is
- * complete.
+ * complete. The exception is a failure after the rows may have been committed to `database`: everything
+ * is then kept, as after a crash, so that the next run can finish.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoreResult> {
   const { data, database } = options;
@@ -168,10 +170,18 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRes
     await renameDurably(partial, data);
     return restored;
   } catch (error) {
-    if (existsSync(partial)) await Promise.all([bucket?.discard(), volumes?.discard()]);
+    // A database that does not answer may have committed the rows.
+    if (database && (await findLoadedRestore(partial, database).catch(() => true)))
+      throw new BackupError(
+        'target',
+        `${messageOf(error)}\nThe database ${database.name} may already have the restored rows, which need the files in ${partial}. Keep both, fix the error, and repeat the command`,
+      );
+    try {
+      if (existsSync(partial)) await Promise.all([bucket?.discard(), volumes?.discard()]);
+    } finally {
+      await rm(partial, { recursive: true, force: true });
+    }
     throw error;
-  } finally {
-    await rm(partial, { recursive: true, force: true });
   }
 }
 
