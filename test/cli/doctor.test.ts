@@ -102,3 +102,12 @@ test('a check that has nothing to examine is skipped, and does not pass', async 
     assert.equal(await levels(check), 'skipped', check);
   assert.equal(await levels('hsm-backup', { HsmClusters: [], KeyStores: [] }), 'skipped');
 });
+
+test('a declared off-site copy does not pass, because the server cannot verify it', async (t) => {
+  const fact =
+    '{fact: reader, party: Ann, place: "backup:pulled", declared-by: ana, declared-at: 2026-01-01}';
+  const undeclared = await setUp(t, 'backup: repository');
+  assert.equal(await undeclared.levels('pulled-copy'), 'note');
+  const declared = await setUp(t, `backup: repository\nfacts: [${fact}]`);
+  assert.equal(await declared.levels('pulled-copy'), 'skipped');
+});

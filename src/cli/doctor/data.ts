@@ -155,10 +155,14 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
   return existsSync(path) ? PASSED : skipped(`${path} does not exist, or this user cannot read it.`);
 };
 
-/** The server cannot see the machine that pulls, so this is a question, which a declaration answers. */
+/** The server cannot see the machine that pulls, so this check never passes. A declaration ends its note. */
 const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
   if (path === null) return skipped('There is no backup to copy off-site.');
-  if (holdersIn(facts).length > 0) return PASSED;
+  if (holdersIn(facts).length > 0)
+    return skipped(
+      'An off-site copy is declared, but this server cannot verify it.',
+      'systemctl status lockholm-pull  # on the machine that pulls the copy',
+    );
   return note(
     'Root on this machine can erase the data and its backup. Does another machine pull a copy? Set that up by docs/operate/pulled-copy.md, and declare who has it:',
     command('custody', 'declare', '--pulled-copy', 'NAMES'),

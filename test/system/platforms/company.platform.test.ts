@@ -82,7 +82,10 @@ part('another machine pulls the backup, and the recovery folder goes into the sa
   await connectPuller('/mnt/copies/lockholm');
   await root.type(block('operate/pulled-copy', '--pulled-copy us'));
   await root.type(printed(await root.type('lockholm doctor'), /install -m 600 .*/));
-  assert.match(await root.check('lockholm doctor'), /^Passed: .*recovery, .*pulled-copy/);
+  assert.match(
+    await root.check('lockholm doctor'),
+    /^Passed: .*recovery, [\s\S]*pulled-copy: .* is declared/,
+  );
   await server.unmount('/media/safe');
 });
 

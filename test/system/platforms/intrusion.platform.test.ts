@@ -83,7 +83,7 @@ test('the guide sets up the pull, with a key that can only read the repository',
   pullersKey = (await vault.run(createKey)).trim();
   await connectPuller(startPulls);
   await server.run(declare);
-  assert.match((await server.attempt('lockholm doctor')).stdout, /^Passed: .*pulled-copy/m);
+  assert.match((await server.attempt('lockholm doctor')).stdout, /^ +pulled-copy: .* is declared/m);
   await vault.run('systemctl is-active lockholm-pull.timer');
   const asPuller = { user: 'lockholm-pull' };
   for (const script of [
