@@ -156,7 +156,7 @@ export const wayGroups: Readonly<Partial<Record<WayId, WayGroup>>> = {
   },
   'key-store': {
     title: 'The key stays in a custom key store',
-    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM, or HSMs on your own machine.',
+    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM that only you can back up, or HSMs on your own machine.',
   },
   'own-server': {
     title: 'The provider has no key',

@@ -84,7 +84,7 @@ test('the first steps lead to an object under a key in HSMs, and its custody ans
   assert.equal(body.toString(), 'attack at dawn');
   const KeyId = String(headers['x-amz-server-side-encryption-aws-kms-key-id']);
   assert.equal((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata?.CloudHsmClusterId, clusterId);
-  assert.equal(shown.match(/declare who hosts this server/g)?.length, 2, shown);
+  assert.equal(shown.match(/To see who can access it/g)?.length, 2, shown);
   assert.equal(shown.match(/CAN READ IT/g)?.length, 1, shown);
   const { password = '', unlockCode = '' } = readSecretsFile(secretsFile()) ?? {};
   assert.equal(statSync(secretsFile()).mode & 0o777, 0o600);
@@ -172,7 +172,7 @@ test('material is not imported into an empty key that another client has named',
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
   const shown = await run(shellScript('docs/use/hsm-to-kms.md'));
-  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*declare who hosts/);
+  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*who can access it/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
   assert.match(await run(again, 2), /You give up[\s\S]*Nothing was exported/);

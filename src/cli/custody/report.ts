@@ -4,7 +4,7 @@ import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { printable } from '../../base/text/printable.ts';
 import { type PageExtras, reportPage } from '../../server/custody/html/page.ts';
-import { declareCommand, isHostingAssumed } from '../../server/custody/model/assumptions.ts';
+import { isHostingAssumed } from '../../server/custody/model/assumptions.ts';
 import type { Report } from '../../server/custody/model/report.ts';
 import {
   breachesOf,
@@ -20,7 +20,7 @@ import {
 } from '../../server/custody/report/overview.ts';
 import { type PackedReport, packReport, unpackReport } from '../../server/custody/report/packed.ts';
 import { mergePages, signedReportFile } from '../../server/custody/report/signed.ts';
-import { commandLine, type Target, withTarget } from '../command-line.ts';
+import { commandLine, type Target } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
@@ -76,20 +76,17 @@ const PIPE_WIDTH = 120;
 /**
  * Prints one line about a subject: who can read it, and the command that shows the full report.
  *
- * Until the server's hosting is declared, it prints the command that declares it instead. The verdict would
- * rest on worst-case assumptions, which the full report lists and a single line cannot.
+ * Until the server's hosting is declared, it prints only the command. The verdict would rest on worst-case
+ * assumptions, which the full report lists and a single line cannot.
  */
 export async function printSummary(options: CustodyOptions, subject: string, target: Target): Promise<void> {
   const { subjects, warnings, omitted, unknown, host } = await fetchReport(options, subject);
   for (const warning of warnings) printNotice(`WARNING: ${printable(warning)}`);
   const [found] = subjects;
   if (found === undefined) throw new Failure(omitted[0]?.reason ?? `${subject} is not in the report.`);
-  if (isHostingAssumed(unknown, host))
-    return print(
-      `To see who can access your keys, declare who hosts this server: ${withTarget(declareCommand(), target)}`,
-    );
-  const name = found.aliases[0] ?? found.name;
-  print(printable(`${summaryWords(found)} More: ${commandLine(target, 'custody', 'report', name)}`));
+  const command = commandLine(target, 'custody', 'report', found.aliases[0] ?? found.name);
+  if (isHostingAssumed(unknown, host)) return print(printable(`To see who can access it: ${command}`));
+  print(printable(`${summaryWords(found)} More: ${command}`));
   // The line leaves out who gets a "No", so only an answer of "Only through" needs the caveats.
   if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
     for (const caveat of assumptionNotes([found])) print(printable(caveat));
