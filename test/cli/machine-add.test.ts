@@ -1,4 +1,5 @@
 /** `lockholm machine code` and `machine add` admit a machine, without a copy of its key by hand. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -26,6 +27,7 @@ import { remoteVolumeHost } from '../../src/server/front/hosts.ts';
 import { listenAddress } from '../../src/server/settings/parsers.ts';
 import { temporaryRows } from '../server/platform/database/temporary.ts';
 import { inThisProcess, lockholm } from '../support/command-line.ts';
+import { freeAddress } from '../support/free-address.ts';
 
 /** Starts the listener of an HSM host, beside a server whose settings are `text`. */
 async function setUp(t: TestContext, text: string) {
@@ -154,6 +156,25 @@ test('a refusal changes no setting, and leaves the code unspent', async (t) => {
   ])
     assert.deepEqual([(await run('add', ...args)).code, written()], [2, before], args.join(' '));
   assert.equal((await run('add', code, '--zones', 'us-east-1a')).code, 0);
+});
+
+test('without a configuration file, an invalid option also leaves the code unspent', async (t) => {
+  const { cwd, run, newCode } = await setUp(t, '');
+  const code = await newCode();
+  rmSync(join(cwd, 'lockholm.yaml'));
+  for (const option of ['--zones', '--account'])
+    assert.equal((await run('add', code, '--key-file', 'first', option, 'nowhere')).code, 2, option);
+  assert.equal((await run('add', code, '--key-file', 'second', '--zones', 'us-east-1a')).code, 0);
+});
+
+test('an init that fails lists its completed steps, and the code that it has used', async (t) => {
+  const { cwd, newCode } = await setUp(t, 'log-level: warn\n');
+  const code = await newCode();
+  const unreachable = code.replace(/^[^/]+/, 'key-host@127.0.0.1:1');
+  const ports = `--listen ${await freeAddress()} --admin-listen ${await freeAddress()} --console-listen off`;
+  const init = `init --machine ${code},${unreachable} --folder new --law DE --provider nobody ${ports}`;
+  const { stderr } = await lockholm(init.split(' '), { cwd, env: { HOME: cwd } });
+  assert.match(stderr, /left behind.*hsm-host\S+ is done.*was exchanged.*key-host-key\) failed/s);
 });
 
 test('add replaces no file but a key of that kind, such as the seal', async (t) => {

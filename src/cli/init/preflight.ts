@@ -92,7 +92,8 @@ export async function checkKeyHost({ settings }: Site): Promise<void> {
   try {
     using _ = await useKeyHost(settings, isNewServer(settings) ? 'new' : 'command');
   } catch (error) {
-    throw refusal(messageOf(error));
+    // This also runs after the key host's code is used up, so it cannot promise that nothing was changed.
+    throw new Failure(messageOf(error), EXIT_USAGE, error);
   }
 }
 

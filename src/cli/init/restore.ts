@@ -5,6 +5,7 @@
  * under its name only when it is complete, so bad input leaves nothing behind. Each later step can be
  * repeated, and the unit is the last, so no service starts a half-made server.
  */
+
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -29,6 +30,7 @@ import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { fetchKey } from '../machine/add.ts';
 import { setMachines } from '../machine/settings.ts';
 import { print, printNotice, quoteForShell } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { adoptKeys, type Codes } from './admissions.ts';
 import type { Answers } from './questions.ts';
@@ -59,7 +61,7 @@ export interface RestoreOptions {
   readonly hasShares: boolean;
 }
 
-/** Rejects with an error for the operator. If that is about the input, nothing was changed. */
+/** Rejects with an error for the operator. Invalid input changes nothing, but may use up machine codes. */
 export async function restoreServer(
   recovery: string,
   given: Answers,
@@ -128,6 +130,7 @@ async function restoreData({ readable, backup, copy }: RestorePlan, { at, findSh
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }),
   ).finally(() => line.end());
+  recordChange(`The data in ${store ?? data}`, 'is restored. Repeat the command to finish the setup.');
   print(`Restored the state of ${isoTime(pendingRestore.time)} into ${store ?? data}.`);
   for (const [id, time] of Object.entries(volumeTimes ?? {}))
     print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);

@@ -3,6 +3,7 @@
  * file after the keys of other machines, so whatever else exists belongs to the same plan. The unit is the
  * last, so no service starts a half-made server.
  */
+
 import { existsSync } from 'node:fs';
 import { chmod, constants, mkdir, open, readFile, rm, stat, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -23,6 +24,7 @@ import { draftRequest } from '../custodians/request.ts';
 import { EXIT_FAILURE, Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { isSameFile, userSettingsLink } from '../settings-file.ts';
 import { createCompany, openAsRoot } from './company.ts';
 import { runAsService, whileServing } from './first-start.ts';
@@ -53,11 +55,15 @@ export async function runSteps(steps: readonly Step[], isDryRun: boolean): Promi
   if (!isDryRun) process.umask(0o022);
   for (const [what, where, run] of steps) {
     print(`  ${what.padEnd(12)}${where}`);
+    if (isDryRun) continue;
+    const subject = `The step "${what}" (${where})`;
+    recordChange(subject, 'failed, and may be partly done.');
     try {
-      if (!isDryRun) await run();
+      await run();
+      recordChange(subject, 'is done.');
     } catch (error) {
       throw new Failure(
-        `${messageOf(error)}\nMend that, and repeat the command: it continues here.`,
+        `${messageOf(error)}\nFix that, and repeat the command: it continues at this step.`,
         EXIT_FAILURE,
         error,
       );

@@ -20,7 +20,9 @@ import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { machineKinds } from '../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../server/platform/machines/names.ts';
 import { type HostEntry, hostsIn } from '../../server/settings/machine-entries.ts';
+import { expandMachines } from '../../server/settings/machines.ts';
 import { listenAddress } from '../../server/settings/parsers.ts';
+import { NotAllowed } from '../../server/settings/problems.ts';
 import type { ListenAddress, Settings } from '../../server/settings/settings.ts';
 import { readText } from '../custodians/files.ts';
 import { DeclarationsFile } from '../custody/declarations-file.ts';
@@ -185,8 +187,15 @@ type Given = Partial<Pick<HostEntry, 'key' | 'zones' | 'account'>>;
 async function printEntry(code: MachineCode, { key, ...given }: Given): Promise<void> {
   if (key === undefined)
     throw refusal('Name the server’s settings file with --config, or a file for the key with --key-file.');
-  await fetchKey(code, key);
   const entry = { kind: code.kind, address: addressText(code.address), key, ...given };
+  try {
+    expandMachines('server')([entry], process.cwd());
+  } catch (error) {
+    throw error instanceof NotAllowed
+      ? refusal(`--zones or --account is not valid: ${error.message}.`)
+      : error;
+  }
+  await fetchKey(code, key);
   print(`The key is in ${key}. Give the server that file, and this setting:`);
   print(stringify({ machines: [entry] }).trimEnd());
 }

@@ -6,6 +6,7 @@ import { confirm } from '../confirm.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { print, printJson, printNotice } from '../output.ts';
+import { recordChange } from '../partial-changes.ts';
 import { Applier } from './apply.ts';
 import type { Totals } from './contract.ts';
 import { DataMover } from './data.ts';
@@ -81,6 +82,10 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
       throw new Failure(`Nothing was changed. Change the source, or accept each decision: ${flags}`);
   } else {
     if (!options.yes) await confirm(options.json ? heading : [], 'Copy this?', false);
+    recordChange(
+      `The destination (${placeOf(sides.to)})`,
+      'may have an incomplete copy, with missing objects and policies. Do not switch to it yet. Run the command again, as the same user, to continue.',
+    );
     const complete = await carryOut({ sides, plan, data, planned, open, options, note: problems.note });
     const result = outcome(await findKeysToKeep(sides.from, plan.source, complete));
     if (options.json) printJson(result);

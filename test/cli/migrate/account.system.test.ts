@@ -391,3 +391,8 @@ test('an unmanageable key stops the plan, and a revoked grant counts where grant
   await to.kms.putKeyPolicy({ KeyId, Policy: policy(...JSON.parse(Policy).Statement, hidden) });
   assert.equal((await migrate(3, flags)).subjects('unreadable-here')?.length, 1);
 });
+
+test('a run that fails midway warns that the copy is incomplete', async () => {
+  const { migrate } = await newAccount('909090909090');
+  assert.match((await migrate(1, ['--version-ids', '/dev/full'])).stderr, /left behind.*Do not switch/s);
+});

@@ -202,7 +202,7 @@ test('a repeated run adds no version twice, and undoes a delete marker', async (
 
 test('the next run completes a bucket that was left without its key, and locks come back', async () => {
   await setPolicy('settings', { Effect: 'Deny', Action: 's3:PutEncryptionConfiguration', Resource: '*' });
-  await assertRefused('s3://vault --to s3://new-vault', /settings/);
+  await assertRefused('s3://vault --to s3://new-vault', /settings.*left behind.*new-vault was created, but/s);
   await setPolicy('settings', { Effect: 'Allow', Action: 's3:GetObject', Resource: '*' });
   const { left } = await retrieve('s3://vault --to s3://new-vault', 3);
   assert.deepEqual(left, { 'customer-key': ['s3://vault/sse-c'], 'key-deleted': ['s3://vault/shredded'] });

@@ -2,6 +2,7 @@
  * The steps of a retrieval (docs/internals/decisions/retrieval.md). Whatever can be refused comes before the
  * call of RetrieveObjects, because that spends the custodians' approval.
  */
+
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -25,6 +26,7 @@ import { type Destination as LiveServer, openDestination } from '../../migrate/s
 import { problemLines } from '../../migrate/text.ts';
 import { callApproved, callOperator } from '../../operator-client.ts';
 import { printJson, printLines, printNotice } from '../../output.ts';
+import { recordChange } from '../../partial-changes.ts';
 import { progressLine, readableSize } from '../../progress.ts';
 import type { FindShares } from '../bucket.ts';
 import type { ObjectSelection, OpenRetrieval } from './contract.ts';
@@ -80,7 +82,9 @@ export async function retrieve(
   for (const name of ['SIGINT', 'SIGTERM'])
     process.once(name, () =>
       stopping.abort(
-        new Failure('The command was stopped, and its copy removed. To continue, run it again.'),
+        new Failure(
+          'The command was stopped, and its temporary copy was removed. To continue, run it again.',
+        ),
       ),
     );
   const { signal } = stopping;
@@ -152,16 +156,28 @@ async function copyFromBackup(run: Run, open: OpenRetrieval, findShares: FindSha
     const retrieval = { ...connected, overwrites: input.Overwrite };
     const expiry = await checkExpiry(retrieval, rules ?? []);
     const { Token } = await callApproved(options.data, 'RetrieveObjects', input, approval);
+    if (approval !== undefined)
+      recordChange('The custodians’ approval', 'is used up. Another run needs a new request.');
     const unfinished = unfinishedBucketPath(options.data, input.ToBucket);
     const s3 = live.s3(old.region);
     if (rules === undefined) await createBucket(s3, target, old, unfinished);
     const CreatedBucket = existsSync(unfinished);
+    const bucket = `The bucket ${input.ToBucket}`;
+    if (CreatedBucket)
+      recordChange(
+        bucket,
+        'was created, but may lack its default key and versioning. Run the command again before you write to it.',
+      );
     const policy = { method: 'GET', query: { policy: '' } } as const;
     const Policy = CreatedBucket && old.policy ? String(await connected.origin.fetch(policy)) : undefined;
     if (CreatedBucket) await finishBucket(s3, target, old);
     // The notice comes at once, because a later run would find the bucket, and not show it.
     if (Policy !== undefined) printNotice(policyNotice(input, Policy, options));
     await rm(unfinished, { force: true });
+    recordChange(
+      bucket,
+      'may have only some of the versions, so an older version of an object may be current. Run the command again to continue.',
+    );
     await copySelection(retrieval, Token);
     const expires = expiry && { Expires: isoTime(expiry.at), ExpiringRule: expiry.rule };
     return { Point: isoTime(copy.time), ...totals, CreatedBucket, Policy, ...expires };
