@@ -7,6 +7,8 @@ import { ApiClient } from '../../src/cli/api-client.ts';
 import { anchorPath, listClusterProfiles, rememberHsm } from '../../src/cli/hsm/cluster-profile.ts';
 import { withTaskLock } from '../../src/cli/task.ts';
 
+// Own process: it changes the environment.
+
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-state-'));
 process.env.XDG_STATE_HOME = folder;
 after(() => rmSync(folder, { recursive: true }));

@@ -7,6 +7,8 @@ import { addExamples, examples } from '../../src/cli/help/add-examples.ts';
 import { GUESSES } from '../../src/cli/help/guesses.ts';
 import { FOR_PROVIDERS } from '../../src/cli/help/layout.ts';
 
+// Own process: it runs the entry point of the command line.
+
 // The entry runs when it is imported. With this flag it runs no command.
 process.argv.splice(2, Infinity, '--version');
 const { programFor } = await import('../../src/main.ts');

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
-import { test } from 'node:test';
+import { getTestContext, test } from 'node:test';
 
 const cache = join(import.meta.dirname, '..', '.cache');
 const installed = join(cache, 'bin');
@@ -238,6 +238,8 @@ export async function requirePrograms(...programs: readonly Program[]): Promise<
 /** If `skip` is a reason, reports the file as skipped and never resolves. */
 export async function skipFile(skip: string | false): Promise<void> {
   if (!skip) return;
+  if (getTestContext() !== undefined)
+    throw new Error(`Only a file with the marker "// Own process:" can be skipped as a whole. It ${skip}`);
   await test(process.argv[1], { skip });
   // The process ends once the skip is reported. Node would count the pending `await` as a failure.
   await new Promise(() => process.once('exit', () => process.exit(0)));

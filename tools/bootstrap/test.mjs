@@ -4,6 +4,7 @@
  *   npm run test:system                 the system tests, `*.system.test.ts`
  *   npm run test:platforms              the image, the chart and the units, `*.platform.test.ts`
  *   npm test -- 'test/server/services/kms/*.test.ts'    the named files, of any tier
+ * `--isolate` gives each file its own process, and `--file-timeout=SECONDS` limits the time of each file.
  * Options of `node --test` are passed on, in the form `--test-name-pattern=grant`.
  */
 import { existsSync } from 'node:fs';

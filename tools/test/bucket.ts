@@ -13,7 +13,7 @@ const store = await startLockholmStore();
 const env = { ...process.env, TEST_OBJECT_STORE: `${store.endpoint} ${store.newPrefix().credentials}` };
 const tests = spawn(
   process.execPath,
-  [join(import.meta.dirname, '../bootstrap/test.mjs'), ...files, ...args],
+  [join(import.meta.dirname, '../bootstrap/test.mjs'), '--isolate', ...files, ...args],
   {
     env,
     stdio: 'inherit',

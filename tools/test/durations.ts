@@ -19,9 +19,6 @@ const recorded = new Map<string, number>(
 
 export const expectedSeconds = (file: string): number => recorded.get(file) ?? USUAL_SECONDS[tierOf(file)];
 
-export const longestFirst = (files: readonly string[]): readonly string[] =>
-  files.toSorted((a, b) => expectedSeconds(b) - expectedSeconds(a));
-
 /** Replaces all figures. A file that ran several times counts with its longest run. */
 export function saveDurations(results: readonly Result[]): void {
   const slow = results

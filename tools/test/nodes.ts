@@ -34,7 +34,7 @@ const env = {
 };
 const tests = spawn(
   process.execPath,
-  [join(import.meta.dirname, '../bootstrap/test.mjs'), ...files, ...args],
+  [join(import.meta.dirname, '../bootstrap/test.mjs'), '--isolate', ...files, ...args],
   {
     env,
     stdio: 'inherit',

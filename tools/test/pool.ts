@@ -1,19 +1,20 @@
 /**
- * Runs test files side by side, each in a process of its own, and merges their events into one run.
+ * Runs groups of test files side by side, and merges their events into one run.
  *
  * `node --test` keeps a fixed number of files running. But some files compute all the time, and others mostly
  * wait for a timeout or a lease. A low number then leaves the processors idle, and a high one starves the
- * servers under test. So this pool keeps the low number, and starts a further file whenever the processors
+ * servers under test. So this pool keeps the low number, and starts a further group whenever the processors
  * were idle during the last second.
  */
 import { availableParallelism, cpus } from 'node:os';
 import { Readable } from 'node:stream';
-import { type RunOptions, run } from 'node:test';
 import type { TestEvent } from 'node:test/reporters';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { Group } from './groups.ts';
+import { type GroupOptions, type RunEvent, runGroup } from './run-group.ts';
 
 export interface Concurrency {
-  /** So many files run even if the processors are busy. */
+  /** So many groups run even if the processors are busy. */
   readonly min: number;
   readonly max: number;
 }
@@ -56,54 +57,56 @@ async function inPool<T>(items: readonly T[], { min, max }: Concurrency, work: (
 }
 
 /** Yields the events with which Node ends a run, for the sum of several runs. */
-function* endOfRun(summaries: readonly Summary[], duration_ms: number) {
+function* endOfRun(summaries: readonly Summary[], failedFiles: number, duration_ms: number) {
   const counts: Record<string, number> = {};
   for (const [name, count] of summaries.flatMap((summary) => Object.entries(summary.counts)))
     counts[name] = (counts[name] ?? 0) + count;
+  // A file can fail without a failed test, for example if it ends early.
+  counts.failed = Math.max(counts.failed ?? 0, failedFiles);
   const { tests, suites, passed: pass, failed: fail, cancelled, skipped, todo } = counts;
   yield { type: 'test:plan', data: { nesting: 0, count: counts.topLevel } };
   const printed = { tests, suites, pass, fail, cancelled, skipped, todo, duration_ms };
   for (const [name, value] of Object.entries(printed))
     yield { type: 'test:diagnostic', data: { nesting: 0, level: 'info', message: `${name} ${value}` } };
-  const success = summaries.every((summary) => summary.success);
+  const success = failedFiles === 0 && summaries.every((summary) => summary.success);
   yield { type: 'test:summary', data: { counts, duration_ms, success } };
 }
 
-const isAboutWholeRun = ({ type, data }: TestEvent): boolean =>
-  (type === 'test:plan' || type === 'test:diagnostic' || type === 'test:summary') && data.file === undefined;
-
 /**
- * Returns the events of the files, like `run` of node:test. The files start in their order. Unless only one
- * file can run at a time, the events of each come together when it has ended.
+ * Returns a stream of `RunEvent`s. The groups start in their order. Unless only one group can run at a time,
+ * the events of each file come together when the file has ended. The run succeeds only if every file has
+ * reported that it passed.
  */
-export function runFiles(
-  files: readonly string[],
+export function runGroups(
+  groups: readonly Group[],
   concurrency: Concurrency,
-  options: Pick<RunOptions, 'env' | 'execArgv'>,
+  options: GroupOptions,
 ): Readable {
   const merged = new Readable({ objectMode: true, read() {} });
-  const isAlone = files.length === 1 || concurrency.max === 1;
+  const isAlone = groups.length === 1 || concurrency.max === 1;
+  const notPassed = new Set(groups.flatMap(({ files }) => files));
   const summaries: Summary[] = [];
   const started = performance.now();
 
-  async function runFile(file: string): Promise<void> {
-    const events: AsyncIterable<TestEvent> = run({ ...options, files: [file] });
-    if (isAlone) for await (const event of events) add(event);
-    else for (const event of await Array.fromAsync(events)) add(event);
-  }
-
-  function add(event: TestEvent): void {
-    if (!isAboutWholeRun(event)) merged.push(event);
-    else if (event.type === 'test:summary') summaries.push(event.data);
+  async function forwardEvents(group: Group): Promise<void> {
+    const held: RunEvent[] = [];
+    for await (const event of runGroup(group, options)) {
+      const { type, data } = event;
+      if (type === 'test:summary') summaries.push(data);
+      else held.push(event);
+      if (type === 'file:end' && data.hasPassed) notPassed.delete(data.name);
+      if (type === 'file:end' || isAlone) for (const each of held.splice(0)) merged.push(each);
+    }
   }
 
   function end(): void {
-    for (const event of endOfRun(summaries, Math.round(performance.now() - started))) merged.push(event);
+    const duration = Math.round(performance.now() - started);
+    for (const event of endOfRun(summaries, notPassed.size, duration)) merged.push(event);
     merged.push(null);
   }
 
   // Each run listens for the end of this process.
   process.setMaxListeners(process.getMaxListeners() + concurrency.max);
-  inPool(files, concurrency, runFile).then(end, (error) => merged.destroy(error));
+  inPool(groups, concurrency, forwardEvents).then(end, (error) => merged.destroy(error));
   return merged;
 }

@@ -1,10 +1,10 @@
 /** Node's `spec` reporter, with the slowest files and a note before the summary. It also records results. */
 import { writeFileSync } from 'node:fs';
-import { relative, resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { spec, type TestEvent } from 'node:test/reporters';
 import { inspect } from 'node:util';
 import { appendResult, type Result, saveCounts } from './results.ts';
+import type { RunEvent } from './run-group.ts';
 
 export interface ReportOptions {
   /** The file that receives the results (results.ts). */
@@ -41,8 +41,8 @@ function* showProgress(results: readonly Result[], fileCount: number) {
 const errorOf = ({ cause }: Error) => text(`${inspect(cause).replace(/^/gm, '    ')}\n`);
 
 /** Leaves out the tests that passed, and what a file printed unless it failed. */
-async function* withoutSuccesses(events: AsyncIterable<TestEvent>): AsyncIterable<TestEvent> {
-  let printed: TestEvent[] = [];
+async function* withoutSuccesses(events: AsyncIterable<RunEvent>): AsyncIterable<RunEvent> {
+  const printed: TestEvent[] = [];
   for await (const event of events) {
     const { type, data } = event;
     if (type === 'test:stdout' || type === 'test:stderr') printed.push(event);
@@ -50,30 +50,27 @@ async function* withoutSuccesses(events: AsyncIterable<TestEvent>): AsyncIterabl
     else if (type === 'test:pass') {
       if (data.skip) yield event;
     } else if (type === 'test:diagnostic' && data.file !== undefined) printed.push(event);
-    else if (type !== 'test:start') yield event;
-    // An error after a file's last test is printed before its summary, and fails the file only after it.
-    if (type === 'test:summary' && data.success) printed = [];
+    else if (type === 'file:end') {
+      const output = printed.splice(0);
+      yield* data.hasPassed ? [event] : [...output, event];
+    } else if (type !== 'test:start') yield event;
   }
 }
 
 async function* recordFiles(
-  events: AsyncIterable<TestEvent>,
+  events: AsyncIterable<RunEvent>,
   { resultsFile, note, fileCount, onEnd }: ReportOptions,
 ) {
   const results: Result[] = [];
   writeFileSync(resultsFile, '');
   for await (const event of events) {
     const { type, data } = event;
-    if (type === 'test:complete' && resolve(data.name) === data.file) {
-      const { duration_ms, passed } = data.details;
-      const result = { name: data.name, seconds: duration_ms / 1000, hasPassed: passed };
-      results.push(result);
-      appendResult(resultsFile, result);
+    if (type === 'file:end') {
+      results.push(data);
+      appendResult(resultsFile, data);
       if (fileCount !== undefined) yield* showProgress(results, fileCount);
+      continue;
     }
-    // Node calls a file passed even if an `after` hook at its top level fails.
-    if (type === 'test:fail' && !data.todo && data.entryFile !== undefined)
-      appendResult(resultsFile, { name: relative('.', data.entryFile), seconds: 0, hasPassed: false });
     if (type === 'test:summary' && data.file === undefined) {
       saveCounts(resultsFile, data.counts);
       onEnd(data.success);
@@ -86,7 +83,7 @@ async function* recordFiles(
 }
 
 /** Returns the text of the report as a stream. */
-export function report(events: AsyncIterable<TestEvent>, options: ReportOptions): Readable {
+export function report(events: AsyncIterable<RunEvent>, options: ReportOptions): Readable {
   const shown = options.fileCount === undefined ? events : withoutSuccesses(events);
   return Readable.from(recordFiles(shown, options)).compose(new spec());
 }

@@ -1,8 +1,7 @@
 /**
  * The results of a run, as a file with one line for each test file: seconds, `pass` or `fail`, and the path,
- * separated by tabs. A line is added as soon as its file ends, so an interrupted run keeps its results. Each
- * failure of a test or a hook adds a line `fail` for its file too, which overrules a `pass`. When the run
- * ends, the numbers of its tests are saved in a second file.
+ * separated by tabs. A line is added as soon as its file ends, so an interrupted run keeps its results. When
+ * the run ends, the numbers of its tests are saved in a second file.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 

@@ -2,25 +2,33 @@
  * The part of `npm test` that needs the pinned Node: it selects the files, builds the program, and runs them.
  * `npm run verify` passes `--results=FILE`, which also treats the named files as a whole tier.
  */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { mkdirSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { ensureBuilt } from '../bootstrap/program.mjs';
-import { Failure, inRoot, main, pinnedNode } from '../bootstrap/project.mjs';
+import { Failure, inRoot, main } from '../bootstrap/project.mjs';
 import { withTestClients } from './clients.ts';
-import { longestFirst } from './durations.ts';
-import { type Concurrency, runFiles } from './pool.ts';
+import { groupFiles } from './groups.ts';
+import { type Concurrency, runGroups } from './pool.ts';
+import { withQuickEnvironment } from './quick-environment.ts';
 import { report } from './reporter.ts';
 import { filesOfTier, findFiles, tierOf } from './tiers.ts';
 
 /** The timeout per test, far longer than any working test takes. */
 const TIMEOUT_MS = 900_000;
-/** The only programs beside Node that the first tier can start. POSIX requires them of every system. */
-const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
+/** The default of `--file-timeout`, in seconds, for a quick file. Most of them take about a second. */
+const QUICK_FILE_SECONDS = 300;
 /** All other options are passed to the processes of the test files. */
-const OWN_OPTIONS = ['--system', '--platforms', '--results', '--test-concurrency'];
+const OWN_OPTIONS = [
+  '--system',
+  '--platforms',
+  '--results',
+  '--isolate',
+  '--file-timeout',
+  '--test-concurrency',
+];
 
 const isSystemTest = (file: string) => tierOf(file) === 'system';
 const isPlatformTest = (file: string) => tierOf(file) === 'platforms';
@@ -55,24 +63,18 @@ function concurrencyOf(files: readonly string[], option: string | undefined): Co
   return { min: 2 * availableParallelism(), max: 3 * availableParallelism() };
 }
 
-/** Calls `body` with a PATH on which a test that needs another program fails, even if this machine has it. */
-async function withOnlyNode<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>) {
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-path-'));
-  try {
-    symlinkSync(pinnedNode, join(folder, 'node'));
-    for (const name of POSIX_PROGRAMS) {
-      const found = process.env.PATH?.split(delimiter).find((each) => existsSync(join(each, name)));
-      if (found !== undefined) symlinkSync(join(found, name), join(folder, name));
-    }
-    return await body({ PATH: folder });
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+/** An isolated run has no default limit, because it may be on two nodes or in a debugger. */
+function fileTimeouts(option: string | undefined, isIsolated: boolean) {
+  if (option === undefined)
+    return (file: string) => (tierOf(file) === 'quick' && !isIsolated ? QUICK_FILE_SECONDS : undefined);
+  if (!(Number(option) > 0)) throw new Failure('--file-timeout takes a number of seconds above 0.');
+  return () => Number(option);
 }
 
-function withProgramsOf<T>(files: readonly string[], body: (env?: NodeJS.ProcessEnv) => Promise<T>) {
-  if (files.every((file) => tierOf(file) === 'quick')) return withOnlyNode(body);
-  return files.some((file) => isPlatformTest(file) || needsPython(file)) ? withTestClients(body) : body();
+function withEnvironmentOf<T>(files: readonly string[], body: (env: NodeJS.ProcessEnv) => Promise<T>) {
+  if (files.every((file) => tierOf(file) === 'quick')) return withQuickEnvironment(body);
+  const start = () => body(process.env);
+  return files.some((file) => isPlatformTest(file) || needsPython(file)) ? withTestClients(start) : start();
 }
 
 await main(async () => {
@@ -81,6 +83,9 @@ await main(async () => {
   const passedOn = args.filter(
     (arg) => arg.startsWith('--') && !OWN_OPTIONS.includes(arg.split('=')[0] ?? ''),
   );
+  // Node's filters, such as --test-name-pattern, would skip a shared file before its tests are known.
+  const isIsolated = args.includes('--isolate') || passedOn.length > 0;
+  const timeoutOf = fileTimeouts(option('--file-timeout'), isIsolated);
   const { name, files, note } = select(args);
   const isWholeTier = name !== 'named' || option('--results') !== undefined;
   const resultsFile = option('--results') ?? inRoot('test', '.cache', `results-${name}.tsv`);
@@ -91,11 +96,15 @@ await main(async () => {
   if (isWholeTier && files.some(isSystemTest)) await ensureBuilt('clone');
   const TESTED_PROGRAM = await ensureBuilt('test');
 
+  // Lockholm checks the permissions of many files that tests create.
+  process.umask(0o022);
   process.exitCode = 1;
-  await withProgramsOf(files, (env) => {
-    const events = runFiles(longestFirst(files), concurrencyOf(files, option('--test-concurrency')), {
+  await withEnvironmentOf(files, (env) => {
+    const groups = groupFiles(files, isIsolated);
+    const events = runGroups(groups, concurrencyOf(files, option('--test-concurrency')), {
+      timeoutOf,
       execArgv: [`--test-timeout=${TIMEOUT_MS}`, ...passedOn],
-      env: { ...process.env, TESTED_PROGRAM, ...env },
+      env: { ...env, TESTED_PROGRAM },
     });
     const fileCount = isWholeTier ? files.length : undefined;
     const onEnd = (hasPassed: boolean) => {
@@ -103,4 +112,6 @@ await main(async () => {
     };
     return pipeline(report(events, { resultsFile, note, fileCount, onEnd }), process.stdout, { end: false });
   });
+  // A killed test may have left a child process that holds its pipes, and so would keep this process alive.
+  process.stdout.write('', () => process.exit());
 });

@@ -8,10 +8,10 @@ import { readFileSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { programFolder } from '../program-file.ts';
+import { programFile, programFolder } from '../program-file.ts';
 
 /** In a build, each sandboxed program is one file that contains its libraries. */
-const isBundled = !import.meta.filename.endsWith('.ts');
+const isBundled = !programFile('main').endsWith('.ts');
 
 /** Starts a program in the sandbox without this process's environment. `flags` come from `sandboxFlags`. */
 export function startSandboxed(

@@ -11,6 +11,8 @@ import { signInWithBrowser } from '../../../src/cli/login/browser.ts';
 import { connect, LoginEnded, refresh } from '../../../src/cli/login/provider.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
+// Own process: it changes the environment.
+
 const SERVER = 'https://keys.example.com:4566';
 let refusal = 'invalid_grant';
 let tokenRequests = 0;

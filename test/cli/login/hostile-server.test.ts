@@ -15,6 +15,8 @@ import { inThisProcess } from '../../support/command-line.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 
+// Own process: it changes the environment.
+
 let document: object = {};
 let date: Date | undefined;
 const server = createServer((_, response) => {

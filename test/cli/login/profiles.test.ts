@@ -7,6 +7,8 @@ import { hostLabel, type Offer, saveProfiles } from '../../../src/cli/login/prof
 import { parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
+// Own process: it changes the environment.
+
 const folder = await temporaryFolder();
 after(() => folder.remove());
 const config = join(folder.path, 'config');

@@ -7,6 +7,8 @@ import { lanes } from '../../../src/keys/engine/protocol/ipc.ts';
 import { startEngines } from '../../support/engines.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
 
+// Own process: it probes the sandbox of the sources, and changes the environment.
+
 const probe = join(import.meta.dirname, '../../support/sandbox-probe.ts');
 
 test('a running engine cannot open a file, socket, process, worker or database', async () => {

@@ -13,6 +13,8 @@ import { root } from '../../../tools/bootstrap/project.mjs';
 import { HostedHsm } from '../../support/hsm-host.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
 
+// Own process: it probes the sandbox of the sources, and changes the environment.
+
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-hsm-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
 const probe = join(import.meta.dirname, '../../support/hsm-sandbox-probe.ts');

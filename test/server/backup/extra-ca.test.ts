@@ -11,6 +11,8 @@ import { repositoryProcess } from '../../../src/server/backup/repository/access.
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 
+// Own process: it changes the environment.
+
 test('a CA that is added to the file is trusted without a restart', { timeout: 60_000 }, async (t) => {
   const folder = await temporaryFolder(t);
   const extra = join(folder, 'extra.pem');

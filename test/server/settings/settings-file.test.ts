@@ -5,6 +5,8 @@ import { test } from 'node:test';
 import { findSettingsFile } from '../../../src/cli/settings-file.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
+// Own process: it changes the environment.
+
 const FILE = 'lockholm.yaml';
 
 test('another user’s ./lockholm.yaml is read only if it is named', async (t) => {

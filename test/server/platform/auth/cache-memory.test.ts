@@ -7,6 +7,8 @@ import { MIB, memoize } from '../../../../src/base/lru-cache.ts';
 import { compiledSize } from '../../../../src/policy/compiled-size.ts';
 import { compile } from '../../../../src/server/platform/auth/permissions.ts';
 
+// Own process: it sets a flag of V8, and measures the heap.
+
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');
 

@@ -7,6 +7,8 @@ import { type TestContext, test } from 'node:test';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { parseBucketUrl, parseEndpoint } from '../../../../src/server/platform/bucket/settings.ts';
 
+// Own process: it changes the environment.
+
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
 async function open(

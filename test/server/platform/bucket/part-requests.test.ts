@@ -9,6 +9,8 @@ import type { ListedPart } from '../../../../src/server/services/s3/envelope/par
 import { PartsReader } from '../../../../src/server/services/s3/envelope/parts-reader.ts';
 import { bindingOf, pattern, temporaryFolder, write } from '../../services/s3/object-file.ts';
 
+// Own process: it changes the environment.
+
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
 test('a part that is read from its start takes two requests, and no more bytes than are needed', async (t) => {

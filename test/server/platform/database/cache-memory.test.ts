@@ -9,6 +9,8 @@ import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import type { KeyRecord } from '../../../../src/server/services/kms/key.ts';
 import { Materials } from '../../../../src/server/services/kms/materials.ts';
 
+// Own process: it sets a flag of V8, and measures the heap.
+
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');
 

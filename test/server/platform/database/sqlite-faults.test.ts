@@ -37,6 +37,8 @@ import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts
 import { row } from './fixtures.ts';
 import { temporaryFolder } from './temporary.ts';
 
+// Own process: it runs the entry points of worker threads.
+
 const SQLITE_IOERR = 10;
 const SQLITE_FULL = 13;
 

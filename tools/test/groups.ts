@@ -1,0 +1,49 @@
+/**
+ * Decides which test files share a process. Loading modules costs more than most quick tests, so quick files
+ * run in groups that load them once.
+ *
+ * A file's group depends only on its own path and text. The same files therefore share a process, in the same
+ * order, on every machine, and a new file moves no other file to another group.
+ */
+import { readFileSync } from 'node:fs';
+import { crc32 } from 'node:zlib';
+import { expectedSeconds } from './durations.ts';
+import { tierOf } from './tiers.ts';
+
+export interface Group {
+  /** Paths from the clone's root, in the order in which they run. */
+  readonly files: readonly string[];
+  /** If false, the group has one file, which is the main module of its process. */
+  readonly isShared: boolean;
+}
+
+/** Each folder of test/ is one group, except for these large ones, which are split into so many. */
+const SPLIT_FOLDERS: Readonly<Record<string, number>> = { server: 6 };
+
+const OWN_PROCESS_MARKER = /^\/\/ Own process: \S/m;
+/** Even after such a mock is restored, modules such as time-slice.ts keep its times and wait for its timers. */
+const CLOCK_MOCK = /\bmock\.(?:timers\b|method\(performance\b)/;
+
+function canShare(file: string): boolean {
+  if (tierOf(file) !== 'quick') return false;
+  const text = readFileSync(file, 'utf8');
+  return !OWN_PROCESS_MARKER.test(text) && !CLOCK_MOCK.test(text);
+}
+
+function groupNameOf(file: string): string {
+  const [, folder = ''] = file.split('/');
+  return `${folder} ${crc32(file) % (SPLIT_FOLDERS[folder] ?? 1)}`;
+}
+
+const secondsOf = ({ files }: Group): number => files.reduce((sum, file) => sum + expectedSeconds(file), 0);
+
+/** Returns the groups, longest first. With `isIsolated`, each file gets its own process. */
+export function groupFiles(files: readonly string[], isIsolated: boolean): readonly Group[] {
+  const { shared = [], alone = [] } = Object.groupBy(files.toSorted(), (file) =>
+    !isIsolated && canShare(file) ? 'shared' : 'alone',
+  );
+  return [
+    ...Array.from(Map.groupBy(shared, groupNameOf).values(), (group) => ({ files: group, isShared: true })),
+    ...alone.map((file) => ({ files: [file], isShared: false })),
+  ].sort((a, b) => secondsOf(b) - secondsOf(a));
+}
