@@ -25,7 +25,12 @@ for (const [name, args] of Object.entries({
       [...name.split(' '), ...args, '--endpoint-url', 'http://127.0.0.1.invalid'],
       {
         input: 'k'.repeat(32),
-        env: { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret', AWS_REGION: 'eu-central-1' },
+        env: {
+          HOME: import.meta.dirname,
+          AWS_ACCESS_KEY_ID: 'id',
+          AWS_SECRET_ACCESS_KEY: 'secret',
+          AWS_REGION: 'eu-central-1',
+        },
         cwd: import.meta.dirname,
       },
     );

@@ -201,7 +201,7 @@ test('init and seal move take the code from standard input too', async (t) => {
   const { cwd, newCode } = await setUp(t, 'log-level: warn\n');
   const init = '--machine - --dry-run --folder new --law DE --provider nobody --listen 127.0.0.1:0';
   const input = `${await newCode()}\n`;
-  const planned = await lockholm(['init', ...init.split(' ')], { cwd, input });
+  const planned = await lockholm(['init', ...init.split(' ')], { cwd, input, env: { HOME: cwd } });
   assert.match(planned.stdout, /kind: hsm-host/, planned.stderr);
   const moved = await lockholm(['seal', 'move', '--machine', '-'], { cwd, input });
   assert.match(moved.stderr, /Give the code of a key host/);

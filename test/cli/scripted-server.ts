@@ -42,6 +42,7 @@ export function scriptServer(t: TestContext, register: (program: Command) => voi
   const data = join(home, 'data');
   mkdirSync(data, { mode: 0o700 });
   const env = {
+    HOME: home,
     XDG_STATE_HOME: join(home, 'state'),
     XDG_CONFIG_HOME: join(home, 'settings'),
     AWS_CONFIG_FILE: join(home, 'config'),

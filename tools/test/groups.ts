@@ -21,7 +21,7 @@ export interface Group {
 const SPLIT_FOLDERS: Readonly<Record<string, number>> = { server: 6 };
 
 const OWN_PROCESS_MARKER = /^\/\/ Own process: \S/m;
-/** Even after such a mock is restored, modules such as time-slice.ts keep its times and wait for its timers. */
+/** Modules such as time-slice.ts keep the times and timers of a mocked clock after it is restored. */
 const CLOCK_MOCK = /\bmock\.(?:timers\b|method\(performance\b)/;
 
 function canShare(file: string): boolean {

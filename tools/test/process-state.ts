@@ -10,6 +10,7 @@ const ADVICE = 'add a line "// Own process: REASON" after the imports of the tes
 /** How long a file's sockets, processes and timers may take to end after its last hook. */
 const CLOSE_WITHIN_MS = 30_000;
 const POLL_MS = 5;
+const SOCKETS = ['PipeWrap', 'TCPSocketWrap'];
 
 const BUILTINS = [
   ...['child_process', 'crypto', 'dns', 'dns/promises', 'fs', 'fs/promises', 'http', 'https', 'net', 'os'],
@@ -17,7 +18,7 @@ const BUILTINS = [
 ];
 const EVENTS = ['SIGHUP', 'SIGINT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'disconnect', 'message', 'warning'];
 
-/** The objects whose functions a test might replace. A built-in module has two: its exports, and its default. */
+/** The objects whose functions a test might replace. A module's named exports count separately. */
 const owners = new Map<string, object>(Object.entries({ globalThis, process, console, Date, Math, JSON }));
 for (const name of BUILTINS) {
   const module = await import(`node:${name}`);
@@ -82,15 +83,28 @@ export function assertRealClock(): void {
 }
 
 /**
+ * Node also lists sockets that keep no process alive, such as one that was being sent to a child process when
+ * that child was killed. Only the diagnostic report distinguishes them.
+ */
+function hasActiveSocket(): boolean {
+  const { libuv } = process.report.getReport() as {
+    libuv: readonly { type: string; is_active: boolean; is_referenced?: boolean }[];
+  };
+  return libuv.some((each) => ['pipe', 'tcp'].includes(each.type) && each.is_active && each.is_referenced);
+}
+
+/**
  * Waits for the handles that would keep a file's own process alive, and throws if some stay open. `allowed`
  * is the result of `process.getActiveResourcesInfo` from before the file.
  */
 export async function assertNoOpenHandles(allowed: readonly string[]): Promise<void> {
   const deadline = performance.now() + CLOSE_WITHIN_MS;
-  for (;;) {
+  for (let polls = 1; ; polls += 1) {
     const open = process.getActiveResourcesInfo();
     for (const kind of allowed) if (open.includes(kind)) open.splice(open.indexOf(kind), 1);
     if (open.length === 0) return;
+    // A report is slow, and most sockets close at once.
+    if (polls % 100 === 0 && open.every((kind) => SOCKETS.includes(kind)) && !hasActiveSocket()) return;
     if (performance.now() > deadline)
       throw new Error(`This file left handles open: ${open.join(', ')}. Close them in an "after" hook.`);
     await delay(POLL_MS, undefined, { ref: false });

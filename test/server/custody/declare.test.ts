@@ -3,18 +3,16 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { after, before, test } from 'node:test';
+import { after, test } from 'node:test';
 import { declare } from '../../../src/cli/custody/declare.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-let folder: Awaited<ReturnType<typeof temporaryFolder>>;
-before(async () => {
-  folder = await temporaryFolder();
-});
+const folder = await temporaryFolder();
 after(() => folder.remove());
 
-const none = { machine: 'box', by: 'Ann', json: true } as const;
+// The default data folder may be that of a server which is running in this clone.
+const none = { data: join(folder.path, 'data'), machine: 'box', by: 'Ann', json: true } as const;
 /** The facts as the server would read them, without who declared them. */
 const factsIn = (config: string) =>
   loadSettings({ flags: { config }, env: {}, cwd: folder.path }).facts.map(({ fact, about }) => [
