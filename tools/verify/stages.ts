@@ -80,7 +80,9 @@ export const stages: readonly Stage[] = [
     selects: after('src/server/platform/bucket/', 'src/server/services/s3/content/', 'tools/test/bucket.ts'),
     command: ['tools/test/bucket.ts'],
     files: () =>
-      ['copy', 'encryption-modes', 'multipart.system', 'versions'].map((name) => `${S3}/${name}.test.ts`),
+      ['copy.system', 'encryption-modes.system', 'multipart.system', 'versions'].map(
+        (name) => `${S3}/${name}.test.ts`,
+      ),
   },
   {
     // The tests of the APIs with the most shared state run again, against two nodes on PostgreSQL.

@@ -27,8 +27,6 @@ import { clock, keyArn, kms, rows, shared } from '../../services/s3/in-process.t
 import { pattern } from '../../services/s3/object-file.ts';
 import { HoldingStore } from './holding-store.ts';
 
-// Own process: it changes the environment.
-
 const store = new HoldingStore();
 const settings = await store.start();
 const bucket = new ContentBucket(settings, kms.folder);
