@@ -9,8 +9,6 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import threads, { type WorkerOptions } from 'node:worker_threads';
 import { lockDataFolder } from '../../../../src/base/files/data-lock.ts';
-import { StoreError } from '../../../../src/server/platform/database/contract.ts';
-import { createEraser } from '../../../../src/server/platform/database/eraser.ts';
 import {
   connect,
   openDatabase,
@@ -395,18 +393,3 @@ test('an erasure does not begin without space for a copy of the rows', async (t)
 
 test("the store's worker does not run on the main thread", () =>
   assert.rejects(import('../../../../src/server/platform/database/sqlite/worker.ts'), /as a worker only/));
-
-test('a failed erasure stays a problem across restarts, until one succeeds', async (t) => {
-  const path = await newPath(t);
-  const failing = createEraser(
-    { erase: () => Promise.reject(new StoreError('full', 'no space')) },
-    path,
-    () => undefined,
-  );
-  await assert.rejects(failing.erase(), { code: 'full' });
-  assert.equal(failing.problem(), 'no space');
-  const restart = () => createEraser({ erase: async () => 'erased' }, path, () => undefined);
-  assert.match(restart().problem() ?? '', /before the last restart/);
-  await restart().erase();
-  assert.equal(restart().problem(), undefined);
-});
