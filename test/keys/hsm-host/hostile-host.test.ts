@@ -12,8 +12,11 @@ test('the status of unknown HSMs is ignored', async () => {
   const [near, far] = await makePair();
   const client = new HostClient({ requestPair: () => undefined, machine: 'tenants' });
   client.attach(near);
-  const { identify } = toHost;
-  const routes: Routes = routesOf({ identify }, { identify: () => ({ machine: 'm' }) });
+  const { identify, backupTarget } = toHost;
+  const routes: Routes = routesOf(
+    { identify, backupTarget },
+    { identify: () => ({ machine: 'm' }), backupTarget: () => ({ kind: 0, recipient: '' }) },
+  );
   const host = new HsmLink(far, toFront, { routes, pauseWhenBlocked: false });
   await waitFor('the machine', async () => client.machineId);
   const said = { running: true, problem: '', state: 0, mode: 0, reason: '', csr: '', clusterCertificate: '' };

@@ -145,6 +145,7 @@ export async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsm
   const done = () => ({});
   const usual = {
     identify: () => ({ machine: 'm' }),
+    backupTarget: () => ({ kind: 0, recipient: '' }),
     claim: done,
     run: done,
     report: done,
