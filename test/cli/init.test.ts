@@ -108,7 +108,7 @@ for (const [flags, code, message] of [
   [`${SIGN_IN} --sign-in-ca ana.pub`, 2, /a certificate in PEM/],
   [`${SIGN_IN} --sign-in ${provider.url}/liar`, 2, /calls itself \S+\/honest/],
   [`${SIGN_IN} --sign-in http://127.0.0.1:1`, 2, /could not be read.*check --sign-in/],
-  ['check init.yaml', 2, /serve --check --init/],
+  ['check init.yaml', 2, /belongs to no flag/],
 ] as const)
   test(`init ${JSON.stringify(flags.replace(SIGN_IN, 'with sign-in').replace(provider.url, 'ISSUER'))} writes nothing`, async () => {
     const before = readdirSync(cwd, { recursive: true });
