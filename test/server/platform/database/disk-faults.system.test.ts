@@ -87,6 +87,7 @@ test(
     });
     await until(async () => (await problems()).some(({ Kind }) => /DataDamaged|DatabaseCorrupt/.test(Kind)));
     assert.deepEqual(files(), before);
+    await assert.rejects(callOperator(data, 'EraseStorage', {}), /integrity check/);
   },
 );
 

@@ -2,11 +2,12 @@
 import assert from 'node:assert/strict';
 import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { tables } from '../../../../src/server/operator/subsystems.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
 import { UnconfirmedError } from '../../../../src/server/platform/database/deletion-guard.ts';
+import { engineAuthenticator } from '../../../../src/server/platform/database/engine-authenticator.ts';
 import { countTable, recount, repairTallies } from '../../../../src/server/platform/database/recount.ts';
-import { kmsService } from '../../../../src/server/services/kms/index.ts';
-import { s3Service } from '../../../../src/server/services/s3/index.ts';
+import { requireNoDamagedRows } from '../../../../src/server/rotation/rotation.ts';
 import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
 import { getBucket, getObject } from '../../../../src/server/services/s3/model/rows.ts';
 import { foreignContent } from '../../../../src/server/services/s3/model/storage/folder-checks.ts';
@@ -19,7 +20,7 @@ import { countFiles, deletionGuard, files, kms, LARGE, packs, rows, send, shared
 
 const { store } = kms;
 const { reclaimer } = shared;
-const counting = { ...kms, tables: { allTables: [...kmsService.tables, ...s3Service.tables] } };
+const counting = { ...kms, tables };
 const objectOf = async (key: string) => (await getObject(rows, 'files', key))?.value ?? assert.fail(key);
 
 const listParts: SweepParts['partFilesOf'] = async (content) => {
@@ -112,6 +113,12 @@ test('counts are not evidence before a recount, or if the structure is damaged a
   assert.ok(existsSync(orphan));
   mock.restore();
   assert.equal((await runSweep()).removed, 1);
+});
+
+test('the row key is not retired while damage may hide rows', async (t) => {
+  t.mock.method(store, 'verify', () => Promise.reject(new StoreError('corrupt', 'damaged')));
+  const authenticator = engineAuthenticator(kms.engine);
+  await assert.rejects(requireNoDamagedRows({ store, tables, authenticator }), { code: 'corrupt' });
 });
 
 test('an unreferenced file is kept while an object lacks its file', async () => {
