@@ -7,7 +7,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { storePath } from '../../src/base/files/data-files.ts';
 
-/** The library goes into the data folder, where sandboxed processes can read it. Start the server with `env`. */
+/** Builds the library in the data folder, which the sandbox can read. Start the server with `env`. */
 export function failingSync(data: string) {
   const [library, wal] = [join(data, 'failing-sync.so'), `${storePath(data)}-wal`];
   const source = join(import.meta.dirname, 'failing-sync.c');

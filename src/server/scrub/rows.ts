@@ -148,7 +148,7 @@ export class RowRepairs {
   /** Replaces or removes a row. Rejects with StoreError `conflict` if a commit has changed it meanwhile. */
   async write({ table, id }: RowRef, found: Row | undefined, row: Row | undefined): Promise<true> {
     const { store, tables } = this.#parts;
-    // A row that is given up must leave the ledger's count, or it would look like a row that damage hides.
+    // A removed row is subtracted from the ledger, or garbage collection would report it as missing.
     const charges = tables.allTables.find(({ name }) => name === table)?.charges ?? 'none';
     const refund = found && !row ? entryOfDamaged(table, charges, id, -1) : undefined;
     await store.commit({

@@ -1,4 +1,4 @@
-/** A server whose disk fails syncs, or corrupts pages of the database. It has no backup that could hide a loss. */
+/** A server whose disk fails syncs or corrupts pages. It has no backup that could hide a loss. */
 import assert from 'node:assert/strict';
 import { globSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';

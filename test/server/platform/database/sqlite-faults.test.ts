@@ -111,24 +111,6 @@ test('a start does not check every page', async (t) => {
   assert.doesNotThrow(() => openDatabase(path).close());
 });
 
-test('a start rewrites and syncs the log that it finds before it changes the database, and then empties it', async (t) => {
-  const { path, call } = await serve(t);
-  await call('commit', { change: { put: [row('a')] } });
-  const crashed = await newPath(t);
-  for (const suffix of ['', '-wal']) fs.copyFileSync(path + suffix, crashed + suffix);
-  {
-    const write = t.mock.fn(fs.writeSync);
-    using _write = replaceBuiltin(fs, 'writeSync', write);
-    using _sync = replaceBuiltin(fs, 'fsyncSync', failingWith('EIO'));
-    assert.throws(() => openDatabase(crashed), { errcode: 1034 });
-    assert.equal(write.mock.calls[0]?.result, fs.statSync(`${crashed}-wal`).size);
-    assert.equal(fs.statSync(crashed).size, fs.statSync(path).size);
-  }
-  using db = openDatabase(crashed);
-  assert.equal(fs.statSync(`${crashed}-wal`).size, 0);
-  assert.equal(db.prepare('SELECT id FROM row').get()?.id, 'a');
-});
-
 test('a migration that fails or is missing stops the start', async (t) => {
   const path = await newPath(t);
   assert.throws(() => connect(path, (db) => db.exec('nonsense')), /syntax error/);

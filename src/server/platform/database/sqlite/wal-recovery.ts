@@ -49,7 +49,7 @@ export function truncateWal(db: DatabaseSync, path: string): void {
   syncWal(path);
 }
 
-/** Throws errors with SQLite's result codes. SQLite has no lock on this file that closing it could release. */
+/** Throws errors with SQLite's result codes. Closing this file is safe, because SQLite does not lock it. */
 function syncWal(path: string, write?: (file: number) => void): void {
   const file = openSync(walOf(path), 'r+');
   try {

@@ -221,7 +221,7 @@ export async function dropEndedParts(
   }
 }
 
-/** Yields the row ids of the uploads that have parts, but were not found. It reads one part of each upload. */
+/** Yields the row ids of missing uploads that still have parts. It reads one part of each upload. */
 export async function* findMissingUploads(rows: Rows, checkOpen?: () => void): AsyncGenerator<string> {
   for (let after = ''; ; ) {
     checkOpen?.();
