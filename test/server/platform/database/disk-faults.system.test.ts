@@ -13,7 +13,7 @@ import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { killProcesses } from '../../../support/processes.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { folderOnly, startServer } from '../../../support/server.ts';
-import { damageIndexEntry, findPage, overwrite } from '../../../support/sqlite-pages.ts';
+import { findPage, overwrite, ROW_INDEX } from '../../../support/sqlite-pages.ts';
 import { until } from '../../backup/site.ts';
 import { s3Caller } from '../../services/s3/s3-raw.ts';
 
@@ -83,7 +83,9 @@ test(
     let before: string[] = [];
     await crash(() => {
       before = files();
-      damageIndexEntry(path, 'objectf');
+      // The table name becomes `objecu`, so a scan ends at this entry without an error.
+      const { offset, bytes } = findPage(path, ROW_INDEX, 'objectfiles/12');
+      overwrite(path, offset + bytes.indexOf('objectfiles/12'), Buffer.from('objecu'));
     });
     await until(async () => (await problems()).some(({ Kind }) => /DataDamaged|DatabaseCorrupt/.test(Kind)));
     assert.deepEqual(files(), before);
