@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { filesOfTier } from '../../tools/test/tiers.ts';
 import { selectShard } from '../../tools/verify/plan.ts';
-import { isSelectedBy, needsOnlyNode } from '../../tools/verify/subjects.ts';
 import { root } from '../house/source.ts';
 import { Clone } from './clone.ts';
 
@@ -96,6 +95,22 @@ describe('a run', () => {
     assert.match(stdout, /Left out, because they are long:\n {2}two nodes\n/);
   });
 
+  test('--save-durations records the last run, and keeps the figures of files that failed or did not run', async () => {
+    const before = { 'test/a.test.ts': 50, 'test/later.test.ts': 60, 'test/slow.test.ts': 100 };
+    write('test/durations.json', JSON.stringify({ ...before, 'test/deleted.test.ts': 70 }));
+    write(
+      'test/.cache/verify/first.tsv',
+      '0.1\tfail\ttest/a.test.ts\n41.5\tpass\ttest/b.test.ts\n0.1\tpass\ttest/slow.test.ts\n',
+    );
+    const { code, ran } = await verify('--save-durations');
+    assert.deepEqual([code, ran], [0, []]);
+    assert.deepEqual(JSON.parse(readFileSync(inClone('test/durations.json'), 'utf8')), {
+      'test/a.test.ts': 50,
+      'test/b.test.ts': 42,
+      'test/later.test.ts': 60,
+    });
+  });
+
   test('--failed cannot be divided, because the other parts would be forgotten', async () => {
     assert.equal((await verify('--failed', '--shard', '2/2')).code, 1);
   });
@@ -119,38 +134,5 @@ describe('shards', () => {
   test('a shard that does not exist is refused', () => {
     for (const shard of ['0/3', '4/3', '2', '1/0', 'a/b'])
       assert.throws(() => selectShard(jobs, shard), /2\/4/);
-  });
-});
-
-describe('the system tests that a change selects', () => {
-  const selectedBy = (...changes: readonly string[]) =>
-    filesOfTier('system').filter((file) => isSelectedBy(changes, file));
-
-  test('without a change, they are those that need only Node', () => {
-    assert.deepEqual(selectedBy(), filesOfTier('system').filter(needsOnlyNode));
-  });
-
-  test('a service selects the tests of its folder and those that declare it, but not those of another', () => {
-    const selected = selectedBy('src/server/services/xks/index.ts');
-    assert.ok(selected.includes('test/server/services/xks/proxy.system.test.ts'));
-    assert.ok(selected.includes('test/system/docs/xks-proxy.system.test.ts'));
-    assert.ok(!selected.includes('test/server/services/iam/iam.system.test.ts'));
-    assert.ok(!selected.includes('test/system/docs/iam.system.test.ts'));
-  });
-
-  test('a guide selects a test that runs it, even if the guide does not name the test', () => {
-    const file = 'test/server/services/ec2/connect.system.test.ts';
-    assert.ok(selectedBy('docs/use/volumes.md').includes(file));
-    assert.ok(!selectedBy('docs/use/iam.md').includes(file));
-  });
-
-  test('a helper selects the tests that load it', () => {
-    const selected = selectedBy('test/support/console.ts');
-    assert.ok(selected.includes('test/console/keys.system.test.ts'));
-    assert.ok(!selected.includes('test/system/docs/iam.system.test.ts'));
-  });
-
-  test('a new version of a dependency selects all', () => {
-    assert.deepEqual(selectedBy('package-lock.json'), filesOfTier('system'));
   });
 });

@@ -19,11 +19,17 @@ const recorded = new Map<string, number>(
 
 export const expectedSeconds = (file: string): number => recorded.get(file) ?? USUAL_SECONDS[tierOf(file)];
 
-/** Replaces all figures. A file that ran several times counts with its longest run. */
+/**
+ * Updates the figures of the files that passed, and removes those of deleted files. A file that ran several
+ * times counts with its longest run.
+ */
 export function saveDurations(results: readonly Result[]): void {
-  const slow = results
-    .filter(({ name, seconds }) => name.endsWith('.test.ts') && seconds > USUAL_SECONDS[tierOf(name)])
-    .toSorted((a, b) => a.name.localeCompare(b.name, 'en') || a.seconds - b.seconds)
-    .map(({ name, seconds }) => [name, Math.ceil(seconds)]);
+  const figures = new Map(recorded);
+  for (const [file, runs] of Map.groupBy(results, ({ name }) => name))
+    if (file.endsWith('.test.ts') && runs.every(({ hasPassed }) => hasPassed))
+      figures.set(file, Math.ceil(Math.max(...runs.map(({ seconds }) => seconds))));
+  const slow = [...figures]
+    .filter(([file, seconds]) => existsSync(inRoot(file)) && seconds > USUAL_SECONDS[tierOf(file)])
+    .sort(([a], [b]) => a.localeCompare(b, 'en'));
   writeFileSync(FILE, `${JSON.stringify(Object.fromEntries(slow), undefined, 2)}\n`);
 }

@@ -16,9 +16,6 @@ const LONG_FILES = [
   'test/system/docs/new-service.system.test.ts',
   'test/system/events/events.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
-  // The same code wrote these fixtures. Remove this entry with the first change of a format.
-  'test/system/fixtures/0.5.0.system.test.ts',
-  'test/system/platforms/production.platform.test.ts',
   'test/tools/cluster/command.system.test.ts',
   'test/verify/verify-log.system.test.ts',
 ];

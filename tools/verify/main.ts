@@ -1,6 +1,6 @@
 /** npm run verify: the gate that every change passes before it lands. See docs/internals/testing.md. */
 import { Command, Option } from 'commander';
-import { main } from '../bootstrap/project.mjs';
+import { Failure, main } from '../bootstrap/project.mjs';
 import { nodeSecurity } from '../release/node-security.ts';
 import { saveDurations } from '../test/durations.ts';
 import { readResults } from '../test/results.ts';
@@ -11,9 +11,7 @@ import { runStages } from './run-stages.ts';
 import { jobsOf, stages } from './stages.ts';
 
 const options = new Command('npm run verify --')
-  .description(
-    'Runs the checks, the tests that need only Node, and the other tests whose subject has changed.',
-  )
+  .description('Runs the checks, the quick tests, and the system tests whose subject has changed.')
   .option('--since <commit>', 'where the changes begin (default: where this branch leaves the remote’s)')
   .addOption(new Option('--all', 'leave nothing out').conflicts('since'))
   .addOption(
@@ -27,9 +25,9 @@ const options = new Command('npm run verify --')
   .option('--shard <part>', 'run one of several equal parts, such as 2/4')
   .option('--list', 'print what would run, and run nothing')
   .addOption(
-    new Option('--save-durations', 'run everything, and then rewrite test/durations.json')
-      .implies({ all: true })
-      .conflicts(['since', 'failed', 'shard', 'list']),
+    new Option('--save-durations', 'update test/durations.json from the last run, and run nothing').conflicts(
+      ['all', 'since', 'failed', 'shard', 'list'],
+    ),
   )
   .parse()
   .opts();
@@ -55,7 +53,7 @@ function selectByChanges(commit: string): Selection {
       leftOut.push(`${all.length - selected.length} of ${all.length} files of the ${stage.name}`);
   }
   const since = commit.replace(/^([0-9a-f]{8})[0-9a-f]{32}$/, '$1');
-  const note = `Changed files since ${since}: ${changes.length}. Left out: ${leftOut.join('; ')}.
+  const note = `Changed files since ${since}: ${changes.length}. Left out: ${leftOut.join('; ') || 'nothing'}.
 To run those too: npm run verify -- --all`;
   return { jobs, note };
 }
@@ -76,7 +74,14 @@ function select(): Selection {
   return { jobs: allJobs(), note: 'git cannot say what has changed, so nothing is left out.' };
 }
 
+function saveLastDurations(): void {
+  const results = stages.flatMap(({ name }) => readResults(resultsFileOf(name)));
+  if (results.length === 0) throw new Failure('There are no results to save. Run npm run verify first.');
+  saveDurations(results);
+}
+
 await main(async () => {
+  if (options.saveDurations) return saveLastDurations();
   const selection = select();
   const { shard } = options;
   const jobs = shard === undefined ? selection.jobs : selectShard(selection.jobs, shard);
@@ -90,5 +95,4 @@ await main(async () => {
   if (!options.failed) console.log(`Security releases of Node:\n  ${(await nodeSecurity()).join('\n  ')}`);
   if (note !== '') console.log(note);
   process.exitCode = (await runStages(stages, jobs, note)) ? 0 : 1;
-  if (options.saveDurations) saveDurations(stages.flatMap(({ name }) => readResults(resultsFileOf(name))));
 });

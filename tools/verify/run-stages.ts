@@ -20,6 +20,7 @@ async function runCheck({ name, run: check }: Check): Promise<boolean> {
   try {
     await check();
   } catch (error) {
+    console.log(`✖ ${name}`);
     console.log(error instanceof Failure ? error.message : error);
     hasPassed = false;
   }
@@ -50,15 +51,14 @@ function describeStage({ name, seconds, hasPassed }: Outcome, unpassed: readonly
 }
 
 /** Returns the totals of all stages, in the form of Node's own summary. */
-function describeTotals(outcomes: readonly Outcome[]): readonly string[] {
+function describeTotals(outcomes: readonly Outcome[], durationMs: number): readonly string[] {
   const sum = (count: keyof Counts) => outcomes.reduce((total, { counts }) => total + counts[count], 0);
-  const seconds = outcomes.reduce((total, outcome) => total + outcome.seconds, 0);
   return [
     `ℹ tests ${sum('tests')}`,
     `ℹ pass ${sum('passed')}`,
     `ℹ fail ${sum('tests') - sum('passed') - sum('skipped')}`,
     `ℹ skipped ${sum('skipped')}`,
-    `ℹ duration_ms ${Math.round(seconds * 1000)}`,
+    `ℹ duration_ms ${durationMs}`,
   ];
 }
 
@@ -69,18 +69,23 @@ export async function runStages(
   note: string,
 ): Promise<boolean> {
   savePlan(jobs);
-  const outcomes: Outcome[] = [];
-  for (const stage of stages) {
-    const names = jobs.filter((job) => job.stage === stage.name).map(({ name }) => name);
-    if (names.length > 0) outcomes.push(await runStage(stage, names));
-  }
+  const started = Date.now();
+  const namesOf = (stage: Stage) => jobs.filter((job) => job.stage === stage.name).map(({ name }) => name);
+  const start = (stage: Stage) => runStage(stage, namesOf(stage));
+  const { checks = [], tests = [] } = Object.groupBy(
+    stages.filter((stage) => namesOf(stage).length > 0),
+    (stage) => ('files' in stage ? 'tests' : 'checks'),
+  );
+  // Most checks use one core, so they run concurrently. A stage of tests keeps all cores busy.
+  const outcomes = await Promise.all(checks.map(start));
+  for (const stage of tests) outcomes.push(await start(stage));
   const unpassed = readUnpassed();
   const hasPassed = unpassed.length === 0 && outcomes.every((outcome) => outcome.hasPassed);
   const summary = [
     outcomes.flatMap((outcome) => describeStage(outcome, unpassed)).join('\n'),
     note,
     hasPassed ? '' : 'To repeat what failed: npm run verify -- --failed',
-    describeTotals(outcomes).join('\n'),
+    describeTotals(outcomes, Date.now() - started).join('\n'),
   ];
   console.log(`\n${summary.filter(Boolean).join('\n\n')}`);
   return hasPassed;

@@ -3,7 +3,7 @@ import { ensureConsoleInstalled } from '../bootstrap/console.mjs';
 import { Failure, inRoot, pinnedNode, run } from '../bootstrap/project.mjs';
 import { checkGenerated } from '../generate/main.ts';
 import { filesOfTier } from '../test/tiers.ts';
-import { type Changes, isSelectedBy, touches } from './subjects.ts';
+import { type Changes, isPage, isQuickTestSelectedBy, isSelectedBy, touches } from './subjects.ts';
 
 /** A check of the whole project. It rejects with what is wrong. */
 export interface Check {
@@ -63,11 +63,15 @@ export const stages: readonly Stage[] = [
   {
     // The documentation's site builds, and has no dead link.
     name: 'site',
-    selects: (changes) =>
-      changes.some((path) => path.endsWith('.md')) || touches(changes, ['docs/', 'site/']),
+    selects: (changes) => changes.some(isPage) || touches(changes, ['site/']),
     run: () => runTool(pinnedNode, inRoot('tools/docs/main.ts')),
   },
-  { name: 'quick tests', selects: always, command: [RUNNER], files: () => filesOfTier('quick') },
+  {
+    name: 'quick tests',
+    selects: isQuickTestSelectedBy,
+    command: [RUNNER],
+    files: () => filesOfTier('quick'),
+  },
   {
     name: 'system tests',
     selects: (changes, file) => file !== UNIT && isSelectedBy(changes, file),

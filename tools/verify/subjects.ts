@@ -1,87 +1,122 @@
 /**
- * Decides which system tests a change selects.
+ * Decides which test files a change selects.
  *
- * A test that needs only Node always runs. A test that needs other programs runs if one of its *subjects* has
- * changed. A subject is the beginning of a path, usually a folder. These are the subjects of a test:
+ * A system test runs if one of its *subjects* has changed. A subject is a path prefix, usually a folder. The
+ * subjects of a test are:
  *
- * - the folder of src/ that its own folder mirrors;
- * - those that it declares in a comment, such as `// Subjects: src/cli/key/ examples/shell/`. The files of
- *   test/system/ mirror nothing, so they must declare theirs;
- * - the file itself, the files that it imports, and all helpers that it loads through those;
- * - the guides, scripts and data that it or a helper names;
- * - the guides that name it in a `tested:` comment;
- * - the pinned dependencies and the runners of Python, because they can break anything.
+ * - shared code, on which every server depends (`SHARED` in subject-tables.ts);
+ * - the folder of src/ that the test's folder mirrors, and related code (`RELATED` in subject-tables.ts);
+ * - the paths that the test declares in a comment, such as `// Subjects: src/cli/key/ examples/shell/`;
+ * - the test file, the files that it imports, and all helpers that it loads;
+ * - the source of the `lockholm` commands that it runs;
+ * - the scripts and data files that the test or a helper names.
  *
- * This is a guess at where a change breaks something first, and not a proof. `--all` leaves nothing out.
+ * Pages have their own rule, so that a README.md does not count as the code beside it: see `readsPage`.
+ *
+ * Subjects predict where a change is likely to break something, and can miss a fault. `--all` runs everything.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
 import { inRoot } from '../bootstrap/project.mjs';
+import { RELATED, SHARED } from './subject-tables.ts';
 
 /** The changed files, as paths from the clone's root. */
 export type Changes = readonly string[];
 
-/** The folders of test/ whose subjects are not in src/, or not only there. */
-const MIRRORED: Readonly<Record<string, readonly string[]>> = {
-  console: ['console/', 'src/server/console/'],
-  tools: ['tools/'],
-};
+function memoize<T>(compute: (path: string) => T): (path: string) => T {
+  const results = new Map<string, T>();
+  return (path) => results.getOrInsertComputed(path, compute);
+}
 
-const SUBJECTS_OF_ALL = ['package-lock.json', 'test/requirements.txt', 'test/support/python/'];
+/** Returns a file's text. A deleted file is empty. */
+const read = memoize((path) => (existsSync(inRoot(path)) ? readFileSync(inRoot(path), 'utf8') : ''));
+const withoutComments = memoize((path) => read(path).replace(/^ *(?:\/\/|\/?\*).*$/gm, ''));
 
-const texts = new Map<string, string>();
+const isUnder = (path: string, prefixes: readonly string[]) =>
+  prefixes.some((prefix) => path.startsWith(prefix));
 
-/** A deleted file is empty. */
-const read = (path: string): string =>
-  texts.getOrInsertComputed(path, () => (existsSync(inRoot(path)) ? readFileSync(inRoot(path), 'utf8') : ''));
+/** Whether a file is documentation: Markdown in any folder, or an image in docs/. */
+export const isPage = (path: string): boolean => path.endsWith('.md') || path.startsWith('docs/');
 
+/** Whether a file other than a page has changed in one of the subjects. */
 export const touches = (changes: Changes, subjects: readonly string[]): boolean =>
-  changes.some((path) => subjects.some((subject) => path.startsWith(subject)));
-
-/** A file that skips only some of its tests without a program counts as needing only Node. */
-export const needsOnlyNode = (test: string): boolean =>
-  !/\brequire(?:Programs|Namespaces)\(/.test(read(test));
+  changes.some((path) => !isPage(path) && isUnder(path, subjects));
 
 export const declaredSubjects = (test: string): readonly string[] =>
   [...read(test).matchAll(/^\/\/ Subjects: (.*)$/gm)].flatMap(([, subjects = '']) => subjects.split(' '));
 
-/** If src/ has no folder of the same name, the nearest one above it counts. */
-export function mirroredSubjects(test: string): readonly string[] {
+/**
+ * Returns the subjects that a test has because of its location: the related code, and the folder of src/ with
+ * the same name or else the nearest one above it.
+ */
+export function folderSubjects(test: string): readonly string[] {
   const folders = dirname(test).split('/').slice(1);
-  const special = MIRRORED[folders[0] ?? ''];
-  if (special !== undefined) return special;
-  const nearest = folders
+  const mirrored = folders
     .map((_, index) => `src/${folders.slice(0, index + 1).join('/')}/`)
-    .findLast((folder) => existsSync(inRoot(folder)));
-  return nearest === undefined ? [] : [nearest];
+    .filter((folder) => existsSync(inRoot(folder)))
+    .slice(-1);
+  const related = Object.entries(RELATED).flatMap(([tests, code]) => (test.startsWith(tests) ? code : []));
+  return [...mirrored, ...related];
 }
 
-const importsOf = (file: string): readonly string[] =>
-  [...read(file).matchAll(/\b(?:from|import) '(\.[^']*)'/g)].map(([, path = '']) =>
-    join(dirname(file), path),
-  );
+const importsOf = memoize((file) =>
+  [...read(file).matchAll(/\b(?:from |import |import\()'(\.[^']*\.(?:ts|m?js|json))'/g)].map(
+    ([, path = '']) => join(dirname(file), path),
+  ),
+);
 
 /** Returns the test and all files outside src/ that it loads. */
-function withHelpers(test: string): readonly string[] {
+const withHelpers = memoize((test) => {
   const found = new Set([test]);
   for (const file of found) for (const path of importsOf(file)) if (!path.startsWith('src/')) found.add(path);
   return [...found];
-}
+});
 
-/** Whether the code has a file's path, or its name at the end of a string. Many pages have the same name. */
-function names(code: string, path: string): boolean {
-  if (code.includes(`'${path}'`)) return true;
-  if (path.endsWith('.md')) return path.includes('/') && code.includes(path);
-  return code.includes(`'${basename(path)}'`) || code.includes(`/${basename(path)}'`);
-}
+/** The first two words of a command in a script (`lockholm key rekey`) or in a list (`['key', 'rekey'`). */
+const COMMAND_PATTERNS = [/\blockholm ([a-z-]+)(?: ([a-z-]+))?/g, /[[(]\s*'([a-z-]+)',(?:\s*'([a-z-]+)')?/g];
+
+/** Returns the paths in src/cli/ that are named after the words of the commands in a file. */
+const commandSubjects = (file: string): readonly string[] =>
+  COMMAND_PATTERNS.flatMap((pattern) => [...withoutComments(file).matchAll(pattern)])
+    .flatMap(([, ...words]) => words.filter(Boolean))
+    .flatMap((word) => [`src/cli/${word}/`, `src/cli/${word}.ts`]);
+
+const subjectsOf = memoize((test) => [
+  ...SHARED,
+  ...folderSubjects(test),
+  ...declaredSubjects(test),
+  ...importsOf(test),
+  ...withHelpers(test),
+  ...commandSubjects(test),
+]);
+
+/** Whether a test or one of its helpers contains one of the texts outside comments. */
+const mentions = (test: string, ...texts: readonly string[]): boolean =>
+  withHelpers(test).some((file) => texts.some((text) => withoutComments(file).includes(text)));
+
+/** Whether a test names a script or a data file at the end of a string. */
+const readsFile = (test: string, path: string): boolean =>
+  !path.startsWith('src/') && mentions(test, `'${basename(path)}'`, `/${basename(path)}'`);
+
+/**
+ * Whether a test names a page by its whole path, declares it as a subject, or is named in the page's `tested:`
+ * comment. A test that computes the paths of its pages must declare them.
+ */
+const readsPage = (test: string, page: string): boolean =>
+  mentions(test, ...(page.includes('/') ? [page] : [`'${page}'`, `../${page}'`])) ||
+  isUnder(page, declaredSubjects(test).filter(isPage)) ||
+  read(page).includes(`tested: ${test}`);
 
 /** Whether a change selects a system test. */
-export function isSelectedBy(changes: Changes, test: string): boolean {
-  if (needsOnlyNode(test)) return true;
-  const loaded = withHelpers(test);
-  const subjects = [...mirroredSubjects(test), ...declaredSubjects(test), ...importsOf(test), ...loaded];
-  if (touches(changes, [...subjects, ...SUBJECTS_OF_ALL])) return true;
-  return changes
-    .filter((path) => !path.startsWith('src/'))
-    .some((path) => read(path).includes(`tested: ${test}`) || loaded.some((file) => names(read(file), path)));
+export const isSelectedBy = (changes: Changes, test: string): boolean =>
+  touches(changes, subjectsOf(test)) ||
+  changes.some((path) => (isPage(path) ? readsPage(test, path) : readsFile(test, path)));
+
+/**
+ * Whether a change selects a quick test. All quick tests run, unless the change consists of pages: it then
+ * selects the structural tests, and the tests that read those pages.
+ */
+export function isQuickTestSelectedBy(changes: Changes, test: string): boolean {
+  const hasOnlyPages = changes.length > 0 && changes.every(isPage);
+  return !hasOnlyPages || test.startsWith('test/house/') || isSelectedBy(changes, test);
 }

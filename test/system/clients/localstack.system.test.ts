@@ -23,6 +23,8 @@ import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from './environment.ts';
 
+// Subjects: src/server/operator/dev/ src/server/operator/init/
+
 await fileNeedsOneServer('uses --dev');
 
 const FROM_FILE = '00000000-0000-0000-0000-000000000001';

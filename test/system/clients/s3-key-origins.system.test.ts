@@ -12,6 +12,8 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { wraps } from '../../support/wrapping.ts';
 import { readCredentials } from './environment.ts';
 
+// Subjects: src/server/services/s3/ src/server/services/kms/
+
 const Bucket = 'origins';
 const TEXT = 'under a key from elsewhere';
 let server: TestServer;

@@ -6,6 +6,8 @@ import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-km
 import { start } from 'lockholm';
 import { until } from '../../server/backup/site.ts';
 
+// Subjects: lib/ src/server/operator/dev/ src/server/operator/init/
+
 test('servers have their own ports and data, and can be reset and stopped', async (t) => {
   const [first, second] = await Promise.all([start(), start()]);
   t.after(() => Promise.all([first.stop(), second.stop()]));

@@ -13,6 +13,8 @@ import {
 import { programEnvironment } from '../../support/environment.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
+// Subjects: src/server/backup/ src/server/drill/ src/cli/backup
+
 const PAGE = 'docs/operate/backup.md';
 
 test('set-up, drill, disaster, move and going back in time work, and keep the certificate authority', async (t) => {

@@ -7,6 +7,8 @@ import { readInit } from '../../../src/server/operator/init/file.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer } from '../../support/server.ts';
 
+// Subjects: src/server/operator/init/ schemas/init.json
+
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-init-page-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
 

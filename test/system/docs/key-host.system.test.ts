@@ -27,6 +27,9 @@ import { lockholmFunction, runShell, shellBlocks } from '../../support/documents
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 
+// Subjects: src/server/key-host/ src/keys/hosts/ src/keys/seal/ src/cli/machine src/cli/init src/cli/seal
+// Subjects: docs/operate/key-host.md docs/operate/machines.md
+
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-key-host-page-')));
 const apiPort = await reservePorts();
 const [adminPort, hostPort, secondPort] = [apiPort + 1, apiPort + 2, apiPort + 3];

@@ -7,6 +7,8 @@ import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
 
+// Subjects: tools/generate/ tools/models/
+
 const root = join(import.meta.dirname, '../../..');
 const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist'];
 

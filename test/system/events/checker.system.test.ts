@@ -10,6 +10,8 @@ import { createRootKey } from '../../support/nodes.ts';
 import { startProcess } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
+// Subjects: tools/cluster/
+
 test('the checker finds what is lost when a data folder is put back', async () => {
   await using started = new AsyncDisposableStack();
   const { path } = started.adopt(await temporaryFolder(), (folder) => folder.remove());
