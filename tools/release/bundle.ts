@@ -5,7 +5,7 @@
  * `hidden` source maps, which no bundle refers to.
  */
 import { basename } from 'node:path';
-import { type OutputOptions, type Plugin, rolldown } from 'rolldown';
+import { type CodeSplittingGroup, type OutputOptions, type Plugin, rolldown } from 'rolldown';
 import { programs } from '../../src/base/program-file.ts';
 import { inRoot } from '../bootstrap/project.mjs';
 
@@ -54,7 +54,7 @@ const lazyBuiltins: Plugin = {
 const bundle = async (
   names: readonly string[],
   codeSplitting: NonNullable<OutputOptions['codeSplitting']>,
-  chunks = 'shared',
+  chunkPrefix = 'shared/',
 ) => {
   const input = Object.fromEntries(names.map((program) => [program, inRoot('src', `${program}.ts`)]));
   const sources = await rolldown({
@@ -65,7 +65,7 @@ const bundle = async (
   await sources.write({
     dir,
     entryFileNames: '[name].js',
-    chunkFileNames: `${chunks}/[name].js`,
+    chunkFileNames: `${chunkPrefix}[name].js`,
     codeSplitting,
     sourcemap: sourcemap === 'hidden' && sourcemap,
   });
@@ -73,11 +73,22 @@ const bundle = async (
 
 /** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
 const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
-/** The front gets its own copy of common modules. Shared with the commands, they would be 150 files. */
-const FRONT = 'server/front/main';
-const others = programs.filter((program) => !sandboxed.includes(program) && program !== FRONT);
+/** These programs have most of their code in common. */
+const front = ['server/front/main', 'server/custody/thread/worker', 'server/operator/init/check-main'];
+/**
+ * The other programs are small, and each gets its own copy of common modules. Sharing would split them into
+ * dozens of files, and Node takes about a millisecond to load each file.
+ */
+const small = programs.filter((program) => !sandboxed.includes(program) && !front.includes(program));
 /** That module finds the programs from its own place, so it must stay one folder below the top. */
 const splitting = { groups: [{ name: 'program-file', test: /program-file/ }] };
-await bundle(['main', ...others], splitting);
-await bundle([FRONT], splitting, 'front');
+/** Every command loads the static imports of main.ts, so they form one file. */
+const startup: CodeSplittingGroup = {
+  name: 'startup',
+  tags: ['$initial'],
+  test: (id) => id !== inRoot('src/main.ts'),
+};
+await bundle(['main'], { groups: [...splitting.groups, startup] });
+await bundle(front, splitting, 'front/');
+for (const program of small) await bundle([program], splitting, `shared/${program.replaceAll('/', '-')}-`);
 for (const program of sandboxed) await bundle([program], false);
