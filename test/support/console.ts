@@ -33,10 +33,17 @@ const DISABLED_FEATURES = [
   'OptimizationHints,NetworkTimeServiceQuerying,AimEnabled,PreconnectToSearch',
 ];
 
+/**
+ * Most pages live for seconds, so optimizing their code costs more than it saves. Without a graphics card,
+ * Chromium would emulate one.
+ */
+const CPU_SAVING_FLAGS = ['--disable-gpu', '--js-flags=--no-maglev --no-turbofan'];
+
+/** Prefers Chromium's headless shell, which has the same engine and does not draw a browser window. */
 export const launchBrowser = (): Promise<Browser> =>
   chromium.launch({
-    executablePath: findOnPath('chromium') ?? 'chromium',
-    args: [`--disable-features=${DISABLED_FEATURES.join()}`],
+    executablePath: findOnPath('chromium-headless-shell') ?? findOnPath('chromium') ?? 'chromium',
+    args: [...CPU_SAVING_FLAGS, `--disable-features=${DISABLED_FEATURES.join()}`],
   });
 
 export type TestConsole = Awaited<ReturnType<typeof startConsole>>;

@@ -111,7 +111,7 @@ class Reader {
     const before = await remaining();
     const printed = await this.#own.run('lockholm machine cut-off; lockholm machine code');
     await this.#server.run(`echo ${CODE.exec(printed)?.[0]} | lockholm machine add -`);
-    await this.#server.run('until lockholm key list; do :; done');
+    await this.#server.run('until lockholm key list; do sleep 1; done');
     return [before, await remaining()];
   }
 

@@ -11,8 +11,7 @@ import { root } from '../../system/clients/environment.ts';
 export const canCreateMachines =
   spawnSync('unshare', ['-n', 'ip', 'link', 'add', 'type', 'veth']).status === 0;
 
-/** The tests' usual `aws` hands its work to a shared process, which is outside the namespaces. */
-const awsFunction = `aws() { '${join(root, 'test', '.cache', 'venv', 'bin', 'python')}' -m awscli "$@"; }`;
+const awsFunction = `aws() { '${join(root, 'test', '.cache', 'venv', 'bin', 'aws')}' "$@"; }`;
 
 /** Resolves once the output of a program matches, and rejects if it ends before. */
 function outputUntil(child: ChildProcess, pattern: RegExp): Promise<void> {

@@ -3,10 +3,11 @@
 process where no server runs.
 """
 
-import array
-import json
+# Importing `socket` and `json` would take longer than all the rest of this program.
+import _socket as socket
+import _struct as struct
+import marshal
 import os
-import socket
 import sys
 
 program, *arguments = sys.argv[1:]
@@ -17,9 +18,9 @@ try:
 except OSError:
     # -B: no __pycache__ beside the tests, which would be uncommitted files.
     os.execv(sys.executable, [sys.executable, *(["-m", "awscli"] if program == "aws" else ["-B"]), *arguments])
-call = {"arguments": arguments, "environment": dict(os.environ), "folder": os.getcwd()}
-data = json.dumps(call).encode()
-streams = array.array("i", [0, 1, 2])
+call = {"arguments": arguments, "environment": dict(os.environ), "folder": os.getcwd(), "pid": os.getpid()}
+data = marshal.dumps(call)
+streams = struct.pack("3i", 0, 1, 2)
 server.sendmsg([len(data).to_bytes(8, "big")], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, streams)])
 server.sendall(data)
 code = server.recv(1)

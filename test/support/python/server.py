@@ -1,12 +1,14 @@
 """
 Python programs as a server: a short one spends most of its time on loading its modules and the descriptions of AWS
 services, which happens once here. `server.py aws` runs the `aws` command, `server.py python` what `python` runs with the
-same arguments. Each call runs in a process of its own, with the arguments, environment, folder, input and output of the
+same arguments. Each call runs in a process of its own, with the arguments, environment, folder, network, input and output of the
 client (`client.py`). Ends when its input does, and ends the calls that run.
 """
 
 import array
-import json
+import ctypes
+import gc
+import marshal
 import os
 import runpy
 import select
@@ -16,7 +18,7 @@ import sys
 import traceback
 
 STREAMS = 3
-SERVICES = ("cloudhsmv2", "iam", "kms", "resourcegroupstaggingapi", "s3", "sts")
+SERVICES = ("cloudhsmv2", "cloudtrail", "ec2", "iam", "kms", "resourcegroupstaggingapi", "s3", "sts")
 DESCRIPTIONS = ("service-2", "paginators-1", "endpoint-rule-set-1")
 
 
@@ -92,12 +94,23 @@ def exit_code(call, arguments):
         return 1
 
 
+def join_network_of(pid):
+    """Enters the network namespace of a process, if that differs from ours."""
+    namespace = f"/proc/{pid}/ns/net"
+    if not os.path.exists(namespace) or os.path.samefile(namespace, "/proc/self/ns/net"):
+        return
+    with open(namespace) as file:
+        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0) != 0:
+            raise OSError(ctypes.get_errno(), f"cannot enter {namespace}")
+
+
 def answer(connection, call):
     size, messages, _, _ = connection.recvmsg(8, socket.CMSG_LEN(STREAMS * 4))
     streams = array.array("i", messages[0][2])
-    client = json.loads(exactly(connection, int.from_bytes(size, "big")))
+    client = marshal.loads(exactly(connection, int.from_bytes(size, "big")))
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
+    join_network_of(client["pid"])
     os.environ.clear()
     os.environ.update(client["environment"])
     os.chdir(client["folder"])
@@ -110,6 +123,8 @@ def answer(connection, call):
 os.setsid()
 program = sys.argv[1]
 run = {"aws": aws, "python": python}[program]()
+# Otherwise a garbage collection in a call would copy the memory that it shares with this process.
+gc.freeze()
 # A socket's path may have 107 bytes, so it is named from its own folder.
 os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".cache"))
 path = f"{program}.socket"
