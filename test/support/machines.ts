@@ -22,22 +22,20 @@ import { blockWith } from './documents.ts';
 import { builtPackage } from './package.ts';
 import { requireNamespaces } from './programs.ts';
 
-/** What a small server has, and the clients that tests run on it. No service of these packages is enabled. */
-const PACKAGES = [
-  ...['systemd-sysv', 'dbus', 'libpam-systemd', 'sudo', 'iproute2', 'procps', 'libatomic1'],
-  ...[
-    'age',
-    'awscli',
-    'curl',
-    'libnbd-bin',
-    'opensc',
-    'openssh-client',
-    'openssh-server',
-    'openssl',
-    'p11-kit-modules',
-    'postgresql',
-    'rsync',
-  ],
+/** The Debian packages of a small server. */
+const SYSTEM_PACKAGES = [
+  'systemd-sysv',
+  'dbus',
+  'libpam-systemd',
+  'sudo',
+  'iproute2',
+  'procps',
+  'libatomic1',
+];
+/** The programs that tests run on a machine. No service of these packages is enabled. */
+const TEST_PACKAGES = [
+  ...['age', 'awscli', 'curl', 'libnbd-bin', 'opensc', 'openssh-client', 'openssh-server', 'openssl'],
+  ...['p11-kit-modules', 'postgresql', 'rsync'],
 ];
 const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
 
@@ -160,8 +158,9 @@ interface Sources {
   readonly package: string;
 }
 
-export async function createNetwork(): Promise<Network> {
-  const [debian, built] = await Promise.all([debianRoot(PACKAGES), builtPackage()]);
+/** A test that names fewer `packages` waits less for the first install of Debian. */
+export async function createNetwork(packages: readonly string[] = TEST_PACKAGES): Promise<Network> {
+  const [debian, built] = await Promise.all([debianRoot([...SYSTEM_PACKAGES, ...packages]), builtPackage()]);
   const namespaces = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
   const holder = spawn('unshare', [...namespaces, 'sh', '-ec', NETWORK_SCRIPT], {
     stdio: ['pipe', 'pipe', 'inherit'],

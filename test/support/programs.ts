@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { getTestContext, test } from 'node:test';
 
 const cache = join(import.meta.dirname, '..', '.cache');
@@ -257,7 +258,18 @@ export const findProgram = (name: Program): string | undefined =>
 const isOnPath = (name: string, accepts?: Source['accepts']): boolean =>
   findOnPath(name, accepts) !== undefined;
 
+const INSTALL_WAIT_MS = 900_000;
+
+/** Waits until no other test file is installing the program. The lock also ends if this process dies. */
+function lockInstall(name: string): Disposable {
+  mkdirSync(cache, { recursive: true });
+  const lock = new DatabaseSync(join(cache, `${name}.lock`), { timeout: INSTALL_WAIT_MS });
+  lock.exec('BEGIN EXCLUSIVE');
+  return lock;
+}
+
 function provide(name: string, { conda, debian, go, maven, file, requirements, accepts }: Source): boolean {
+  using _lock = lockInstall(name);
   if (requirements !== undefined) return installFromPip(name, requirements);
   if (maven !== undefined && file !== undefined && !existsSync(file)) copyFromMaven(maven, file);
   if (file !== undefined) return existsSync(file);
@@ -268,9 +280,7 @@ function provide(name: string, { conda, debian, go, maven, file, requirements, a
   return isOnPath(name, accepts);
 }
 
-/**
- * Test files run concurrently, so each installs into its own folder and publishes the program by a rename.
- */
+/** Publishes the program by a rename, so that an interrupted install is never used. */
 function installFromConda(name: string, conda: string): void {
   mkdirSync(installed, { recursive: true });
   const folder = mkdtempSync(join(cache, `${name}-`));
@@ -319,7 +329,6 @@ export function putFirstOnPath(name: Program): void {
 /** Returns the path of a program in the virtual environment of a Python package. */
 export const inVenv = (name: Program, program: string): string => join(cache, name, 'bin', program);
 
-/** Only one test file may need the program, because two would install into the same folder. */
 function installFromPip(name: string, requirements: string): boolean {
   const args = ['tools/test/python-venv.ts', join(cache, name), requirements];
   const cwd = join(import.meta.dirname, '..', '..');

@@ -10,7 +10,7 @@ import { createNetwork, requireMachines } from '../../support/machines.ts';
 import { logIn } from './hosts.ts';
 
 await requireMachines();
-const network = await createNetwork();
+const network = await createNetwork(['age', 'awscli', 'openssh-client', 'openssl']);
 after(() => network[Symbol.asyncDispose]());
 const [server, tenant] = await Promise.all([network.startMachine('keys'), network.startMachine('shop')]);
 await Promise.all([server.install(), tenant.install()]);
