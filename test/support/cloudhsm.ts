@@ -3,7 +3,6 @@
  * HSMs.
  */
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from 'node:tls';
 import {
   type Backup,
@@ -28,6 +27,7 @@ import { identityFingerprint } from '../../src/keys/hsm/protocol/chain.ts';
 import type { HsmErrorCode } from '../../src/keys/hsm/protocol/errors.ts';
 import { type Reachable, readCredentials } from '../system/clients/environment.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
+import { createBackoff } from './polling.ts';
 
 export const ADMIN = { user: 'admin', password: 'admin-password' };
 export const SUBNETS = ['subnet-0a1b2c3d', 'subnet-4e5f6071'];
@@ -45,11 +45,12 @@ export const cloudHsmClient = (server: Reachable): CloudHSMV2Client =>
 /** Polls until `look` returns a value other than undefined or false. */
 export async function waitFor<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
   const deadline = Date.now() + PATIENCE_MS;
+  const pause = createBackoff();
   for (;;) {
     const seen = await look();
     if (seen !== undefined && seen !== false) return seen;
     if (Date.now() > deadline) return assert.fail(`timed out waiting for ${what}`);
-    await sleep(50);
+    await pause();
   }
 }
 

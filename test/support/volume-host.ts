@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readdir } from 'node:fs/promises';
+import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { defaultBackoff } from '../../src/base/processes/backoff.ts';
 import { VolumeClient } from '../../src/keys/volume-host/client.ts';
@@ -35,15 +36,21 @@ export async function startVolumeHost(data: string, listen: string) {
 /** Starts the process as `serve` does. It is restarted if it is killed. */
 export function startVolumeProcess(data: string, port = 0) {
   const client = new VolumeClient(() => host.requestPair());
+  const sockets: Socket[] = [];
   const host: VolumeProcess = new VolumeProcess({
     data,
     listen: { host: '127.0.0.1', port },
-    onPair: (socket) => client.attach(socket),
+    onPair: (socket) => {
+ sockets.push(socket);
+ client.attach(socket);
+},
     log: () => undefined,
     backoff: { ...defaultBackoff, capMs: 50 },
   });
   const stop = (): Promise<void> => {
     client.close();
+    // A socket that was meant for a killed host would keep the test alive until its first call times out.
+    for (const socket of sockets) socket.destroy();
     return host.stop();
   };
   return { client, host, stop };

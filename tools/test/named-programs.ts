@@ -6,6 +6,8 @@ import { pinnedNode, run } from '../bootstrap/project.mjs';
 export interface NamedProgram {
   /** A path from the clone's root. */
   readonly file: string;
+  /** Arguments that precede the caller's. */
+  readonly args?: readonly string[];
   /** One line for the list of names. */
   readonly about: string;
   /** Whether its servers run from the bundle, as published, instead of from source. */
@@ -45,7 +47,7 @@ export async function runNamed(
     // An installed server has no such cache, so it would flatter the measured starts.
     NODE_COMPILE_CACHE: undefined,
   };
-  const { code } = await run(pinnedNode, [program.file, ...args], { env });
+  const { code } = await run(pinnedNode, [program.file, ...(program.args ?? []), ...args], { env });
   // A program that is killed, for example when memory runs out, cannot report that itself.
   if (code >= SIGNAL_CODES)
     console.error(`${program.file} did not finish: a signal ended it (exit code ${code}).`);

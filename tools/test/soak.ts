@@ -1,6 +1,11 @@
 /** npm run soak -- NAME: runs one of the checks that take too long for `npm run verify`. */
-import { main } from '../bootstrap/project.mjs';
+import { readFileSync } from 'node:fs';
+import { inRoot, main } from '../bootstrap/project.mjs';
 import { type NamedPrograms, runNamed } from './named-programs.ts';
+import { filesOfTier } from './tiers.ts';
+
+/** Whether a test takes its number of repetitions from `rounds` in test/support/random.ts. */
+const hasRounds = (file: string) => /\brounds\(\d/.test(readFileSync(inRoot(file), 'utf8'));
 
 const soaks: NamedPrograms = {
   backup: {
@@ -29,6 +34,12 @@ const soaks: NamedPrograms = {
     file: 'test/fuzz/parsers.test.ts',
     about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as npm test',
     defaults: { FUZZ_SEED: String(Math.floor(Date.now() / 1000)), LOCKHOLM_FUZZ: '100' },
+  },
+  rounds: {
+    file: 'tools/bootstrap/test.mjs',
+    args: filesOfTier('system').filter(hasRounds),
+    about: 'runs the kills, races and random cases of the system tests with four times as many rounds',
+    defaults: { LOCKHOLM_FUZZ: '4' },
   },
   names: {
     file: 'test/server/many-names.ts',

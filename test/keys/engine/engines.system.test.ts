@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Lane, lanes } from '../../../src/keys/engine/protocol/ipc.ts';
 import { createKey, keyBinding, type TestKey } from '../../support/bindings.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
+import { rounds } from '../../support/random.ts';
 
 const context = Buffer.alloc(4);
 const code = (expected: string) => (error: { code?: string }) => error.code === expected;
@@ -68,15 +69,15 @@ async function progress(engines: TestEngines, lane: Lane): Promise<void> {
 describe('engines that are killed', () => {
   let engines: TestEngines;
   before(async () => {
-    // On a busy machine twenty restarts take longer than a call may.
+    // On a busy machine these restarts take longer than a call may.
     engines = await startEngines({ deadlineMs: 120_000 });
   });
   after(() => engines.stop());
 
   for (const lane of lanes) {
-    test(`twenty kills of the ${lane} lane under load lose nothing, and each call succeeds`, async () => {
+    test(`kills of the ${lane} lane under load lose nothing, and each call succeeds`, async () => {
       const load = work(engines);
-      for (let kill = 0; kill < 20; kill += 1) {
+      for (let kill = 0; kill < rounds(6); kill += 1) {
         await progress(engines, lane);
         await sleep(5);
         await engines.killLane(lane);

@@ -71,7 +71,7 @@ test('mutated handshakes and requests neither stop the host nor reach a neighbou
       random.below(13),
       random.pick([goData(''), goData('neighbour'), context, random.bytes(random.below(9))]),
     );
-  for (let round = 0; round < rounds(400); round++) {
+  for (let round = 0; round < rounds(150); round++) {
     const phase = random.pick(['plain', 'options', 'simple', 'structured']);
     using nbd = await (phase === 'plain' ? NbdClient.greet(fuzzed.port) : NbdClient.secure(fuzzed));
     const isOpen = phase === 'simple' || phase === 'structured';
@@ -124,7 +124,7 @@ test('kill -9 during writes, snapshots and deletions loses nothing acknowledged'
     const [oldest = ''] = snapshots.set(name, bytes).keys();
     if (snapshots.size > 2 && snapshots.delete(oldest)) await client.call('remove', { id: oldest });
   }
-  for (let round = 0; round < rounds(6); round++) {
+  for (let round = 0; round < rounds(4); round++) {
     using nbd = await NbdClient.open(await attachImage(client, id, key));
     let isKilled = false;
     const repeat = async (work: () => Promise<unknown>): Promise<void> => {

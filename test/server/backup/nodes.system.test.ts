@@ -187,7 +187,8 @@ test('nothing is lost if the leader freezes or is killed, and the backup can be 
     isRunning = false;
   });
   const load = async (node: TestServer) => {
-    while (isRunning) await addKeys(node);
+    // The load lasts for two elections, and everything that it creates is checked afterwards.
+    for (; isRunning; await delay(250)) await addKeys(node);
   };
   const [first, second] = byRole();
   // The supervisor would restart a front that is silent for long.

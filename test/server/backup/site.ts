@@ -29,12 +29,14 @@ import {
   succeeded,
 } from '../../support/any-service.ts';
 import { bucketFlags } from '../../support/buckets.ts';
+import { createBackoff } from '../../support/polling.ts';
 import { killProcesses } from '../../support/processes.ts';
 import { type ServerOptions, startServer } from '../../support/server.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
 
 export async function until(holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await delay(100);
+  const pause = createBackoff();
+  while (!(await holds())) await pause();
 }
 
 /** Returns the content of all files, by relative path. */
@@ -138,7 +140,7 @@ export async function startSite(
       const writers = [1000, 100_000].map(async (size) => {
         for (let i = 0; isRunning; i++) {
           await s3('PUT', `/files/churn-${size}-${i % 3}`, { body: 'x'.repeat(size) }).catch(() => undefined);
-          await delay(25);
+          await delay(100);
         }
       });
       return {

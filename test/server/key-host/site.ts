@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../../src/base/wire/process-log.ts';
 import { createSeal } from '../../../src/keys/seal/create.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
@@ -12,11 +11,13 @@ import { KeyHostClient, type KeyHostOptions } from '../../../src/server/key-host
 import { HostedSeal } from '../../../src/server/key-host/hosted-seal.ts';
 import { KeyHostListener } from '../../../src/server/key-host/listener.ts';
 import { UseRecord } from '../../../src/server/key-host/use-record.ts';
+import { createBackoff } from '../../support/polling.ts';
 
 export const LOOPBACK = ['127.0.0.1'];
 
 export async function until(holds: () => unknown): Promise<void> {
-  while (!(await holds())) await delay(20);
+  const pause = createBackoff();
+  while (!(await holds())) await pause();
 }
 
 /** Returns a new seal in a folder of its own, as a key host creates it. */

@@ -141,7 +141,7 @@ export class Ledger {
   }
 
   /** Runs `fault` while each client makes rounds, `pauseMs` apart. */
-  async underLoad(clients: readonly KMS[], fault: () => Promise<void>, pauseMs = 20): Promise<void> {
+  async underLoad(clients: readonly KMS[], fault: () => Promise<void>, pauseMs = 100): Promise<void> {
     let isRunning = true;
     const loops = clients.map(async (kms) => {
       while (isRunning)

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { setTimeout as delay } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { decryptWithIdentities } from '../../../src/base/crypto/age.ts';
 import { callOperator } from '../../../src/cli/operator-client.ts';
 import type { SealState } from '../../../src/keys/seal/state.ts';
+import { createBackoff } from '../../support/polling.ts';
 
 export const keepers = await Promise.all(
   ['ana', 'ben', 'cho'].map(async (Name) => {
@@ -27,7 +27,7 @@ export async function shareOf(name: string, { Slots }: SealState): Promise<strin
 
 /** Waits until a server answers on the folder with such a state. */
 export async function sealWhen(data: string, holds: (state: SealState) => unknown): Promise<SealState> {
-  for (; ; await delay(50)) {
+  for (const pause = createBackoff(); ; await pause()) {
     const state = await callOperator(data, 'DescribeSeal', {}).catch(() => undefined);
     if (state !== undefined && holds(state)) return state;
   }
@@ -35,7 +35,7 @@ export async function sealWhen(data: string, holds: (state: SealState) => unknow
 
 /** Waits until the server serves with this generation of the seal. Its socket answers before its API does. */
 export async function awaitRotation(data: string, generation: number): Promise<SealState> {
-  for (; ; await delay(50)) {
+  for (const pause = createBackoff(); ; await pause()) {
     const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
     if (status === undefined || status.Endpoint === '') continue;
     if (status.SealState.Generation === generation && !status.SealState.Rotating) return status.SealState;

@@ -20,6 +20,7 @@ import { HsmUser, ZONES } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { approvedRequest, establishCustodians, runFile } from '../../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
+import { rounds } from '../../support/random.ts';
 import { allowLoneSnapshots } from '../../support/server.ts';
 import { startSite, until } from '../backup/site.ts';
 import { awaitRotation, sealWhen } from './commands.ts';
@@ -200,7 +201,7 @@ test('a rotation is refused while another data folder needs the same file', asyn
   rmSync(usersNotePath(path('seal')));
 });
 
-test('twenty kills during rotations lose nothing', async () => {
+test('kills during rotations lose nothing', async () => {
   await site.server().stop();
   const serve = [
     'serve',
@@ -214,7 +215,7 @@ test('twenty kills during rotations lose nothing', async () => {
     '127.0.0.1:0',
   ];
   const isRotating = () => openByFile(loadSeal(path('seal')).seal).former !== undefined;
-  for (let kills = 0, round = 0; kills < 20; round++) {
+  for (let kills = 0, round = 0; kills < rounds(6); round++) {
     const server = spawn(process.execPath, [lockholmMain, ...serve], {
       env: programEnvironment,
       detached: true,
@@ -233,7 +234,7 @@ test('twenty kills during rotations lose nothing', async () => {
         await site.operator('RotateSeal');
       }
       // The first kill hits the restart that begins the rotation; the others are spread over its steps.
-      if (round > 0) await Promise.race([logged.promise.then(() => delay((round * 7) % 60)), failed]);
+      if (round > 0) await Promise.race([logged.promise.then(() => delay((round * 13) % 60)), failed]);
     } finally {
       // A server that outlived a failure would keep the whole run from ending.
       failed.catch(() => undefined);

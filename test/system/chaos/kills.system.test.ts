@@ -1,7 +1,6 @@
 /**
- * Issue "a key management server ... can be trusted": server, front and engines are killed in turn under
- * load, and nothing that was acknowledged is lost. LOCKHOLM_CHAOS is the number of kills: 12, or say 1000 for
- * a long run.
+ * The server, the front and the engines are killed in turn under load, and nothing that was acknowledged is
+ * lost. LOCKHOLM_CHAOS sets the number of kills, such as 1000 for a long run.
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -12,7 +11,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
 import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
-import { seeded } from '../../support/random.ts';
+import { rounds, seeded } from '../../support/random.ts';
 import type { TestServer } from '../../support/server.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { Book } from './book.ts';
@@ -24,7 +23,7 @@ import { enableAll, readServed, wrongAliases, wrongCiphertexts, wrongKeys } from
 import { targets, Victim } from './victim.ts';
 import { Worker } from './worker.ts';
 
-const kills = Number(process.env.LOCKHOLM_CHAOS ?? 12);
+const kills = Number(process.env.LOCKHOLM_CHAOS ?? rounds(7));
 const WORKERS = 16;
 const ATTEMPTS = 4;
 /** Calls that are acknowledged before the first kill. */

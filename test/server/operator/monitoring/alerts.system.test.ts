@@ -102,7 +102,7 @@ before(async () => {
   );
   writeFileSync(
     join(folder, 'prometheus.yml'),
-    `global: {scrape_interval: 1s, evaluation_interval: 250ms}\n${blockOf('yaml').replace('127.0.0.1:9466', admin)}`,
+    `global: {scrape_interval: 1s, evaluation_interval: 1s}\n${blockOf('yaml').replace('127.0.0.1:9466', admin)}`,
   );
   start('prometheus', [
     '--config.file=prometheus.yml',

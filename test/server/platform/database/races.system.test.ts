@@ -10,11 +10,11 @@ import {
   userName,
   versionedKey,
 } from '../../../support/linearizability-workloads.ts';
+import { rounds } from '../../../support/random.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { expectPut, type S3Call, s3Caller } from '../../services/s3/s3-raw.ts';
 
-const { RACE_ROUNDS = '20' } = process.env;
-const ROUNDS = Number(RACE_ROUNDS);
+const ROUNDS = Number(process.env.RACE_ROUNDS ?? rounds(10));
 
 let server: TestServer;
 let s3: S3Call;

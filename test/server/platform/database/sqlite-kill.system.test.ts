@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline';
 import { describe, it } from 'node:test';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { skipWithout } from '../../../support/programs.ts';
+import { rounds } from '../../../support/random.ts';
 import { temporaryFolder } from './temporary.ts';
 
 const script = (name: string) => join(import.meta.dirname, 'children', name);
@@ -28,16 +29,16 @@ async function has(path: string, acknowledged: readonly string[]): Promise<void>
 }
 
 describe('a process killed while it commits', () => {
-  it('loses no acknowledged commit across ten kills', async () => {
+  it('loses no acknowledged commit across several kills', async () => {
     const folder = await temporaryFolder();
     const path = join(folder.path, 'store.db');
     const acknowledged: string[] = [];
     try {
-      for (let round = 0; round < 10; round += 1) {
+      for (let round = 0; round < rounds(4); round += 1) {
         const child = spawn(process.execPath, [script('commit-loop.ts'), path, `round${round}`], {
           stdio: ['ignore', 'pipe', 'inherit'],
         });
-        const enough = acknowledged.length + 25 + round * 10;
+        const enough = acknowledged.length + 25 + round * 35;
         child.stdout.on('error', () => {});
         for await (const line of createInterface({ input: child.stdout })) {
           acknowledged.push(line);

@@ -7,6 +7,7 @@ import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { waitFor } from '../../../support/cloudhsm.ts';
+import { rounds } from '../../../support/random.ts';
 import { folderOnly, startServer, type TestServer } from '../../../support/server.ts';
 import { pattern } from './object-file.ts';
 import {
@@ -329,7 +330,7 @@ test('parts are copied from whole objects or from ranges', async () => {
 });
 
 test('uploading a part again during completion does not lose the content', async () => {
-  for (let round = 0; round < 40; round++) {
+  for (let round = 0; round < rounds(16); round++) {
     const path = `/parts/again-${round}`;
     const id = await begin(path);
     const part = await putPart(path, id, 1, last);
