@@ -23,7 +23,7 @@ import { enableAll, readServed, wrongAliases, wrongCiphertexts, wrongKeys } from
 import { targets, Victim } from './victim.ts';
 import { Worker } from './worker.ts';
 
-const kills = Number(process.env.LOCKHOLM_CHAOS ?? rounds(7));
+const kills = Number(process.env.LOCKHOLM_CHAOS ?? rounds(12));
 const WORKERS = 16;
 const ATTEMPTS = 4;
 /** Calls that are acknowledged before the first kill. */
