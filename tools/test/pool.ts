@@ -23,7 +23,7 @@ type Summary = Extract<TestEvent, { type: 'test:summary' }>['data'];
 
 const SAMPLE_MS = 1000;
 /** The processors are idle if they worked for less than this share of a sample. */
-const BUSY_SHARE = 0.85;
+const BUSY_SHARE = 0.9;
 
 /** Returns the milliseconds for which the average processor has worked since the machine started. */
 function busyMs(): number {

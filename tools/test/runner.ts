@@ -60,7 +60,9 @@ function select(args: readonly string[]) {
 function concurrencyOf(files: readonly string[], option: string | undefined): Concurrency {
   if (option !== undefined) return { min: Number(option), max: Number(option) };
   if (files.every(isPlatformTest)) return { min: 1, max: 1 };
-  return { min: 2 * availableParallelism(), max: 3 * availableParallelism() };
+  // Many of the longest system tests wait for leases and timeouts, and they all start first.
+  const maxPerCore = files.some(isSystemTest) ? 4 : 3;
+  return { min: 2 * availableParallelism(), max: maxPerCore * availableParallelism() };
 }
 
 /** An isolated run has no default limit, because it may be on two nodes or in a debugger. */
