@@ -1,4 +1,4 @@
-/** The subjects of system tests that cannot be derived from the tests: see subjects.ts. All are path prefixes. */
+/** The subjects that subjects.ts cannot derive from the tests. All entries are path prefixes. */
 
 /** Code on which every server or every test depends. A change here selects all system tests. */
 export const SHARED: readonly string[] = [

@@ -13,7 +13,7 @@
  *
  * Pages have their own rule, so that a README.md does not count as the code beside it: see `readsPage`.
  *
- * Subjects predict where a change is likely to break something, and can miss a fault. `--all` runs everything.
+ * Subjects predict where a change is likely to break something, and can miss a fault.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path/posix';
@@ -99,8 +99,8 @@ const readsFile = (test: string, path: string): boolean =>
   !path.startsWith('src/') && mentions(test, `'${basename(path)}'`, `/${basename(path)}'`);
 
 /**
- * Whether a test names a page by its whole path, declares it as a subject, or is named in the page's `tested:`
- * comment. A test that computes the paths of its pages must declare them.
+ * Whether a test names a page by its whole path, declares it as a subject, or is named in the page's
+ * `tested:` comment. A test that computes the paths of its pages must declare them.
  */
 const readsPage = (test: string, page: string): boolean =>
   mentions(test, ...(page.includes('/') ? [page] : [`'${page}'`, `../${page}'`])) ||
