@@ -14,6 +14,7 @@ import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
 import { stateOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';
 import { noAmounts } from '../../../src/server/platform/database/charges.ts';
+import { StoreError } from '../../../src/server/platform/database/contract.ts';
 import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';
 import { untypedTable } from '../../../src/server/platform/database/table.ts';
 import { findPage, overwrite, ROW_INDEX } from '../../support/sqlite-pages.ts';
@@ -47,7 +48,7 @@ async function openServer(t: TestContext) {
   const last = await put('c');
   await save();
   return {
-    store,
+    rows,
     session,
     folder,
     last,
@@ -86,6 +87,13 @@ test('the last good snapshot of a corrupt database outlasts the retention, and n
   assert.equal(server.session.snapshots().length, 1);
   assert.match(server.session.describe().pruningStopped ?? '', /corrupt/);
   await assert.rejects(server.session.maintain(server.save, true, true), /nothing is pruned/);
+
+  // The damage may also hit the server's record of the backup.
+  for (const read of ['get', 'scan'] as const)
+    t.mock.method(server.rows, read, () => Promise.reject(new StoreError('corrupt', 'malformed')));
+  await server.put('0');
+  await server.save();
+  assert.deepEqual(await server.restore(), { ids: '0abc', losses: [] });
 });
 
 test('a new row that the index hides is backed up, and nothing is pruned before a check', async (t) => {

@@ -6,7 +6,7 @@
  * what the repository contains. After a failure that may be wrong, so continuous.ts opens a new session.
  */
 
-import { leaveOtherRepositories, updateBackup, withPoint } from '../record.ts';
+import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
 import type { Point } from '../repository/point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { Reserve } from '../repository/reserve.ts';
@@ -190,7 +190,7 @@ function pointRecorder(
 ): (point: Point) => Promise<void> {
   const provider = bucket && { provider: new URL(bucket.settings.endpoint).host };
   let hasLeftOthers = false;
-  return async (point) => {
+  const addToRecord = async (point: Point): Promise<void> => {
     const keepsVersions = bucket !== undefined && (await repository.keepsVersions());
     await updateBackup(source.rows, id, (known) => {
       const seal = sealGeneration();
@@ -218,6 +218,17 @@ function pointRecorder(
     if (!hasLeftOthers) await leaveOtherRepositories(source.rows, id);
     hasLeftOthers = true;
   };
+  // If corruption has made the record unreadable, new changes must still be saved. The custody report cannot
+  // understate anything then, because it fails on the same row.
+  return (point) =>
+    addToRecord(point).catch(async (error: unknown) => {
+      const isReadable = () =>
+        listBackups(source.rows).then(
+          () => true,
+          () => false,
+        );
+      if (source.store.damage() === undefined || (await isReadable())) throw error;
+    });
 }
 
 function trackVolumes(

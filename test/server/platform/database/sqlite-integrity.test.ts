@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
@@ -43,4 +44,21 @@ test('corruption that a query runs into is reported without a check', async (t) 
   overwrite(path, offset, Buffer.alloc(bytes.length));
   await assert.rejects(store.get('note', 'second'), { code: 'corrupt' });
   assert.match(store.damage() ?? '', /malformed/);
+});
+
+test('a damaged file header leads to the restore command', async (t) => {
+  const { path, store, open } = await setUp(t);
+  await store.close();
+  const intact = readFileSync(path);
+  // These are the schema format, the text encoding, a newer and an older schema, and the application id.
+  for (const [at, mask] of [
+    [47, 8],
+    [59, 2],
+    [62, 1],
+    [63, 8],
+    [68, 1],
+  ] as const) {
+    writeFileSync(path, intact.with(at, intact.readUInt8(at) ^ mask));
+    await assert.rejects(open(), /lockholm backup restore/, `byte ${at}`);
+  }
 });

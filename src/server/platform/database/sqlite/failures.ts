@@ -18,6 +18,7 @@ interface Rule {
   readonly advice: string;
 }
 
+const SQLITE_ERROR = 1;
 export const SQLITE_FULL = 13;
 export const SQLITE_IOERR_FSYNC = 1034;
 const SQLITE_IOERR_READ = 266;
@@ -73,4 +74,16 @@ export function diagnose(error: unknown, path: string): Diagnosis {
   if (!rule) return { error: new StoreError('unavailable', `store ${path}: ${detail}`, error), fatal: false };
   const message = `store ${path}: ${rule.advice} (SQLite ${code}: ${detail})`;
   return { error: new StoreError(rule.code, message, error), fatal: rule.fatal };
+}
+
+/**
+ * Like `diagnose`, for a database that could not be opened. The file's header and schema have no checksum, so
+ * one wrong bit there resembles a database of another version or format.
+ */
+export function diagnoseOpening(error: unknown, path: string): Pick<StoreError, 'code' | 'message'> {
+  const { code, message } = diagnose(error, path).error;
+  const mayBeDamage =
+    code === 'earlier-schema' || code === 'newer-schema' || resultCode(error) === SQLITE_ERROR;
+  const advice = `If this version has opened the file before and no other has since, ${corrupt.advice}`;
+  return { code, message: mayBeDamage ? `${message}\n${advice}` : message };
 }

@@ -47,7 +47,11 @@ export function checkSchema(db: DatabaseSync, path: string): void {
   const newest = newestSchema();
   const blank = version === 0 && db.prepare('SELECT count(*) AS n FROM sqlite_schema').get()?.n === 0;
   if (!blank && pragma(db, 'application_id') !== APPLICATION_ID)
-    throw new StoreError('corrupt', `${path} is a database of another program; nothing was changed in it`);
+    throw new StoreError(
+      'corrupt',
+      `${path} is a database of another program; nothing was changed in it. ` +
+        'If it is the right file, its header is damaged: use lockholm backup restore',
+    );
   if (isEarlierSchema(version)) throw oldDataError(`store ${path}`);
   if (version > newest)
     throw new StoreError(

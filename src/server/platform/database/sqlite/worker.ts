@@ -1,7 +1,7 @@
 /** The store's worker, the only code that opens its database. A message to it may have many requests. */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { openDatabase } from './database.ts';
-import { diagnose } from './failures.ts';
+import { diagnoseOpening } from './failures.ts';
 import { OPENED, type RebuildMessage, type Reply, type Request, type WorkerOptions } from './messages.ts';
 import { Service } from './service.ts';
 
@@ -26,6 +26,5 @@ try {
   port.on('message', (first: readonly Request[]) => service.handle(gather(first)));
   send([{ seq: OPENED, value: undefined }]);
 } catch (error) {
-  const { code, message } = diagnose(error, options.path).error;
-  send([{ seq: OPENED, failure: { code, message } }]);
+  send([{ seq: OPENED, failure: diagnoseOpening(error, options.path) }]);
 }
