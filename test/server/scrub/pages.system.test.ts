@@ -6,33 +6,46 @@ import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { seeded } from '../../support/random.ts';
 import { folderOnly } from '../../support/server.ts';
-import { type Page, ROW_INDEX } from '../../support/sqlite-pages.ts';
+import { ROW_INDEX } from '../../support/sqlite-pages.ts';
 import { recover } from './estate.ts';
 import type { Layout, PageFault } from './page-faults.ts';
 import { PageRounds } from './page-rounds.ts';
 
 await fileNeedsOneServer('damages the database file of one server');
 
-const leafWith = ({ pages }: Layout, owner: string, text: string): Page =>
-  pages.find((page) => page.owner === owner && page.type === 'leaf' && page.bytes.includes(text)) ??
-  assert.fail(`${owner} does not contain ${text}`);
+/** A cell's sizes and record header take at most this many bytes before its first column. */
+const CELL_HEADER_BYTES = 16;
+
+/**
+ * Returns the leaf page and the offset of a row whose table name and id begin with `text`. It follows the
+ * cell pointers, because the unused part of a page can have stale copies of cells.
+ */
+function findCell({ pages }: Layout, owner: string, text: string) {
+  for (const { bytes } of pages.filter((page) => page.owner === owner && page.type === 'leaf'))
+    for (let cell = 0; cell < bytes.readUInt16BE(3); cell++) {
+      const start = bytes.readUInt16BE(8 + 2 * cell);
+      const at = bytes.indexOf(text, start);
+      if (at >= 0 && at - start <= CELL_HEADER_BYTES) return { bytes, at };
+    }
+  return assert.fail(`${owner} does not contain ${text}`);
+}
 
 const hideObjects: PageFault = (layout) => {
-  const { bytes } = leafWith(layout, ROW_INDEX, 'objectfiles/5');
+  const { bytes } = findCell(layout, ROW_INDEX, 'objectfiles/5');
   bytes.writeUInt16BE(bytes.readUInt16BE(3) - 2, 3);
   return 'a lower cell count';
 };
 
 const hideMaterial: PageFault = (layout) => {
-  const { bytes } = leafWith(layout, ROW_INDEX, 'material0');
+  const { bytes, at: start } = findCell(layout, ROW_INDEX, 'material0');
   // This is near the end of the key's id, so the entries stay in order.
-  const at = bytes.indexOf('material0') + 60;
+  const at = start + 60;
   bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
   return 'one bit in the indexed id of key material';
 };
 
 const zeroObjects: PageFault = (layout) => {
-  leafWith(layout, 'row', 'objectfiles/50-').bytes.fill(0);
+  findCell(layout, 'row', 'objectfiles/50-').bytes.fill(0);
   return 'a zeroed page of objects';
 };
 
@@ -66,7 +79,10 @@ describe('a corrupt database', folderOnly, () => {
     const result = await rounds.play(hideMaterial, random, async () => {
       const data = rounds.site.path('data');
       const { Digest, Rows } = await callOperator(data, 'CheckRows', {});
-      assert.ok(Rows.some(({ Table, InBackup }) => Table === 'material' && InBackup));
+      assert.ok(
+        Rows.some(({ Table, InBackup }) => Table === 'material' && InBackup),
+        JSON.stringify(Rows),
+      );
       await assert.rejects(callOperator(data, 'AcceptRows', { Digest }), {
         code: 'DatabaseCorruptException',
       });
