@@ -81,6 +81,18 @@ test('version 0.5.0 serves with a device on a tenant’s machine', async () => {
   await write(service);
 });
 
+test('an upgrade whose first pod does not start can be rolled back, and no write fails meanwhile', async () => {
+  const [upgrade] = blockWith('helm upgrade').split('\n');
+  await underWriter(async () => {
+    await run(`${upgrade} --set settings.init=/missing.yaml`);
+    await eventually(() => run('kubectl logs lockholm-1 | grep /missing.yaml'));
+    assert.equal(await podsField('spec.containers[0].image'), `${EARLIER_IMAGE} ${PUSHED_IMAGE}`);
+    await run(blockWith('helm rollback'));
+  });
+  assert.equal(await podsField('spec.containers[0].image'), `${EARLIER_IMAGE} ${EARLIER_IMAGE}`);
+  await assertEachPodReadsAll();
+});
+
 test('the upgrade loses no write that was acknowledged', async (t) => {
   let longestMs = 0;
   await underWriter(

@@ -164,6 +164,7 @@ test('after a first start that fails, 0.5.0 serves again with its HSMs, and noth
   await underWriters(t, async () => {
     await server.run('mv /opt/lockholm-new/dist/main.js .');
     await server.run(`${blockWith('> /opt/lockholm/stopped-at').trim()} --no-block`);
+    await server.waitFor('journalctl --unit lockholm | grep MODULE_NOT_FOUND');
     await server.run(blockWith('mv -T /opt/lockholm-0.5.0 /opt/lockholm'));
     await server.run('mv main.js /opt/lockholm-new/dist');
     await unlockDevice();
