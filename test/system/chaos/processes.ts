@@ -33,8 +33,7 @@ export function partsOf(supervisor: number): ReadonlyMap<Part, number> {
 
 function partOf(pid: number): Part | undefined {
   const words = (read(`/proc/${pid}/cmdline`) ?? '').split('\0');
-  // Version 0.3.0, with which the benchmarks compare, has its front in server/front.ts.
-  if (words.some((word) => /\/server\/front(?:\/main)?\./.test(word))) return 'front';
+  if (words.some((word) => word.includes('/server/front/main.'))) return 'front';
   const engine = words.findIndex((word) => word.includes('/engine/main.'));
   const lane = engine === -1 ? undefined : words[engine + 1];
   return parts.find((part) => part === lane);

@@ -26,7 +26,7 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
     'no quorum': {
       because: `${cluster} has the same keys and no quorum`,
       steps: [
-        'Make three people administrators with lockholm hsm user create --role admin. Each then changes their own password with lockholm hsm user change-password. Upgrade any machine of the HSMs that runs version 0.3.0.',
+        'Make three people administrators with lockholm hsm user create --role admin. Each then changes their own password with lockholm hsm user change-password.',
         `lockholm hsm quorum 2 --cluster-id ${cluster}`,
       ],
     },
