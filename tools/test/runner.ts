@@ -20,6 +20,8 @@ import { filesOfTier, findFiles, tierOf } from './tiers.ts';
 const TIMEOUT_MS = 900_000;
 /** The default of `--file-timeout`, in seconds, for a quick file. Most of them take about a second. */
 const QUICK_FILE_SECONDS = 300;
+/** The default for all other files in `npm run verify`. The slowest takes about ten minutes. */
+const VERIFY_FILE_SECONDS = 1800;
 /** All other options are passed to the processes of the test files. */
 const OWN_OPTIONS = [
   '--system',
@@ -65,10 +67,14 @@ function concurrencyOf(files: readonly string[], option: string | undefined): Co
   return { min: 2 * availableParallelism(), max: maxPerCore * availableParallelism() };
 }
 
-/** An isolated run has no default limit, because it may be on two nodes or in a debugger. */
-function fileTimeouts(option: string | undefined, isIsolated: boolean) {
+/**
+ * In `npm run verify` every file has a limit, because the timeout per test does not end a file that leaks a
+ * handle. Elsewhere, slow and isolated files have none by default, because they may be in a soak or a debugger.
+ */
+function fileTimeouts(option: string | undefined, isIsolated: boolean, isVerify: boolean) {
+  const otherSeconds = isVerify ? VERIFY_FILE_SECONDS : undefined;
   if (option === undefined)
-    return (file: string) => (tierOf(file) === 'quick' && !isIsolated ? QUICK_FILE_SECONDS : undefined);
+    return (file: string) => (tierOf(file) === 'quick' && !isIsolated ? QUICK_FILE_SECONDS : otherSeconds);
   if (!(Number(option) > 0)) throw new Failure('--file-timeout takes a number of seconds above 0.');
   return () => Number(option);
 }
@@ -87,7 +93,7 @@ await main(async () => {
   );
   // Node's filters, such as --test-name-pattern, would skip a shared file before its tests are known.
   const isIsolated = args.includes('--isolate') || passedOn.length > 0;
-  const timeoutOf = fileTimeouts(option('--file-timeout'), isIsolated);
+  const timeoutOf = fileTimeouts(option('--file-timeout'), isIsolated, option('--results') !== undefined);
   const { name, files, note } = select(args);
   const isWholeTier = name !== 'named' || option('--results') !== undefined;
   const resultsFile = option('--results') ?? inRoot('test', '.cache', `results-${name}.tsv`);
