@@ -3,7 +3,7 @@
  * keeps uploading. It runs on Linux, and fails if an acknowledged upload is lost. Usage:
  * npm run bench -- upgrade [--objects N]
  *
- * The previous release stores one object under SSE-KMS, and the others are copies of it (copied-objects.ts).
+ * The previous release stores one object under SSE-KMS, and the others are copies (copied-objects.ts).
  * That release then serves them, so its stop is part of the pause.
  */
 import assert from 'node:assert/strict';

@@ -69,7 +69,7 @@ function concurrencyOf(files: readonly string[], option: string | undefined): Co
 
 /**
  * In `npm run verify` every file has a limit, because the timeout per test does not end a file that leaks a
- * handle. Elsewhere, slow and isolated files have none by default, because they may be in a soak or a debugger.
+ * handle. Elsewhere, slow and isolated files have no default, because they may be in a soak or a debugger.
  */
 function fileTimeouts(option: string | undefined, isIsolated: boolean, isVerify: boolean) {
   const otherSeconds = isVerify ? VERIFY_FILE_SECONDS : undefined;
