@@ -195,6 +195,11 @@ export const bucketNotEmpty = (bucket: string, hasVersions: boolean): RestXmlErr
     `The bucket you tried to delete is not empty${hasVersions ? '. You must delete all versions in the bucket.' : ''}`,
     { BucketName: bucket },
   );
+export const bucketNotCounted = (bucket: string): RestXmlError =>
+  error(503, 'ServiceUnavailable')(
+    'The server is recounting its objects, and cannot confirm yet that the bucket is empty. Please try again.',
+    { BucketName: bucket },
+  );
 export const keyTooLong = (): RestXmlError => error(400, 'KeyTooLongError')('Your key is too long');
 export const metadataTooLarge = (): RestXmlError =>
   error(400, 'MetadataTooLarge')('Your metadata headers exceed the maximum allowed metadata size');

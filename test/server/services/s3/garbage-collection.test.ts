@@ -99,6 +99,13 @@ test('a bucket whose only object is hidden is not deleted', async () => {
   await assert.rejects(send('DELETE', '/files'), { code: 'BucketNotEmpty' });
 });
 
+test('a bucket is not deleted while its tallies are unknown', async (t) => {
+  await send('PUT', '/uncounted');
+  t.mock.method(store, 'tallies', async () => [], { times: 1 });
+  await assert.rejects(send('DELETE', '/uncounted'), { code: 'ServiceUnavailable' });
+  await send('DELETE', '/uncounted');
+});
+
 test('counts are not evidence before a recount, or if the structure is damaged after it', async (t) => {
   const orphan = addOrphan();
   await deleteRow(rows, countTable.name, 'last');

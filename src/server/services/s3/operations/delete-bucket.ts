@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../../base/ids.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { bucketNotEmpty } from '../errors.ts';
+import { bucketNotCounted, bucketNotEmpty } from '../errors.ts';
 import { scheduleDropMarks } from '../model/migration/copy-marks.ts';
 import { dropUploadsOfDeletedBucket, UPLOADS_PER_COMMIT } from '../model/multipart/deleted-buckets.ts';
 import { uploadTable } from '../model/multipart/upload-rows.ts';
@@ -23,7 +23,11 @@ export const deleteBucket = operation('DeleteBucket', {
     for (const table of contentTables)
       if (await hasRows(rows, table, prefix)) throw bucketNotEmpty(name, table === versionTable);
     // The bucket's key is deleted with it, so the tallies must confirm that no damage has hidden an object.
-    if (readTallies((await rows.tallies(name)) ?? [])?.versions.some(({ count }) => count > 0))
+    const tallies = await rows.tallies(name);
+    // A bucket that was deleted concurrently has no tallies either. The commit reports that conflict.
+    if (tallies === undefined && (await rows.get(bucketTable, name))?.mac === bucket.mac)
+      throw bucketNotCounted(name);
+    if (readTallies(tallies ?? [])?.versions.some(({ count }) => count > 0))
       throw bucketNotEmpty(name, false);
     const stillEmpty = contentTables.map((table) => table.expectEmpty({ prefix }));
     const uploads = await rows.scan(uploadTable, prefix, { limit: UPLOADS_PER_COMMIT });
