@@ -41,9 +41,9 @@ export function startVolumeProcess(data: string, port = 0) {
     data,
     listen: { host: '127.0.0.1', port },
     onPair: (socket) => {
- sockets.push(socket);
- client.attach(socket);
-},
+      sockets.push(socket);
+      client.attach(socket);
+    },
     log: () => undefined,
     backoff: { ...defaultBackoff, capMs: 50 },
   });
