@@ -9,6 +9,7 @@ import { engineAuthenticator } from '../platform/database/engine-authenticator.t
 import { RowError } from '../platform/database/rows-contract.ts';
 import { describeCorruption } from '../scrub/corruption.ts';
 import { mendRowsForStart } from '../scrub/failed-start.ts';
+import { ListenError } from '../startup/endpoint.ts';
 import type { Engines, Opening, StoreAndJournal } from './stages.ts';
 
 /** Ends a start that has repaired something. It may have acted on the damage, so another front takes over. */
@@ -27,6 +28,8 @@ export async function repairAfter(
   error: unknown,
   front: Opening & StoreAndJournal & Engines,
 ): Promise<unknown> {
+  // The check below reads the whole database, which a port that is in use does not justify.
+  if (error instanceof ListenError) return error;
   const remaining = await repairRows(error, front);
   if (remaining instanceof RepairedError || remaining instanceof RolledBackError) return remaining;
   // Hidden rows can fail a start with any error, whose advice would then be wrong.

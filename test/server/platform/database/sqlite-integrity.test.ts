@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
@@ -61,4 +61,12 @@ test('a damaged file header leads to the restore command', async (t) => {
     writeFileSync(path, intact.with(at, intact.readUInt8(at) ^ mask));
     await assert.rejects(open(), /lockholm backup restore/, `byte ${at}`);
   }
+});
+
+test('closing during a check leaves no write-ahead log', async (t) => {
+  const { path, store } = await setUp(t);
+  const check = store.verify();
+  await store.position();
+  await Promise.allSettled([check, store.close()]);
+  assert.equal(existsSync(`${path}-wal`), false);
 });

@@ -11,6 +11,7 @@ import {
   type Store,
   type StoreChange,
   type StoreCut,
+  StoreError,
   type TableName,
 } from '../contract.ts';
 import { Channel } from './channel.ts';
@@ -53,6 +54,7 @@ export async function openSqliteStore(path: string, options: SqliteOptions = {})
 export class SqliteStore implements Store {
   readonly #channel: Channel;
   readonly #integrity: Integrity;
+  #checking: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(channel: Channel, integrity: Integrity) {
@@ -167,16 +169,25 @@ export class SqliteStore implements Store {
 
   /** The open cut makes erasures wait for the check. Its reads would otherwise make them fail. */
   readonly verify = coalesceRuns(async () => {
-    const cut = await this.cut();
-    await this.#integrity.check().finally(() => cut.close());
+    if (this.#closing) throw new StoreError('unavailable', 'the store is closed');
+    this.#checking = this.cut().then((cut) => this.#integrity.check().finally(() => cut.close()));
+    await this.#checking.finally(() => {
+      this.#checking = undefined;
+    });
   });
 
   damage() {
     return this.#integrity.damage;
   }
 
+  /**
+   * Waits for a running check, which cannot be interrupted. Its connection would keep SQLite from copying the
+   * WAL into the database, and from deleting it.
+   */
   close(): Promise<void> {
-    this.#closing ??= this.#channel.call('close', {}).finally(() => this.#channel.end('the store is closed'));
+    const close = () =>
+      this.#channel.call('close', {}).finally(() => this.#channel.end('the store is closed'));
+    this.#closing ??= this.#checking?.then(close, close) ?? close();
     return this.#closing;
   }
 }
