@@ -14,5 +14,10 @@ export async function openDeletionGuard({
   readonly rows: FrontRows;
 }) {
   await recount({ store, rows, tables: { allTables: [...kmsService.tables, ...s3Service.tables] } });
-  return new DeletionGuard({ store, rows, log: { error: () => undefined } });
+  return new DeletionGuard({
+    store,
+    rows,
+    freshRows: { refused: new Set() },
+    log: { error: () => undefined },
+  });
 }

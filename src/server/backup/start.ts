@@ -59,7 +59,7 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'deploy
   readonly seal: CallSeal;
   readonly tables: Tables;
   readonly rows: FrontRows;
-  readonly freshRows: Pick<FreshRows, 'refused'>;
+  readonly freshRows: Pick<FreshRows, 'refused' | 'compare'>;
   readonly domain: Domain;
   readonly commits: CommitTracker;
   readonly node: string;
@@ -243,6 +243,7 @@ function openSource(
     passwordChanges: () => commits.passwordChanges,
     timeline: () => suspension.restore?.value.id ?? '',
     hasRefusedRows: () => front.freshRows.refused.size > 0,
+    compareRows: () => front.freshRows.compare(),
     report,
     async listedFiles(table, row) {
       const owner = host.running.find(({ definition }) => definition.tables.includes(table));

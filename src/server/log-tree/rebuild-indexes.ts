@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ignoreConflict } from '../platform/database/conflict.ts';
 import type { Store } from '../platform/database/contract.ts';
-import { recount } from '../platform/database/recount.ts';
+import { recountKeepingObjects } from '../platform/database/recount.ts';
 import type { FrontRows, Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { scanAll } from '../platform/database/scan-all.ts';
 import type { Tables } from '../platform/database/table.ts';
@@ -30,7 +30,8 @@ export const indexJob = (rows: FrontRows, tables: Tables, store: Store): JobHand
         for (const change of repairs.values()) await rows.commit(change).catch(ignoreConflict);
         repairs = new Map([...(await findRepairs(rows, index))].filter(([id]) => repairs.has(id)));
       }
-    await recount({ store, rows, tables });
+    // The operator has accepted only the listed rows, and that list never includes missing objects.
+    await recountKeepingObjects({ store, rows, tables });
   },
 });
 

@@ -137,6 +137,8 @@ const putBackRows = (parts: RecoveryParts) =>
       const copies = await findCopies(parts, await requireSame(parts, Digest));
       for (const { copy, found } of copies.values()) {
         const { table, id } = copy;
+        // A corrupt database has its own alert, and may be unable to store this one.
+        if (parts.store.damage() === undefined) await repairs.alertIfDeciding(copy);
         await repairs.write(copy, found, copy).catch(blameCorruption(parts));
         await mender.noteRepair({ kind: 'row', table, id }, `row ${table} ${id}`);
       }

@@ -88,12 +88,17 @@ export class RowRepairs {
       const lookUp = () => this.lookUp(batch.filter((each) => each.kind === 'row'));
       const copy = (await this.#lookups.getOrInsertComputed(batch, lookUp)).get(keyOf(found));
       if (copy === undefined || !(await this.isWitnessed(copy, found))) return false;
-      const { freshRows, rows, clock } = this.#parts;
-      if ((await freshRows.stateInJournal(found)) !== 'not-deciding')
-        await recordTampering(rows, found, clock.now());
+      await this.alertIfDeciding(found);
       return this.write(found, found, copy);
     };
     return { name: `row ${table} ${id}`, mend };
+  }
+
+  /** Raises the alert for tampering if the row affects authorization. Call it before the repair. */
+  async alertIfDeciding(ref: RowRef): Promise<void> {
+    const { freshRows, rows, clock } = this.#parts;
+    if ((await freshRows.stateInJournal(ref)) !== 'not-deciding')
+      await recordTampering(rows, ref, clock.now());
   }
 
   /** Returns the row as it is stored, if its MAC is wrong. */

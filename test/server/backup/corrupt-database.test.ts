@@ -12,6 +12,7 @@ import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
+import type { BackupSource } from '../../../src/server/backup/write/source.ts';
 import { stateOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';
 import { noAmounts } from '../../../src/server/platform/database/charges.ts';
 import { StoreError } from '../../../src/server/platform/database/contract.ts';
@@ -23,12 +24,12 @@ import { setUp, usualParts } from './fixture.ts';
 import { ignore } from './in-memory.ts';
 
 /** Returns a server whose backup has a snapshot with the notes `b` and `c`. */
-async function openServer(t: TestContext) {
+async function openServer(t: TestContext, overrides: Partial<BackupSource> = {}) {
   const { source, store, rows, folder, clock, restore } = await setUp(t);
   const path = join(source.data, 'db');
   const access = guardRemovals({ ...folder, copy: (name, from) => writeCopy(folder, name, from, ignore) });
   const session = await openSession(
-    { ...usualParts, source: { ...source, rows, store }, path: '' },
+    { ...usualParts, source: { ...source, rows, store, ...overrides }, path: '' },
     access,
     ignore,
   );
@@ -59,9 +60,9 @@ async function openServer(t: TestContext) {
       const { offset, bytes } = findPage(path, ROW_INDEX, 'noteb');
       overwrite(path, offset + 4, Buffer.of(bytes.readUInt8(4) - 1));
     },
-    deleteLastRow() {
+    deleteRow(id: string) {
       using database = new DatabaseSync(path);
-      database.exec("DELETE FROM row WHERE id = 'c'");
+      database.prepare('DELETE FROM row WHERE id = ?').run(id);
     },
     async passDays(days: number) {
       clock.time += days * DAY_MS;
@@ -110,7 +111,7 @@ test('a new row that the index hides is backed up, and nothing is pruned before 
 
 test('a snapshot with fewer rows than the ledger counts replaces no earlier one', async (t) => {
   const server = await openServer(t);
-  server.deleteLastRow();
+  server.deleteRow('c');
   await server.passDays(1);
   await server.passDays(8);
   assert.deepEqual(await server.restore(), { ids: 'bc', losses: [] });
@@ -136,4 +137,19 @@ test('if a new chain must begin from a corrupt database, the operator is led to 
     assert.match(reported.join(), /taken from a damaged database/);
   for (const at of [lastComplete, server.session.describe().lastGoodTime])
     assert.deepEqual(await server.restore(at), { ids: 'bc', losses: [] });
+});
+
+test('missing objects are noticed even if the record of the last recount is missing too', async (t) => {
+  const server = await openServer(t);
+  for (const id of ['c', 'last']) server.deleteRow(id);
+  await server.passDays(1);
+  assert.deepEqual(await server.restore(), { ids: 'bc', losses: [] });
+});
+
+test('pruning keeps the last copy of a missing key that no call has read', async (t) => {
+  const compareRows = t.mock.fn(async () => undefined);
+  const server = await openServer(t, { compareRows, hasRefusedRows: () => compareRows.mock.callCount() > 0 });
+  const [first] = await server.folder.list('snapshots');
+  await assert.rejects(server.session.maintain(server.save, true), /contradict the audit log/);
+  assert.ok((await server.folder.list('snapshots')).some((name) => name === first));
 });

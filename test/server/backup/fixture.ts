@@ -73,6 +73,7 @@ export async function setUp(t: TestContext) {
     passwordChanges: () => 0,
     timeline: () => '',
     hasRefusedRows: () => false,
+    compareRows: async () => undefined,
     report: () => undefined,
   } as unknown as BackupSource;
   const folder = folderRepository(backup);

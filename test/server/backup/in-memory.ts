@@ -101,7 +101,7 @@ export function memoryServer() {
     const next = async (since?: string) =>
       since === undefined ? all.splice(0) : changes.splice(Number(since));
     return {
-      cut: { schema: 15, position, feedStart: '0', next, close: ignore },
+      cut: { schema: 15, position, feedStart: '0', next, ledger: async () => [], close: ignore },
       unnumbered: [],
       extent: { first: 0, size: 0, lastEvent: '' },
       segments: new Set(),
@@ -143,6 +143,7 @@ export function memoryServer() {
     passwordChanges: () => 0,
     timeline: () => state.timeline,
     hasRefusedRows: () => false,
+    compareRows: async () => undefined,
     report: ignore,
   } as unknown as { -readonly [Name in keyof BackupSource]: BackupSource[Name] };
   const parts: SessionParts = {

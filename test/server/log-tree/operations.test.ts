@@ -10,6 +10,7 @@ import { indexJob } from '../../../src/server/log-tree/rebuild-indexes.ts';
 import { tables } from '../../../src/server/operator/subsystems.ts';
 import { keyOf } from '../../../src/server/platform/audit/fresh-rows/state-map.ts';
 import { nameTable } from '../../../src/server/platform/auth/directory/directory.ts';
+import { noAmounts } from '../../../src/server/platform/database/charges.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { externalKeyTable } from '../../../src/server/services/kms/external-store.ts';
 import { jobContext } from '../../support/calls.ts';
@@ -56,6 +57,19 @@ test('a rebuild frees the external key of a removed KMS key, and reserves that o
   await indexJob(rows, tables, store).run(REBUILD, jobContext());
   const entries = (await rows.scan(externalKeyTable, '', { limit: 10 })).map(({ id, value }) => [id, value]);
   assert.deepEqual(entries, [[`${OWN}/us-east-1/cks-1/revived`, { keyId: '1' }]]);
+});
+
+test('a rebuild stops counting removed keys, but does not accept the loss of objects', async (t) => {
+  const { rows, store } = await rowsWith(t, []);
+  const object = { ...noAmounts(), account: '', bucket: 'files', table: 'object', rowCount: 1 };
+  await store.commit({ entries: [object, { ...object, account: OWN, bucket: '', table: 'key' }] });
+  await indexJob(rows, tables, store).run(REBUILD, jobContext());
+  const cut = await store.cut();
+  const ledger = await cut.ledger().finally(() => cut.close());
+  assert.deepEqual(
+    ledger.map(({ table, rowCount }) => [table, rowCount]),
+    [['object', 1]],
+  );
 });
 
 test('a tenant learns of refused rows of its own account only, and of no order', async (t) => {

@@ -8,7 +8,7 @@ import { credentialsIn, policyOf, succeeded } from '../../support/any-service.ts
 import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startSite, until } from '../backup/site.ts';
-import { flipped, followRecover, recover, rowsIn, scrub, writeRow } from './estate.ts';
+import { flipped, followRecover, openDatabase, recover, rowsIn, scrub, writeRow } from './estate.ts';
 
 await fileNeedsOneServer('edits the database of one server');
 const site = await startSite(['--admin-listen', '127.0.0.1:0']);
@@ -67,6 +67,14 @@ test('a repaired row that affects authorization raises an alert until it is ackn
   assert.equal(await alert(), undefined);
   await damageAndRepair('key', untouched);
   await damageAndRepair('setting', 'repaired-rows');
+  assert.match((await alert())?.Detail ?? '', /rows of key/);
+  await acknowledge();
+  using database = openDatabase(data);
+  database.prepare("DELETE FROM row WHERE tbl = 'key' AND id = ?").run(rowOf('key', untouched).id);
+  // No call has read the missing key yet, and the backup has its only copy.
+  const pruned = await lockholm(['backup', 'prune', '--now', '--yes', '--data', data]);
+  assert.match(pruned.stderr, /contradict the audit log/);
+  await followRecover(data);
   assert.match((await alert())?.Detail ?? '', /rows of key/);
   await acknowledge();
   assert.equal(await alert(), undefined);

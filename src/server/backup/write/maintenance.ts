@@ -24,6 +24,7 @@ import {
   noCompletePoint,
   nothingPruned,
   REFUSED,
+  requireCurrentRows,
   requireIntactDatabase,
 } from './prune-errors.ts';
 import type { BackupSource } from './source.ts';
@@ -226,7 +227,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
       'damaged',
       `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output, or use ${ALLOW_INCOMPLETE}`,
     );
-  await pruneBefore(parts, newest);
+  await pruneBefore(parts, newest, allowsIncomplete);
   reserve.resume();
 }
 
@@ -242,7 +243,9 @@ export async function freeSpace(parts: PruningParts, now: boolean, allowsIncompl
   const complete = state.snapshots.findLast(isComplete);
   const kept = now ? complete : await findFirstToKeep(parts);
   if (kept !== undefined && kept.number > (await firstRetained(repository)))
-    await pruneBefore(parts, kept).catch((error: unknown) => isRefusedWrite(error) || ignoreDamage(error));
+    await pruneBefore(parts, kept, allowsIncomplete).catch(
+      (error: unknown) => isRefusedWrite(error) || ignoreDamage(error),
+    );
   const base = complete ?? (allowsIncomplete ? state.snapshots.at(-1) : undefined);
   if (!now) await removeExpiredContent(parts);
   else if (base !== undefined) await thin(parts, base, { onlyComplete: !allowsIncomplete });
@@ -374,10 +377,11 @@ async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> 
   return kept === undefined || kept.number <= (record?.value.firstPoint ?? 1) ? undefined : kept;
 }
 
-async function pruneBefore(parts: PruningParts, kept: Point): Promise<void> {
+async function pruneBefore(parts: PruningParts, kept: Point, allowsIncomplete = false): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
   // The snapshot may be one that 0.5.0 took, and the captures of volumes are kept by a scan of their rows.
   await source.store.verify();
+  if (!allowsIncomplete) await requireCurrentRows(source);
   await writer.checkNotReplaced();
   await pruner.prune(kept, writer).catch(async (error: unknown) => {
     if (!(error instanceof FileDamage)) throw error;

@@ -50,6 +50,14 @@ export function requireIntactDatabase({ store }: Pick<BackupSource, 'store'>): v
     throw new BackupError('damaged', `${CORRUPT}, so nothing is pruned: lockholm status shows the next step`);
 }
 
+/** Rejects with BackupError if a key or another deciding row is missing or outdated. */
+export async function requireCurrentRows(
+  source: Pick<BackupSource, 'compareRows' | 'hasRefusedRows'>,
+): Promise<void> {
+  await source.compareRows();
+  if (source.hasRefusedRows()) throw nothingPruned(REFUSED);
+}
+
 const examplesOf = ({ lostRows }: Pick<KnownSnapshot, 'lostRows'> = {}): string =>
   lostRows?.length ? ` (${printable(lostRows.join(', '))})` : '';
 

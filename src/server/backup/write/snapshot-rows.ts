@@ -8,11 +8,12 @@
  * 1. The database's structure is intact. This is checked after the scan, to cover damage during the scan.
  * 2. No table has fewer rows than the ledger counts in the same cut. This also finds rows that vanished from
  *    an intact database, for example after a `REINDEX` by hand. Tables of deciding rows are left out, because
- *    they are compared with the journal (`BackupSource.hasRefusedRows`).
+ *    they are compared with the journal before pruning (`BackupSource.compareRows`).
  */
 
-import { ignoreCorruption, type Row, type StoreCut } from '../../platform/database/contract.ts';
-import { provesCompleteLedger } from '../../platform/database/recount.ts';
+import { sumRowCounts } from '../../platform/database/charges.ts';
+import { ignoreCorruption, type LedgerEntry, type Row } from '../../platform/database/contract.ts';
+import { isInBucket, provesCompleteLedger } from '../../platform/database/recount.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import { type BackupSource, findTable, type Instant, writeRows } from './source.ts';
 
@@ -36,13 +37,18 @@ export async function writeSnapshotRows(
   await writeRows(archive, source, { cut: { next }, unnumbered }, undefined);
   await source.store.verify().catch(ignoreCorruption);
   if (source.store.damage() !== undefined) return false;
-  return !hasLedger || hasCountedRows(found, cut, source);
+  const ledger = await cut.ledger();
+  return hasCountedRows(found, hasLedger ? ledger : ledger.filter(isInBucket), source);
 }
 
 /** The ledger omits the rows that no account pays for, so a table may have more rows than it counts. */
-async function hasCountedRows(found: ReadonlyMap<string, number>, cut: StoreCut, source: BackupSource) {
-  for (const [table, entries] of Map.groupBy(await cut.ledger(), (entry) => entry.table)) {
-    const counted = entries.reduce((sum, { rowCount }) => sum + rowCount, 0);
+function hasCountedRows(
+  found: ReadonlyMap<string, number>,
+  ledger: readonly LedgerEntry[],
+  source: BackupSource,
+) {
+  for (const [table, entries] of Map.groupBy(ledger, (entry) => entry.table)) {
+    const counted = sumRowCounts(entries);
     const { isDeciding, backup } = findTable(source, table) ?? {};
     if (isDeciding === false && backup !== 'never' && (found.get(table) ?? 0) < counted) return false;
   }

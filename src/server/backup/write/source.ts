@@ -50,6 +50,8 @@ export interface BackupSource extends Tables {
   readonly timeline: () => string;
   /** Whether a row contradicts the journal. An old point may have the only copy of its right state. */
   readonly hasRefusedRows: () => boolean;
+  /** Compares all deciding rows with the journal, so that `hasRefusedRows` covers unread rows too. */
+  readonly compareRows: () => Promise<unknown>;
   /** Called for all damage that a writer meets. It MUST NOT throw. */
   readonly report: (finding: Finding) => void;
 }

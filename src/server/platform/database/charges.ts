@@ -33,6 +33,9 @@ export function addAmounts(sum: Record<keyof Amounts, number>, more: Amounts, si
   sum.processes += sign * more.processes;
 }
 
+export const sumRowCounts = (entries: readonly LedgerEntry[]): number =>
+  entries.reduce((sum, { rowCount }) => sum + rowCount, 0);
+
 /** Returns the bytes that count towards a storage limit. */
 export const bytesOf = ({ rowBytes, contentBytes, provisionedBytes }: Amounts): number =>
   rowBytes + contentBytes + provisionedBytes;

@@ -10,6 +10,7 @@
 
 import type { Log } from '../../../base/log.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { sumRowCounts } from './charges.ts';
 import type { Row, Store, StoreCut, TableName } from './contract.ts';
 import { lastRecount } from './recount.ts';
 import { decodeRow, notAuthentic } from './row-content.ts';
@@ -41,6 +42,8 @@ export interface CountedSnapshot {
 export interface DeletionGuardParts {
   readonly store: Pick<Store, 'cut' | 'get' | 'verify' | 'damage'>;
   readonly rows: Pick<FrontRows, 'findDamaged'>;
+  /** The rows that contradict the journal. They show that the database may be older than the content. */
+  readonly freshRows: { readonly refused: { readonly size: number } };
   readonly log: Pick<Log, 'error'>;
 }
 
@@ -106,7 +109,8 @@ export class DeletionGuard {
 
   /** Returns the identity of the last recount. */
   async #requireCounts(): Promise<string> {
-    const { store } = this.#parts;
+    const { store, freshRows } = this.#parts;
+    if (freshRows.refused.size > 0) throw new UnconfirmedError('rows contradict the audit log');
     const problem = store.damage() ?? (await this.findInconsistency());
     if (problem !== undefined) throw new UnconfirmedError(problem);
     const recount = await lastRecount(store);
@@ -125,7 +129,7 @@ export class DeletionGuard {
       await yieldIfDue();
     }
     const entries = (await cut.ledger()).filter(({ table }) => table === name);
-    const counted = entries.reduce((sum, { rowCount }) => sum + rowCount, 0);
+    const counted = sumRowCounts(entries);
     if (found === counted) return;
     const { store } = this.#parts;
     // If the structure is damaged, the store reports that as the cause.

@@ -7,10 +7,11 @@
  * of `countTable` that the cut had. A roll forward deletes that row, so a running recount starts over.
  *
  * The row counts are also the evidence that no row is missing (deletion-guard.ts). So a recount lowers no
- * count unless the database's structure is intact, and `repairTallies` never lowers a row count.
+ * count unless the database's structure is intact. Only `recount`, which the operator requests, lowers the
+ * count of objects, uploads or parts, because that lets the server delete the content of the missing rows.
  */
 
-import { EntrySums, entryOf, entryOfDamaged } from './charges.ts';
+import { EntrySums, entryOf, entryOfDamaged, sumRowCounts } from './charges.ts';
 import { retryConflicts } from './conflict.ts';
 import type { LedgerEntry, Row, Store } from './contract.ts';
 import { decodeRow } from './row-content.ts';
@@ -62,24 +63,36 @@ export async function lastRecount(store: Pick<Store, 'get'>): Promise<string | u
   return last?.value.hasTallies && last.mac;
 }
 
-/** Counts the rows unless this store has done so since it was migrated or restored. */
+/**
+ * Whether an entry counts the objects, uploads or parts of a bucket. A restore or a roll forward resets those
+ * counts, so even before a recount they are too high only if rows are missing.
+ */
+export const isInBucket = ({ account }: LedgerEntry): boolean => account === '';
+
+/** Like `recountKeepingObjects`, unless this store has counted since it was migrated or restored. */
 export const countIfNew = (parts: RecountParts): Promise<void> =>
   retryConflicts(async () => {
-    if ((await lastRecount(parts.store)) === undefined) await correct(parts);
+    if ((await lastRecount(parts.store)) === undefined) await correct(parts, isInBucket);
   });
+
+/** Like `recount`, but missing objects, uploads and parts stay counted. */
+export async function recountKeepingObjects(parts: RecountParts): Promise<void> {
+  await retryConflicts(() => correct(parts, isInBucket));
+}
 
 /** Like `recount`, but missing rows stay counted, because only the operator may accept their loss. */
 export async function repairTallies(parts: RecountParts): Promise<void> {
-  await retryConflicts(() => correct(parts, ({ rowCount }) => rowCount >= 0));
+  await retryConflicts(() => correct(parts, () => true));
 }
 
 /** Counts the rows, and returns the entries that it added to correct the ledger and the tallies. */
 export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> =>
-  retryConflicts(() => correct(parts));
+  retryConflicts(() => correct(parts, () => false));
 
+/** If a table lacks rows and `staysCounted` selects it, its entries in the ledger are left unchanged. */
 async function correct(
   parts: RecountParts,
-  isAllowed: (correction: LedgerEntry) => boolean = () => true,
+  staysCounted: (entry: LedgerEntry) => boolean,
 ): Promise<readonly (LedgerEntry | TallyEntry)[]> {
   const { store, rows, tables, progress } = parts;
   // Without a row, the last commit could not tell that a roll forward has come after the cut.
@@ -109,7 +122,10 @@ async function correct(
     await cut.close();
   }
   if (difference.entries.some(({ rowCount }) => rowCount < 0)) await store.verify();
-  const entries = difference.entries.filter(isAllowed);
+  // A damaged id can move a row to another bucket, so only the sum over a table shows that rows are missing.
+  const entries = [...Map.groupBy(difference.entries, ({ table }) => table).values()]
+    .filter((ofTable) => sumRowCounts(ofTable) >= 0 || !ofTable.some(staysCounted))
+    .flat();
   const { entries: tallies } = tallySums;
   const record = countTable.upsert(LAST, last, { position: cut.position, hasTallies: true });
   await rows.commit({ ...record, entries, tallies });

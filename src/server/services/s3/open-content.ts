@@ -68,7 +68,7 @@ async function openFolder(
     startCleanup(reclaimer, partFilesOf) {
       const parts = { rows, deletionGuard, reclaimer, files, packs, partFilesOf, scratch: folder };
       deletionGuard.suspect(missingFirstFiles(parts));
-      deletionGuard.suspect(foreignContent(parts));
+      deletionGuard.suspect(foreignContent(parts, folder));
       reclaimer.runInBackground(async () => {
         const reason = await deletionGuard.findInconsistency();
         if (reason !== undefined) log.error('garbage collection has stopped', { reason, folder });

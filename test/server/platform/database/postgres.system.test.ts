@@ -3,8 +3,10 @@ import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
 import { freeSpace } from '../../../../src/base/files/disk-space.ts';
 import { SharedBacklog } from '../../../../src/server/backup/nodes/shared-backlog.ts';
+import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import { Database, prepare } from '../../../../src/server/platform/database/postgres/database.ts';
+import { breakHistory } from '../../../../src/server/platform/database/postgres/loader.ts';
 import { DatabaseSpace } from '../../../../src/server/platform/database/postgres/space.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
@@ -46,6 +48,24 @@ test('the reads of one turn share statements, and each gets its own row', async 
   const query = t.mock.method(Database.prototype, 'query');
   assert.deepEqual(await Promise.all(ids.map((id) => store.get('setting', id))), rows);
   assert.equal(query.mock.callCount(), 2);
+});
+
+test('a roll forward resets the counts of objects only if a recount will follow', async (t) => {
+  const { store, destroy } = await open();
+  const database = new Database(parsePostgresUrl(url));
+  t.after(() => database.close().then(destroy));
+  await store.commit({
+    entries: [{ ...noAmounts(), account: '', bucket: 'a', table: 'object', rowCount: 1 }],
+  });
+  for (const [emptied, count] of [
+    ['node', 1],
+    ['ledger-count', 0],
+  ] as const) {
+    await breakHistory(database, [emptied], '100');
+    assert.deepEqual(await database.query('SELECT row_count::int AS count FROM lockholm.ledger'), [
+      { count },
+    ]);
+  }
 });
 
 const statement = prepare('SELECT 1 AS "lockholm.one"');

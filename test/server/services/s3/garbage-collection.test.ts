@@ -3,14 +3,23 @@ import assert from 'node:assert/strict';
 import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { tables } from '../../../../src/server/operator/subsystems.ts';
+import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
-import { UnconfirmedError } from '../../../../src/server/platform/database/deletion-guard.ts';
+import { DeletionGuard, UnconfirmedError } from '../../../../src/server/platform/database/deletion-guard.ts';
 import { engineAuthenticator } from '../../../../src/server/platform/database/engine-authenticator.ts';
-import { countTable, recount, repairTallies } from '../../../../src/server/platform/database/recount.ts';
+import {
+  countIfNew,
+  countTable,
+  recount,
+  repairTallies,
+} from '../../../../src/server/platform/database/recount.ts';
 import { requireNoDamagedRows } from '../../../../src/server/rotation/rotation.ts';
 import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
 import { getBucket, getObject } from '../../../../src/server/services/s3/model/rows.ts';
-import { foreignContent } from '../../../../src/server/services/s3/model/storage/folder-checks.ts';
+import {
+  type Folder,
+  foreignContent,
+} from '../../../../src/server/services/s3/model/storage/folder-checks.ts';
 import { type SweepParts, sweep } from '../../../../src/server/services/s3/model/storage/sweep.ts';
 import { readPartList } from '../../../../src/server/services/s3/model/stored-object.ts';
 import { element } from '../../../support/any-service.ts';
@@ -138,8 +147,37 @@ test('an unreferenced file is kept while an object lacks its file', async () => 
 });
 
 test('content is foreign to a database that has never had a bucket', async (t) => {
-  assert.equal(await foreignContent({ rows: await temporaryRows(t), files, packs }).exists(), true);
-  assert.equal(await foreignContent({ rows, files, packs }).exists(), false);
+  const isForeign = (of: Folder['rows']) => foreignContent({ rows: of, files, packs }, kms.folder).exists();
+  assert.equal(await isForeign(rows), false);
+  assert.equal(await isForeign(await temporaryRows(t)), true);
+  assert.equal(await isForeign(rows), true, 'a new bucket and a restart have erased the evidence');
+});
+
+test('no scan is confirmed while rows contradict the audit log', async () => {
+  const freshRows = { refused: new Set(['key']) };
+  const guard = new DeletionGuard({ store, rows, freshRows, log: { error: assert.fail } });
+  await assert.rejects(guard.check(), UnconfirmedError);
+  freshRows.refused.clear();
+  await guard.check();
+});
+
+test('a missing object stays counted after the record of the last recount is lost', async () => {
+  await using _ = await hideRow('object', '');
+  await deleteRow(rows, countTable.name, 'last');
+  await countIfNew(counting);
+  await assert.rejects(runSweep(), UnconfirmedError);
+});
+
+test('an automatic recount corrects a row that was counted in the wrong bucket', async () => {
+  const entry = { ...noAmounts(), account: '', table: 'object' };
+  await store.commit({
+    entries: [
+      { ...entry, bucket: 'files', rowCount: 1 },
+      { ...entry, bucket: 'filez', rowCount: -1 },
+    ],
+  });
+  await repairTallies(counting);
+  assert.equal((await runSweep()).removed, 0);
 });
 
 test('the file of a damaged object that was deleted is reclaimed without a recount', async () => {

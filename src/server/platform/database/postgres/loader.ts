@@ -1,5 +1,6 @@
 /** Changes a database that no node is using, for a restore. */
 import { type Row, type StoreCut, StoreError, type TableName } from '../contract.ts';
+import { countTable } from '../recount.ts';
 import type { Database, Queryable } from './database.ts';
 
 const LOCK_HEAD = 'SELECT lockholm.require_durability() FROM lockholm.head FOR UPDATE';
@@ -72,6 +73,9 @@ export const replaceRows = (database: Queryable, rows: readonly Row[]) =>
 /** Empties some tables and the change feed, and continues at `position`. */
 export async function breakHistory(database: Queryable, emptied: readonly TableName[], position: string) {
   await database.query('DELETE FROM lockholm.stored_row WHERE tbl = ANY ($1)', [emptied]);
+  // The next start recounts. It would take an outdated count of objects as evidence of lost rows.
+  if (emptied.includes(countTable.name))
+    await database.query("UPDATE lockholm.ledger SET row_count = 0 WHERE account = ''");
   await database.query('DELETE FROM lockholm.change');
   await database.query('DELETE FROM lockholm.commit_mark');
   await database.query(

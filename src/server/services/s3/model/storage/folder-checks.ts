@@ -1,6 +1,8 @@
 /** The signs that the objects folder is not mounted, or belongs to another database or to another time. */
 
 import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { replaceFileDurably } from '../../../../../base/files/durable-file.ts';
 import { PARTITIONS } from '../../../../../base/files/spill-file.ts';
 import { isDamaged } from '../../../../platform/database/damage.ts';
 import type { Inconsistency } from '../../../../platform/database/deletion-guard.ts';
@@ -48,19 +50,22 @@ export const missingFirstFiles = ({ rows, files, packs }: Folder): Inconsistency
 });
 
 /**
- * Exists if the folder has content, although the database has never had a bucket. A bucket that is created
- * later does not resolve that.
+ * Exists if the folder at `path` has content, although the database has never had a bucket. A bucket that is
+ * created later removes that evidence, so a marker file keeps the finding until the operator deletes it.
  */
-export function foreignContent(folder: Folder): Inconsistency {
+export function foreignContent(folder: Folder, path: string): Inconsistency {
+  const marker = join(path, 'foreign-content');
   // An account gets its S3 root with its first bucket, and keeps it.
   const isUnused = async () => !(await hasRows(folder.rows, s3RootTable));
-  let isFound = false;
+  let isFound = existsSync(marker);
   return {
     description:
-      'the objects folder has files, but the database has never had a bucket. Stop the server, and move those files out of the data folder',
+      'the objects folder had files before the database had a bucket, so they may not belong to it. ' +
+      'Keep the folder, and follow "Garbage collection has stopped" in docs/operate/scrub.md',
     async exists() {
       // The first upload may arrive while the folder is listed.
       if (!isFound && (await isUnused()) && (await hasContent(folder)) && (await isUnused())) isFound = true;
+      if (isFound && !existsSync(marker)) await replaceFileDurably(marker, '', 0o600);
       return isFound;
     },
   };
