@@ -279,9 +279,9 @@ groups:
           severity: critical
         annotations:
           summary: Rows of the database that affect authorization were changed, put back or removed outside Lockholm.
-          description: "Find out who can write to the database, and check its disk. Calls that need a refused row fail: `lockholm
-            recover` lists those rows, with the next steps. `lockholm admin scrub --report` lists the repaired rows.
-            When you know the cause, run `lockholm admin scrub --acknowledge`."
+          description: Find out who can write to the database, and check its disk. `lockholm admin scrub --report` lists the
+            repaired rows. If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next
+            steps. When you know the cause, run `lockholm admin scrub --acknowledge`.
       - alert: LockholmCheckpointFailing
         expr: lockholm_problem{kind="CheckpointFailing"} == 1
         for: 5m

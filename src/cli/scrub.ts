@@ -88,7 +88,7 @@ function show(
   isReport: boolean,
 ): void {
   const shown = Checks.filter(({ Items, Ended }) => Items > 0 || Ended === undefined);
-  if (shown.length === 0) print('Nothing has been checked yet.');
+  if (shown.length === 0) print('The scrub has not checked any items yet.');
   else
     printFacts(shown.map((check) => [check.Name, `checked ${amountOf(check)}${stateOf(check, isReport)}`]));
   const repairs = Repairs.filter(({ Time }) => isReport || Time >= Requested);

@@ -56,8 +56,8 @@ export async function showPromoted(
  * not show that, because a revocation does not wait for a repository that is slow or down.
  */
 export const UP_TO_DATE_ADVICE = [
-  'That is certain if its output from then until its end has no line "acknowledged without a backup".',
-  'If you cannot tell, leave out --up-to-date: see "Going back in time" in docs/operate/backup.md.',
+  'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
+  'If it does, or if the log is incomplete, leave out --up-to-date: see "Going back in time" in docs/operate/backup.md.',
 ];
 
 /**

@@ -12,12 +12,13 @@ import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
 import { addStoreOptions } from '../database.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
-import { filesBeside } from '../init/layout.ts';
+import { filesBeside, findInstalledFile } from '../init/layout.ts';
+import { readAsRestored } from '../init/outdated-copy.ts';
 import type { OptionsOf } from '../options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { parsePath } from '../path-argument.ts';
 import { progressLine, readableSize } from '../progress.ts';
-import { SYSTEM_FILE } from '../settings-file.ts';
+import { findSettingsFile, SYSTEM_FILE } from '../settings-file.ts';
 import {
   addBucketOptions,
   addSealOptions,
@@ -152,6 +153,28 @@ export function parseInstant(given: string): number {
   throw new InvalidArgumentError('Give a time with its zone, such as 2026-11-24T15:45:00Z.');
 }
 
+/**
+ * Returns the command that points a service from `lockholm init` to the restored folder, if its settings name
+ * another one. Without it, the next start of the service would open the replaced data.
+ */
+function switchFolderCommands({ data, config }: Options): readonly string[] {
+  const found = findSettingsFile(config);
+  if (found === undefined) return [];
+  const [file, folder] = [resolve(found), resolve(data)];
+  if (!existsSync(filesBeside(file).unit) || readAsRestored(file, file)?.data === folder) return [];
+  return [`  lockholm admin set data=${quoteForShell(folder)} --config ${quoteForShell(file)}`];
+}
+
+/** Warns that the printed commands lack the seal, TLS and other settings of this machine's server. */
+function unusedSettingsWarning({ config }: Options): readonly string[] {
+  const installed = findSettingsFile(config) === undefined ? findInstalledFile() : undefined;
+  if (installed === undefined) return [];
+  return [
+    'The steps below do not use the settings of this machine’s server, such as its seal and TLS.',
+    `To replace that server, restore again into an empty folder, and add --config ${quoteForShell(installed)}`,
+  ];
+}
+
 function nextSteps(
   restore: PendingRestore & { readonly isFinal: boolean },
   seal: string | undefined,
@@ -169,15 +192,17 @@ function nextSteps(
   const start = isService
     ? [
         `  chown -R lockholm: ${quoteForShell(data)}`,
-        '  systemctl restart lockholm  # first put any new folder, database or prefix in its settings',
+        '  systemctl restart lockholm  # first put any new database or prefix in its settings',
       ]
     : [`${serve} --backup ${quoteForShell(path)} &`, `  lockholm admin wait ${where}`];
   const promote = promotionCommands(restore, ` ${where}`, 'promote.json').map((line) => `  ${line}`);
-  const replace = [...start, ...promote];
+  const switchFolder = switchFolderCommands(options);
+  const replace = [...switchFolder, ...start, ...promote];
   const restored = [
     store === undefined
       ? `Restored into ${data}.`
       : `The database is restored. Start one node with ${where}; the others wait for it.`,
+    ...unusedSettingsWarning(options),
     ...(volumeData === undefined
       ? []
       : [
@@ -193,13 +218,14 @@ function nextSteps(
   if (isFinal) return [...restored, 'To take over, unless the hand-over was cancelled:', ...replace];
   return [
     ...restored,
-    `To copy data out, start it beside the old server, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
+    `To only copy data out, start the restored server beside the old one, and erase the ${store ? 'database' : 'folder'}${objectFlags(options) === '' ? '' : ' and the new prefix'} afterwards:`,
     `${serve} --listen 127.0.0.1:0 --admin-listen ''`,
     '',
     ...(newestPoint === null
       ? [
           'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
           'To keep it, stop the old server, start this one with a new repository (docs/operate/backup.md), and run:',
+          ...switchFolder,
           ...promote,
         ]
       : [

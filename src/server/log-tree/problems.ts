@@ -73,8 +73,8 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       summary:
         'Rows of the database that affect authorization were changed, put back or removed outside Lockholm.',
       advice:
-        'Find out who can write to the database, and check its disk. Calls that need a refused row fail: `lockholm recover` lists those rows, with the next steps. ' +
-        '`lockholm admin scrub --report` lists the repaired rows. When you know the cause, run `lockholm admin scrub --acknowledge`.',
+        'Find out who can write to the database, and check its disk. `lockholm admin scrub --report` lists the repaired rows. ' +
+        'If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next steps. When you know the cause, run `lockholm admin scrub --acknowledge`.',
       detect: ({ freshRows: { refused, mode } }, state) =>
         refused.size > 0 || mode === 'held' ? `${refused.size} found so far` : state?.tampering,
     },

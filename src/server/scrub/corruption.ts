@@ -3,6 +3,7 @@
  * cannot repair pages and indexes, so the remedy is a restore: docs/operate/scrub.md, "A corrupt database".
  */
 
+import { lstatSync } from 'node:fs';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../base/clock.ts';
 import { ServiceError } from '../../base/errors.ts';
@@ -28,9 +29,26 @@ export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check
   },
 });
 
-/** Returns the command that restores a backup beside the data folder. It overwrites nothing. */
+/**
+ * Returns ` --config FILE`, or '' if the server has no settings file. In that case the supervisor passes the
+ * default path, where a file is either missing or was ignored because it belongs to another user.
+ */
+function configFlag(): string {
+  const file = process.env.LOCKHOLM_CONFIG ?? '';
+  try {
+    return [0, process.getuid?.()].includes(lstatSync(file).uid) ? ` --config ${quoteForShell(file)}` : '';
+  } catch {
+    return '';
+  }
+}
+
+/**
+ * Returns the command that restores a backup beside the data folder. It overwrites nothing. The command names
+ * the settings file, because commands do not apply the installed settings to another data folder.
+ */
 export const restoreCommand = ({ data, backup }: CorruptionParts['settings'], at?: string): string =>
   `lockholm backup restore ${quoteForShell(backup ?? 'BACKUP')} --data ${quoteForShell(`${data}-restored`)}` +
+  configFlag() +
   (at === undefined ? '' : ` --at ${at}`);
 
 /** Returns the cause of known corruption and the next step, or undefined. It reads only memory. */

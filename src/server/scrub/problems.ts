@@ -84,8 +84,9 @@ export const scrubProblems: Problems<WatchedScrub, ScrubState> = {
         'Data is damaged on the server or in its backup, and could not be repaired from the other side.',
       advice:
         '`lockholm admin scrub --report` names it, with the next steps. Check the disk that it names, and find out who can write there.',
-      detect({ pruningStopped }, state) {
-        const stopped = pruningStopped();
+      detect({ pruningStopped, store }, state) {
+        // DatabaseCorrupt already says that pruning has stopped.
+        const stopped = store.damage() === undefined ? pruningStopped() : undefined;
         const kept = stopped && `deleted keys and objects stay in the backup meanwhile, because ${stopped}`;
         return [...(state ? describe(state) : []), ...(kept ? [kept] : [])].join('; ') || undefined;
       },

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFile, copyFile, mkdir, readFile, symlink } from 'node:fs/promises';
+import { appendFile, copyFile, mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import {
@@ -89,6 +89,22 @@ test('a lost server is restored from a lone snapshot and the seal', async () => 
   const said = await succeeds(...args);
   assert.match(said, /seal at \S+\/restored\/seal,.*lockholm serve --data \S+\/restored --listen /s);
   assert.match((await lockholm(args)).stderr, /not empty/);
+  assert.doesNotMatch(said, /admin set/);
+
+  // The settings of a service must follow the restore to its new folder.
+  const config = path('service.yaml');
+  await writeFile(config, 'data: data\n');
+  await writeFile(path('lockholm.service'), '');
+  const steps = await succeeds(
+    'backup',
+    'restore',
+    path('backup'),
+    '--data',
+    path('switched'),
+    '--config',
+    config,
+  );
+  assert.match(steps, /lockholm admin set data=.*switched'? --config .*service\.yaml/);
 
   await assert.rejects(startServer({ data: path('restored') }), /seal/);
   await copyFile(path('data/seal'), path('restored/seal'));

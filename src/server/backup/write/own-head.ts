@@ -212,6 +212,6 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
     );
   if (relation !== 'current') throw otherHistory(behind, relation);
   throw new ReplacedError(
-    `${behind} Another server has replaced it. Restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
+    `${behind} Another server has replaced it. If you restored into a new folder, change the setting \`data\` to that folder. Otherwise restore the repository; to keep this state instead, run lockholm recover --keep, and give it a new repository`,
   );
 }
