@@ -89,7 +89,10 @@ export async function repairTallies(parts: RecountParts): Promise<void> {
 export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> =>
   retryConflicts(() => correct(parts, () => false));
 
-/** If a table lacks rows and `staysCounted` selects it, its entries in the ledger are left unchanged. */
+/**
+ * If a table lacks rows and `staysCounted` selects it, its entries in the ledger are left unchanged. The
+ * missing rows are tallied as unreadable, so that custody answers and DeleteBucket do not overlook them.
+ */
 async function correct(
   parts: RecountParts,
   staysCounted: (entry: LedgerEntry) => boolean,
@@ -123,9 +126,13 @@ async function correct(
   }
   if (difference.entries.some(({ rowCount }) => rowCount < 0)) await store.verify();
   // A damaged id can move a row to another bucket, so only the sum over a table shows that rows are missing.
-  const entries = [...Map.groupBy(difference.entries, ({ table }) => table).values()]
-    .filter((ofTable) => sumRowCounts(ofTable) >= 0 || !ofTable.some(staysCounted))
-    .flat();
+  const { applied = [], withheld = [] } = Object.groupBy(
+    Map.groupBy(difference.entries, ({ table }) => table).values(),
+    (ofTable) => (sumRowCounts(ofTable) < 0 && ofTable.some(staysCounted) ? 'withheld' : 'applied'),
+  );
+  for (const { table, bucket, rowCount } of withheld.flat().filter(isInBucket))
+    if (rowCount < 0 && hasTallies(byName.get(table))) tallySums.addMissing(bucket, -rowCount);
+  const entries = applied.flat();
   const { entries: tallies } = tallySums;
   const record = countTable.upsert(LAST, last, { position: cut.position, hasTallies: true });
   await rows.commit({ ...record, entries, tallies });

@@ -10,7 +10,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { Charges, RowsChange, Stored } from './rows-contract.ts';
-import { COMPLETE, type StoredTally, type Tally, type TallyEntry } from './tally-contract.ts';
+import { COMPLETE, type StoredTally, type Tally, type TallyEntry, UNREADABLE } from './tally-contract.ts';
 
 const CHECKSUM = 'checksum';
 /** With weights up to this, the checksum of eight billion rows is still an exact double. */
@@ -38,6 +38,12 @@ export class TallySums {
       this.#add(bucket, name, sign, peak, sign < 0 ? peak : -Infinity);
       this.#add(bucket, CHECKSUM, sign * weightOf(name), 0, 0);
     }
+  }
+
+  /** Adds rows that the ledger counts, but that a scan did not find. */
+  addMissing(bucket: string, count: number): void {
+    this.#add(bucket, UNREADABLE, count, 0, 0);
+    this.#add(bucket, CHECKSUM, count * weightOf(UNREADABLE), 0, 0);
   }
 
   /** Subtracts what the store has. If its peak is damaged, the result has an entry that repairs it. */

@@ -24,3 +24,6 @@ export interface StoredTally extends TallyEntry {
  * zero. It MUST NOT drop others: in a bucket that is not complete, zero does not mean that no row is left.
  */
 export const COMPLETE = 'complete';
+
+/** The name of the tally of rows that a recount found damaged or missing. Their content is unknown. */
+export const UNREADABLE = 'unreadable';

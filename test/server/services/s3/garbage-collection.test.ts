@@ -2,6 +2,10 @@
 import assert from 'node:assert/strict';
 import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import {
+  tallyBucket,
+  UnknownContentError,
+} from '../../../../src/server/custody/collect/copies/tallied-rows.ts';
 import { tables } from '../../../../src/server/operator/subsystems.ts';
 import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
@@ -11,6 +15,7 @@ import {
   countIfNew,
   countTable,
   recount,
+  recountKeepingObjects,
   repairTallies,
 } from '../../../../src/server/platform/database/recount.ts';
 import { requireNoDamagedRows } from '../../../../src/server/rotation/rotation.ts';
@@ -106,6 +111,35 @@ test('an upload whose row is hidden keeps its parts', async () => {
 test('a bucket whose only object is hidden is not deleted', async () => {
   await using _ = await hideRow('object', 'files/');
   await assert.rejects(send('DELETE', '/files'), { code: 'BucketNotEmpty' });
+});
+
+for (const count of [repairTallies, countIfNew, recountKeepingObjects])
+  test(`${count.name} does not make a bucket with a missing object appear empty`, async () => {
+    const bucket = count.name.toLowerCase();
+    await send('PUT', `/${bucket}`);
+    await send('PUT', `/${bucket}/a`, 'small');
+    await hideRow('object', `${bucket}/`);
+    await deleteRow(rows, countTable.name, 'last');
+    try {
+      await count(counting);
+      await assert.rejects(tallyBucket(rows, bucket), UnknownContentError);
+      await assert.rejects(send('DELETE', `/${bucket}`), { code: 'BucketNotEmpty' });
+      assert.notEqual(await rows.tallies(bucket), undefined, 'each question would start another recount');
+      assert.equal((await tallyBucket(rows, 'files')).versions.length, 1);
+    } finally {
+      await recount(counting);
+    }
+    await send('DELETE', `/${bucket}`);
+  });
+
+test('a bucket whose hidden object was tallied as unreadable is not deleted', async () => {
+  await send('PUT', '/unreadable');
+  await send('PUT', '/unreadable/a', 'small');
+  await damageRow(kms, 'object', 'unreadable/a');
+  await recount(counting);
+  await hideRow('object', 'unreadable/');
+  const deletion = send('DELETE', '/unreadable').finally(() => recount(counting));
+  await assert.rejects(deletion, { code: 'BucketNotEmpty' });
 });
 
 test('a bucket is not deleted while its tallies are unknown', async (t) => {

@@ -8,7 +8,7 @@ import { latestExposures } from '../../../../base/aws/exposures.ts';
 import type { Exposure } from '../../../../base/aws/migration.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { Charges, RowTally, Stored } from '../../../platform/database/rows-contract.ts';
-import type { Tally } from '../../../platform/database/tally-contract.ts';
+import { type Tally, UNREADABLE } from '../../../platform/database/tally-contract.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import { timeOfUploadId } from './multipart/upload-ids.ts';
 
@@ -56,7 +56,7 @@ type Counted = Omit<RowTally, 'bucket'>;
 
 /** Versions are tallied by period, so a deleted one keeps its bucket's time back by less than this. */
 const PERIOD_MS = 30 * DAY_MS;
-const UNREADABLE: Counted = { name: 'unreadable', peak: 0 };
+const DAMAGED: Counted = { name: UNREADABLE, peak: 0 };
 /** The longest real name has about 270 characters. A forged one must not make a recount's commit fail. */
 const NAME = /^[ -~]{1,512}$/;
 
@@ -97,9 +97,9 @@ const bucketOf = (id: string): string => id.slice(0, id.indexOf('/'));
 function countSafely<Row>(count: (value: Row) => readonly Counted[], value: Row): readonly Counted[] {
   try {
     const all = count(value);
-    return all.every(({ name, peak }) => NAME.test(name) && Number.isFinite(peak)) ? all : [UNREADABLE];
+    return all.every(({ name, peak }) => NAME.test(name) && Number.isFinite(peak)) ? all : [DAMAGED];
   } catch {
-    return [UNREADABLE];
+    return [DAMAGED];
   }
 }
 

@@ -27,7 +27,9 @@ export const deleteBucket = operation('DeleteBucket', {
     // A bucket that was deleted concurrently has no tallies either. The commit reports that conflict.
     if (tallies === undefined && (await rows.get(bucketTable, name))?.mac === bucket.mac)
       throw bucketNotCounted(name);
-    if (readTallies(tallies ?? [])?.versions.some(({ count }) => count > 0))
+    const tallied = readTallies(tallies ?? []);
+    // An unreadable row may be an object.
+    if (tallied === undefined || tallied.versions.some(({ count }) => count > 0))
       throw bucketNotEmpty(name, false);
     const stillEmpty = contentTables.map((table) => table.expectEmpty({ prefix }));
     const uploads = await rows.scan(uploadTable, prefix, { limit: UPLOADS_PER_COMMIT });
