@@ -8,7 +8,9 @@ import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { storePath } from '../../../src/base/files/data-files.ts';
 import { findRows } from '../../../src/server/backup/copies/rows.ts';
+import { ArchiveWriter } from '../../../src/server/backup/repository/archive.ts';
 import { writeCopy } from '../../../src/server/backup/repository/copies.ts';
+import type { Point } from '../../../src/server/backup/repository/point.ts';
 import { guardRemovals } from '../../../src/server/backup/repository/removals.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { openSession } from '../../../src/server/backup/write/session.ts';
@@ -49,6 +51,7 @@ async function openServer(t: TestContext, overrides: Partial<BackupSource> = {})
   const last = await put('c');
   await save();
   return {
+    store,
     rows,
     session,
     folder,
@@ -64,15 +67,27 @@ async function openServer(t: TestContext, overrides: Partial<BackupSource> = {})
       using database = new DatabaseSync(path);
       database.prepare('DELETE FROM row WHERE id = ?').run(id);
     },
+    /** Takes a snapshot as 0.5.0 did: without an integrity check, and without a verdict in its summary. */
+    async saveUncheckedSnapshot() {
+      const { publish } = ArchiveWriter.prototype;
+      function publishWithoutVerdict(this: ArchiveWriter, ...[facts, ...rest]: Parameters<typeof publish>) {
+        const { isVerified: _, ...summary } = facts as Point;
+        return publish.call(this, summary, ...rest);
+      }
+      const verifying = t.mock.method(store, 'verify', ignore);
+      const publishing = t.mock.method(ArchiveWriter.prototype, 'publish', publishWithoutVerdict);
+      await save(true);
+      for (const { mock } of [verifying, publishing]) mock.restore();
+    },
     async passDays(days: number) {
       clock.time += days * DAY_MS;
       await session.maintain(save, false);
     },
-    async restore(at?: number) {
+    async restore(at?: number, table = 'note') {
       const { losses, lastComplete } = await restore(at);
       using restored = openUnverifiedRows(storePath(join(source.data, 'restored')));
-      const notes = await restored.scan(untypedTable('note'), '', { limit: 10 });
-      return { ids: notes.map(({ id }) => id).join(''), losses, ...(lastComplete && { lastComplete }) };
+      const found = await restored.scan(untypedTable(table), '', { limit: 10 });
+      return { ids: found.map(({ id }) => id).join(''), losses, ...(lastComplete && { lastComplete }) };
     },
   };
 }
@@ -146,10 +161,96 @@ test('missing objects are noticed even if the record of the last recount is miss
   assert.deepEqual(await server.restore(), { ids: 'bc', losses: [] });
 });
 
+/** Returns a server with a key that the ledger does not count. Only a comparison notices its loss. */
+async function openServerWithKey(t: TestContext) {
+  let isLost = false;
+  let isRefused = false;
+  const server = await openServer(t, {
+    async compareRows() {
+      isRefused = isLost;
+    },
+    hasRefusedRows: () => isRefused,
+  });
+  await server.store.commit({ put: [row('k', 1, '{}', 'key')] });
+  await server.save();
+  function loseKey(): void {
+    server.deleteRow('k');
+    isLost = true;
+  }
+  return { ...server, loseKey };
+}
+
 test('pruning keeps the last copy of a missing key that no call has read', async (t) => {
-  const compareRows = t.mock.fn(async () => undefined);
-  const server = await openServer(t, { compareRows, hasRefusedRows: () => compareRows.mock.callCount() > 0 });
+  const server = await openServerWithKey(t);
+  server.loseKey();
   const [first] = await server.folder.list('snapshots');
   await assert.rejects(server.session.maintain(server.save, true), /contradict the audit log/);
   assert.ok((await server.folder.list('snapshots')).some((name) => name === first));
+});
+
+test('pruning compares the keys with the audit log even if no snapshot is due', async (t) => {
+  const server = await openServerWithKey(t);
+  await server.passDays(1);
+  await server.passDays(6.5);
+  server.loseKey();
+  await assert.rejects(server.passDays(0.6), /contradict the audit log/);
+});
+
+test('a restore skips a snapshot that lacks only a key', async (t) => {
+  const server = await openServerWithKey(t);
+  server.loseKey();
+  await server.passDays(1);
+  assert.deepEqual(await server.restore(undefined, 'key'), { ids: 'k', losses: [] });
+});
+
+for (const kind of ['repaired', 'accepted', 'overwritten'] as const)
+  test(`a row that is ${kind} and then hidden by the index is not backed up as deleted`, async (t) => {
+    const server = await openServer(t);
+    const { last } = server;
+    const ref = { table: last.table, id: last.id };
+    const changes = {
+      repaired: { repairs: [{ ...ref, foundMac: last.mac, row: last }] },
+      accepted: { announce: [ref] },
+      overwritten: { put: [{ ...last, version: 2 }], announce: [ref] },
+    };
+    await server.store.commit(changes[kind]);
+    server.hideLastRow();
+    await server.save();
+    assert.deepEqual(await server.restore(), { ids: 'bc', losses: [] });
+  });
+
+test('a row that is repaired and then given up is backed up as deleted', async (t) => {
+  const { store, last, save, restore } = await openServer(t);
+  for (const row of [last, undefined])
+    await store.commit({ repairs: [{ table: last.table, id: last.id, foundMac: last.mac, row }] });
+  await save();
+  assert.deepEqual(await restore(), { ids: 'b', losses: [] });
+});
+
+for (const fault of ['hideLastRow', 'deleteRow'] as const)
+  test(`a restore skips a snapshot that 0.5.0 took from a damaged database (${fault})`, async (t) => {
+    const server = await openServer(t);
+    // The new chain has only snapshots without a verdict.
+    server.session.writer.breakChain();
+    await server.saveUncheckedSnapshot();
+    server[fault]('c');
+    await server.saveUncheckedSnapshot();
+    assert.equal((await server.restore()).ids, 'b', 'the damage is not known yet');
+    await server.passDays(1);
+    await server.put('a');
+    await server.save();
+    assert.deepEqual(await server.restore(), { ids: 'abc', losses: [] });
+    await server.passDays(8);
+    assert.deepEqual(await server.restore(), { ids: 'abc', losses: [] });
+  });
+
+test('an excess count from 0.5.0 names the recount, and pruning resumes once it is corrected', async (t) => {
+  const { store, session, passDays } = await openServer(t);
+  const entry = { ...noAmounts(), account: '', bucket: 'notes', table: 'note' };
+  await store.commit({ entries: [{ ...entry, rowCount: 1 }] });
+  await passDays(1);
+  assert.match(session.describe().pruningStopped ?? '', /0\.5\.0.*recount/);
+  await store.commit({ entries: [{ ...entry, rowCount: -1 }] });
+  await passDays(1);
+  assert.equal(session.describe().pruningStopped, undefined);
 });

@@ -83,8 +83,9 @@ export async function planRestore(
           damage: [...damage],
           otherDamage: identity === undefined ? [...otherDamage] : [...otherDamage, identity],
         };
-        // A snapshot of 0.5.0 has no verdict, and may be younger than the corruption.
-        if (snapshot.summary.isVerified ?? !chain.target.summary.isDatabaseCorrupt) return plan;
+        // A snapshot of 0.5.0 has no verdict, and may be younger than the damage.
+        const isDamageKnown = fallback !== undefined || chain.target.summary.isDatabaseCorrupt;
+        if (snapshot.summary.isVerified ?? !isDamageKnown) return plan;
         fallback = plan;
       }
     }

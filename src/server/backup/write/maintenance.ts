@@ -21,6 +21,7 @@ import { listSnapshots, listSnapshotsOfEarlierSeals, type Pruner, requireSoleWri
 import {
   ALLOW_INCOMPLETE,
   lacking,
+  needsAllPoints,
   noCompletePoint,
   nothingPruned,
   REFUSED,
@@ -211,6 +212,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   const last = state.snapshots.at(-1);
   let unread = await renewSnapshot(parts, writePoint, allowsIncomplete);
   requireIntactDatabase(source);
+  if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(REFUSED);
   if (!allowsIncomplete && (await makeSpaceForNewest(parts)))
     unread = await replaceLastComplete(parts, writePoint);
   const newest = state.snapshots.at(-1);
@@ -238,7 +240,7 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
  */
 export async function freeSpace(parts: PruningParts, now: boolean, allowsIncomplete: boolean): Promise<void> {
   const { source, pruner, state } = parts;
-  if (source.store.damage() !== undefined || (source.hasRefusedRows() && !allowsIncomplete)) return;
+  if (source.store.damage() !== undefined || (needsAllPoints(parts) && !allowsIncomplete)) return;
   const { repository } = pruner;
   const complete = state.snapshots.findLast(isComplete);
   const kept = now ? complete : await findFirstToKeep(parts);
@@ -358,7 +360,7 @@ async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> 
   if (source.store.damage() !== undefined) return undefined;
   // The snapshot may have taken days, and the guard would take an old reading for a jump of the clock.
   const time = source.clock.now();
-  if ((await guard.check(time)) !== undefined || source.hasRefusedRows()) return undefined;
+  if ((await guard.check(time)) !== undefined || needsAllPoints(parts)) return undefined;
   const first = await firstRetained(pruner.repository);
   // Otherwise all points from before a rotation of the seal would stay for as long as the last of them.
   const earlier = await listSnapshotsOfEarlierSeals(

@@ -10,8 +10,9 @@ export const ALLOW_INCOMPLETE = 'lockholm backup prune --now --allow-incomplete'
 export const REFUSED = 'rows contradict the audit log';
 const CORRUPT = 'the database is corrupt';
 const ROWS_MISSING =
-  'the newest snapshot lacks rows that have vanished from the database (to get them back, use ' +
-  'lockholm backup restore: see docs/operate/scrub.md#missing-rows)';
+  'rows were missing from the database at the newest snapshot (unless that is resolved already, follow ' +
+  'docs/operate/scrub.md#missing-rows: lockholm backup restore gets lost rows back, but a wrong count ' +
+  'from 0.5.0 needs only a recount)';
 
 interface PruningState {
   readonly source: Pick<BackupSource, 'store' | 'hasRefusedRows'>;
@@ -29,6 +30,16 @@ export function whyPruningStopped({ source, state }: PruningState): string | und
   // This goes into an alert, whose readers may not be allowed to see the names of objects.
   const lostRows = newest?.lostRows?.filter((row) => !/^(?:object|upload)/.test(row)) ?? [];
   return (newest?.lost ?? 0) > 0 ? lacking({ ...newest, lostRows }) : state.obstacle?.reason;
+}
+
+/**
+ * Whether any old recovery point may have the last copy of a row. The snapshots of 0.5.0 were not verified,
+ * so if every later snapshot lacks rows, they may lack those rows too.
+ */
+export function needsAllPoints({ source, state }: PruningState): boolean {
+  const verdicts = state.snapshots.map(({ isVerified }) => isVerified);
+  const isFallbackVerified = verdicts.findLast((verdict) => verdict !== false) === true;
+  return source.hasRefusedRows() || (verdicts.at(-1) === false && !isFallbackVerified);
 }
 
 /** See `BackupCopies.awaitsRetry`. */

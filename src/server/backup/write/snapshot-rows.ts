@@ -3,12 +3,13 @@
  *
  * A snapshot replaces the recovery points before it: a restore starts from it, and pruning deletes all
  * content that it does not name. One scan is not enough evidence for that, because a damaged index or page
- * hides rows without an error. So two independent checks must pass:
+ * hides rows without an error. So three independent checks must pass:
  *
  * 1. The database's structure is intact. This is checked after the scan, to cover damage during the scan.
  * 2. No table has fewer rows than the ledger counts in the same cut. This also finds rows that vanished from
- *    an intact database, for example after a `REINDEX` by hand. Tables of deciding rows are left out, because
- *    they are compared with the journal before pruning (`BackupSource.compareRows`).
+ *    an intact database, for example after a `REINDEX` by hand. Tables of deciding rows are left out.
+ * 3. The deciding rows agree with the journal. This reads the current rows instead of the cut. If a row was
+ *    put back in between, the next recovery point has it.
  */
 
 import { sumRowCounts } from '../../platform/database/charges.ts';
@@ -18,7 +19,7 @@ import type { ArchiveWriter } from '../repository/archive.ts';
 import { type BackupSource, findTable, type Instant, writeRows } from './source.ts';
 
 /**
- * Returns whether both checks have passed. If the first fails, `Store.damage` has the cause. Rejects with
+ * Returns whether all checks have passed. If the first fails, `Store.damage` has the cause. Rejects with
  * StoreError `corrupt` if the scan cannot finish.
  */
 export async function writeSnapshotRows(
@@ -38,7 +39,9 @@ export async function writeSnapshotRows(
   await source.store.verify().catch(ignoreCorruption);
   if (source.store.damage() !== undefined) return false;
   const ledger = await cut.ledger();
-  return hasCountedRows(found, hasLedger ? ledger : ledger.filter(isInBucket), source);
+  if (!hasCountedRows(found, hasLedger ? ledger : ledger.filter(isInBucket), source)) return false;
+  await source.compareRows();
+  return !source.hasRefusedRows();
 }
 
 /** The ledger omits the rows that no account pays for, so a table may have more rows than it counts. */

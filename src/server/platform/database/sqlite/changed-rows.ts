@@ -10,9 +10,12 @@ import type { Row } from '../contract.ts';
 import { diagnose } from './failures.ts';
 import { Reads } from './reads.ts';
 
-/** SQLite takes `version` from the entry with the highest position (sqlite.org/lang_select.html#bareagg). */
+/**
+ * SQLite takes `version` from the entry that has the maximum (sqlite.org/lang_select.html#bareagg). That is
+ * an entry of the row's last commit. If the commit announced an existing row, its real version wins over 0.
+ */
 const LAST_CHANGES = `
-  SELECT tbl AS "table", id, CAST(version AS REAL) AS version, CAST(max(position) AS REAL)
+  SELECT tbl AS "table", id, CAST(version AS REAL) AS version, max(position + 0.5 * (version > 0))
   FROM change WHERE position > ? GROUP BY tbl, id`;
 /** New rows have the highest rowids, so this scan usually ends early. */
 const WITHOUT_INDEX = `

@@ -110,6 +110,12 @@ export class Writes {
     if (conflict) return { error: conflict };
     this.#position += 1;
     let n = 0;
+    // Version 0 evicts the row from caches. The entry before it shows the backup that the row still exists.
+    const announce = ({ table, id }: RowRef, version = 0): void => {
+      if (Number.isSafeInteger(version) && version > 0)
+        this.#statements.change.run(this.#position, n++, table, id, version);
+      this.#statements.change.run(this.#position, n++, table, id, 0);
+    };
     for (const { table, id, version, content, mac } of change.put ?? []) {
       const padding = paddingOf(table);
       if (version === 1) this.#statements.insert.run(table, id, version, mac, padding, content);
@@ -123,9 +129,9 @@ export class Writes {
     for (const { table, id, row } of change.repairs ?? []) {
       this.#statements.remove.run(table, id);
       if (row) this.#statements.insert.run(table, id, row.version, row.mac, paddingOf(table), row.content);
+      announce({ table, id }, row?.version);
     }
-    for (const { table, id } of [...(change.announce ?? []), ...(change.repairs ?? [])])
-      this.#statements.change.run(this.#position, n++, table, id, 0);
+    for (const ref of change.announce ?? []) announce(ref, this.#reads.get(ref.table, ref.id)?.version);
     for (const { table, id, mac, replaces } of change.newMacs ?? [])
       this.#statements.newMac.run(mac, table, id, replaces);
     for (const entry of change.entries ?? []) sums.add(entry);
