@@ -57,7 +57,13 @@ for (const name of kindNames.filter((each) => machineKinds[each].admission === '
     for (const line of created.stdout.match(/^.*-host@.*/gm) ?? [])
       assert.match(line, /^ +echo \S+ \| lockholm [^@]+$/, 'no program gets the code as an argument');
     assert.match(text('host/lockholm.service'), /^ExecStart=.* serve --config .*lockholm\.yaml$/m);
-    assert.deepEqual(readdirSync(at('safe')), ['lockholm.yaml', ...(seal === 'with-copy' ? ['seal'] : [])]);
+    assert.deepEqual(readdirSync(at('safe')).sort(), [
+      'README.txt',
+      'lockholm.yaml',
+      ...(seal === 'with-copy' ? ['seal'] : []),
+    ]);
+    // Version 0.5.0 wrote no README, so neither doctor nor a restore may need it.
+    rmSync(at('safe/README.txt'));
     assert.deepEqual(await faults(), ['running']);
 
     const [key, written] = [text(keyFile), text('host/lockholm.yaml')];

@@ -32,7 +32,16 @@ import type { Answers } from './questions.ts';
 import { requireTrusted, settingsCopyFor } from './recovery-folder.ts';
 import { giveToService } from './service.ts';
 import { canStart, isRunning, startService } from './start-service.ts';
-import { ensureFile, PRIVATE, runSteps, type Step, saveCopies, serviceSteps, userSteps } from './steps.ts';
+import {
+  ensureFile,
+  PRIVATE,
+  runSteps,
+  type Step,
+  saveCopies,
+  saveReadme,
+  serviceSteps,
+  userSteps,
+} from './steps.ts';
 import { selectCommands, startCommand, systemctlLine } from './summary.ts';
 
 /** Sets a machine up, or continues an earlier run. Rejects with Failure. */
@@ -124,8 +133,10 @@ function firstSteps(plan: HostPlan, { beforeService }: SetUp, isRestore: boolean
   const adopt: Step = ['owner', settings.data, () => giveToService(plan)];
   const copy = join(recovery, settingsCopyFor(settings.servers.zones));
   const save = async (): Promise<void> => {
-    if (kind.seal === 'with-copy' && !isRestore) await saveCopies(plan);
-    else if (!existsSync(copy)) await ensureFile(copy, await readFile(layout.settings), PRIVATE);
+    if (kind.seal === 'with-copy' && !isRestore) return saveCopies(plan);
+    if (!existsSync(copy)) await ensureFile(copy, await readFile(layout.settings), PRIVATE);
+    // A tenant's folder is shared with its other machines and its key stores.
+    if (kind.owner === 'operator' && !isRestore) await saveReadme(plan);
   };
   return [
     ...userSteps(plan),

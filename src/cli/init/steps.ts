@@ -30,6 +30,7 @@ import { createCompany, openAsRoot } from './company.ts';
 import { runAsService, whileServing } from './first-start.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
+import { RECOVERY_README, recoveryReadme } from './recovery-readme.ts';
 import { checkTimerText, checkUnitText } from './routine-checks.ts';
 import {
   addServiceUser,
@@ -240,6 +241,13 @@ export async function saveCopies(plan: MachinePlan): Promise<void> {
   const others = [{ copy: SETTINGS_COPY, path: plan.layout.settings }, ...recoveryFiles(plan.settings)];
   for (const file of others.filter(({ path }) => existsSync(path)))
     await ensureFile(join(plan.recovery, file.copy), await readFile(file.path), PRIVATE);
+  await saveReadme(plan);
+}
+
+/** Writes the recovery folder's README. An existing one is kept, because it may have the operator's notes. */
+export async function saveReadme({ recovery, settings }: MachinePlan): Promise<void> {
+  const path = join(recovery, RECOVERY_README);
+  if (!existsSync(path)) await ensureFile(path, recoveryReadme(settings), PRIVATE);
 }
 
 /** Only a running server can create an access key, an account or a role, and draft a request bound to it. */

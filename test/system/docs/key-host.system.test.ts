@@ -220,7 +220,11 @@ describe('a new server with a key host', () => {
   test('one command sets up the key host, and repeating it changes nothing', async () => {
     assert.equal(setUpHost?.match(/^\w/gm)?.length, 1);
     assert.match(await follow(setUpHost), LIMIT);
-    assert.deepEqual(readdirSync(keyHost.path('media/safe/key-host')).sort(), ['lockholm.yaml', 'seal']);
+    assert.deepEqual(readdirSync(keyHost.path('media/safe/key-host')).sort(), [
+      'README.txt',
+      'lockholm.yaml',
+      'seal',
+    ]);
     const [init = ''] = /^lockholm init.*/m.exec(setUpHost ?? '') ?? [];
     assert.match(await keyHost.expect(0, init), /nothing was changed/);
     assert.match(await keyHost.expect(2, `${init} --law DE`), /--law is for a server/);

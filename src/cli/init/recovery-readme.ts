@@ -1,0 +1,84 @@
+/**
+ * The README of the recovery folder, for an operator who opens the safe after a disaster. It contains no
+ * secret and no value of a setting. No command reads it, so a recovery folder without it is complete.
+ */
+import type { MachineKind } from '../../server/platform/machines/kinds.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { kindOf } from './service.ts';
+
+export const RECOVERY_README = 'README.txt';
+
+const SEAL_FILES = `  seal            Unlocks all keys. No backup can be restored without it.
+  seal.*          Earlier seals, if any. Older backups need them.
+`;
+
+const WITHOUT_LOCKHOLM = `
+If you cannot run Lockholm, the Python program in examples/read-backup decrypts
+objects and KMS ciphertexts from a backup directory and a file seal.
+`;
+
+const FOOTER = `
+These copies are not updated automatically. After you change an original,
+connect this disk to its machine and run: lockholm doctor
+
+The guides and examples are in the Lockholm package and in its source code.
+`;
+
+const SERVER_README = `Recovery folder of a Lockholm server
+
+This folder contains secrets. Keep it in a safe, apart from the backup.
+It does not contain your data: a restore also needs the backup.
+
+Files
+
+  lockholm.yaml   The configuration, including the location of the backup.
+${SEAL_FILES}  credentials     Root access keys, as profiles for the AWS CLI.
+  ca.pem          The certificate of the server's own CA, if it has one.
+  other files     Certificates, keys and passwords that the configuration names.
+
+If the server uses a key host, the seal belongs in the key host's recovery
+folder instead, and the restore has further steps. Read the guide first.
+
+To replace a lost server
+
+  1. Make sure that the old server stays off.
+  2. Install Lockholm on a machine with the same name or address.
+  3. Mount the backup, this folder and a disk for the seal where they were.
+  4. Run as root: lockholm init --restore THIS-FOLDER
+     If you set the server up with --folder, add it, and run as the same user.
+  5. Follow the printed steps to start the server and resume its accounts.
+
+Guide: docs/operate/lost-machines.md
+After an intrusion, follow docs/operate/intrusion.md instead.
+${WITHOUT_LOCKHOLM}${FOOTER}`;
+
+function hostReadme({ title, seal, giveUp, unit }: MachineKind): string {
+  const hasSeal = seal === 'with-copy';
+  const warning = hasSeal
+    ? 'This folder contains the seal. Keep it in a safe, and never connect its disk\nto the server.'
+    : 'This folder contains no keys and no data. The guide explains how to restore them.';
+  const markAsLost = giveUp === 'yes' ? '\n     On the server, run: lockholm machine give-up NAME' : '';
+  return `Recovery folder of a Lockholm ${title}
+
+${warning}
+
+Files
+
+  lockholm.yaml   The configuration of the ${title}.
+${hasSeal ? SEAL_FILES : ''}
+To replace a lost ${title}
+
+  1. Make sure that the old machine stays off.${markAsLost}
+  2. Install Lockholm on a machine with the same name or address.
+  3. Run there: lockholm init --restore THIS-FOLDER
+  4. Follow the printed steps to enroll the new machine on each server.
+
+Guide: ${unit.guide}
+${hasSeal ? WITHOUT_LOCKHOLM : ''}${FOOTER}`;
+}
+
+/** Returns the README for a server, or for one of the operator's hosts. */
+export function recoveryReadme(settings: Settings): string {
+  const kind = kindOf(settings);
+  return kind === undefined ? SERVER_README : hostReadme(kind);
+}
