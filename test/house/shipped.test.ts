@@ -67,6 +67,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'shell/encrypt-file.sh',
     'typescript/encrypt-file.ts',
   ),
+  'test/system/examples/read-backup.system.test.ts': ['examples/read-backup/read_backup.py'],
   'test/system/examples/terraform.system.test.ts': under('examples/terraform', 'main.tf', 'volume/main.tf'),
   'test/system/docs/hsm.system.test.ts': under(
     'examples/hsm',
