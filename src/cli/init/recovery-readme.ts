@@ -8,13 +8,15 @@ import { kindOf } from './service.ts';
 
 export const RECOVERY_README = 'README.txt';
 
-const SEAL_FILES = `  seal            Unlocks all keys. No backup can be restored without it.
+const SEAL_FILES = `  seal            Protects the root key. No backup can be restored without it.
+                  If it uses shares, a program or a device, you need those too.
   seal.*          Earlier seals, if any. Older backups need them.
 `;
 
 const WITHOUT_LOCKHOLM = `
 If you cannot run Lockholm, the Python program in examples/read-backup decrypts
-objects and KMS ciphertexts from a backup directory and a file seal.
+objects and KMS ciphertexts from a backup directory and a file seal. It cannot
+read SSE-C, DSSE-KMS, or data under keys in custom key stores.
 `;
 
 const FOOTER = `
@@ -35,6 +37,9 @@ Files
 ${SEAL_FILES}  credentials     Root access keys, as profiles for the AWS CLI.
   ca.pem          The certificate of the server's own CA, if it has one.
   other files     Certificates, keys and passwords that the configuration names.
+
+The files of the settings "devices" and "xks-allow-list" are not copied here.
+Put them back before a restore. Custom key stores need their own secrets too.
 
 If the server uses a key host, the seal belongs in the key host's recovery
 folder instead, and the restore has further steps. Read the guide first.

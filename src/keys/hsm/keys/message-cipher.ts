@@ -1,6 +1,6 @@
 /**
  * Encryption with keys of an HSM (docs/internals/formats/hsm-protocol.md). For KMS each message has a derived
- * key of its own, so the number of messages is not limited. Data keys use AES-GCM with random IVs, which SP
+ * key of its own, so a key can encrypt 2^48 messages. Data keys use AES-GCM with random IVs, which SP
  * 800-38D, section 8.3, limits to 2^32 messages a key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
