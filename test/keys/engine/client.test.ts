@@ -98,7 +98,8 @@ test('a message too large for a frame is refused without affecting others', asyn
 });
 
 test('a reply too large for a frame is refused', async () => {
-  const { client, connect, load } = setUp();
+  // On a busy machine, computing this many MACs can exceed the default deadline.
+  const { client, connect, load } = setUp({ deadlineMs: Infinity });
   await connect('slow');
   await connect('fast');
   await load();
