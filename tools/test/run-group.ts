@@ -21,7 +21,7 @@ export interface GroupOptions extends Pick<RunOptions, 'env' | 'execArgv'> {
 
 const SHARED_PROCESS = join(import.meta.dirname, 'shared-process.ts');
 
-/** What is known about the file that a process is running. */
+/** The state of the test file that a process is running. */
 class RunningFile {
   readonly name: string;
   readonly #started = performance.now();

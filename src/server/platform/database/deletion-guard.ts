@@ -49,7 +49,7 @@ export interface DeletionGuardParts {
 
 export class DeletionGuard {
   readonly #parts: DeletionGuardParts;
-  /** By description. */
+  /** The unresolved inconsistencies, keyed by their description. */
   readonly #suspected = new Map<string, Inconsistency>();
   /** The last recount after which this process has verified the database's structure. */
   #verifiedRecount: string | undefined;
