@@ -2,7 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, request } from 'node:http';
-import { KEY_HOST_REASON, type SealState, waitingFor } from '../keys/seal/state.ts';
+import { type SealState, waitingFor } from '../keys/seal/state.ts';
 import { findOperatorSocket } from '../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
 import { HELD, type Hold } from '../server/recovery/hold.ts';
@@ -93,6 +93,8 @@ export const sealedHint = (data: string): Promise<string> =>
 /** The answer of a server that is not ready. A held one gives `hold` instead of `reason`. */
 interface Unready {
   readonly reason?: string;
+  /** The kind of the problem that `reason` describes, such as `KeyHostUnavailable`. */
+  readonly problem?: string;
   readonly hold?: Hold;
 }
 
@@ -110,13 +112,20 @@ export const unreadyReason = async (data: string): Promise<string | undefined> =
   (await askHealth(data))?.reason;
 
 /**
- * Returns why the key host of the server on `data` is unavailable, if it is. Unlike a call, this does not
- * wait for the key host. Never rejects.
+ * Returns the reason if the server on `data` is not ready because of this problem, and otherwise undefined.
+ * Unlike a call, this waits for neither the key host nor the database. Never rejects.
  */
-export async function findKeyHostOutage(data: string): Promise<string | undefined> {
-  const reason = await unreadyReason(data);
-  return reason?.startsWith(KEY_HOST_REASON) ? reason : undefined;
+export async function findOutage(
+  data: string,
+  kind: 'KeyHostUnavailable' | 'DatabaseUnavailable',
+): Promise<string | undefined> {
+  const health = await askHealth(data);
+  return health?.problem === kind ? health.reason : undefined;
 }
+
+/** Returns why the key host of the server on `data` is unavailable, if it is. Never rejects. */
+export const findKeyHostOutage = (data: string): Promise<string | undefined> =>
+  findOutage(data, 'KeyHostUnavailable');
 
 /** Whether a held server runs on `data`. Never rejects. */
 export const reportsHold = async (data: string): Promise<boolean> =>
@@ -199,8 +208,11 @@ function refusalOf(body: string): { readonly code?: string; readonly message?: s
   }
 }
 
+/** No server listens on the operator's socket. */
+export class ServerNotRunning extends Failure {}
+
 const notRunning = (data: string): Failure =>
-  new Failure(
+  new ServerNotRunning(
     `No server runs on the data folder ${data}. Start it: lockholm serve --data ${quoteForShell(data)}\n` +
       'If it is starting or restarting, try again in a moment. If it runs elsewhere, name its folder with --data.',
   );

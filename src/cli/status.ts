@@ -5,14 +5,13 @@ import { lockholmVersion } from '../base/files/version.ts';
 import type { Status } from '../server/operator/operations/get-status.ts';
 import { serverProblems } from '../server/operator/problems.ts';
 import { authorityPath } from '../server/operator/tls/authority-files.ts';
-import { DATABASE_SILENT } from '../server/platform/database/catch-up.ts';
 import { checkpointLines } from './audit/checkpoint.ts';
 import { commandLine } from './command-line.ts';
 import { rotationLines } from './domain/progress.ts';
 import { EXIT_FAILURE, Failure } from './failure.ts';
 import { clustersText, keyStoresText } from './hsm-status.ts';
 import type { NewKey } from './new-access-key.ts';
-import { callOperator, findKeyHostOutage, OperatorFailure, unreadyReason } from './operator-client.ts';
+import { callOperator, findKeyHostOutage, findOutage, OperatorFailure } from './operator-client.ts';
 import type { OptionsOf } from './options.ts';
 import { printFacts, printJson } from './output.ts';
 import { addServerOptions } from './program.ts';
@@ -40,10 +39,10 @@ export function registerStatus(program: Command): void {
       throw new Failure('The server runs, but the rest of its status needs the key host.');
     }
     const status = await callOperator(options.data, 'GetStatus', {}).catch(async (error: unknown) => {
-      const isOutage =
-        error instanceof OperatorFailure && (await unreadyReason(options.data)) === DATABASE_SILENT;
-      if (!isOutage) throw error;
-      showOutage('DatabaseUnavailable', DATABASE_SILENT, options);
+      const reason =
+        error instanceof OperatorFailure ? await findOutage(options.data, 'DatabaseUnavailable') : undefined;
+      if (reason === undefined) throw error;
+      showOutage('DatabaseUnavailable', reason, options);
       throw new Failure('The node runs, but the rest of its status needs the database.');
     });
     try {

@@ -50,8 +50,11 @@ export const vocabulary = {
   net: { party: 'text', process: 'text' },
   /** Every party can connect to the process. */
   reachable: { process: 'text' },
-  /** It cannot be shown that the party is unable to read: see `Doubt` in doubts.ts. */
-  unproven: { party: 'text', because: 'text', settle: 'text' },
+  /**
+   * It cannot be shown that the party is unable to read: see `Doubt` in doubts.ts. `because` and `settle` are
+   * for display. `cause` is a code, for the doubts that a report treats specially.
+   */
+  unproven: { party: 'text', because: 'text', settle: 'text', cause: 'text?' },
   /** The party has received content of the subject under a legal order. */
   disclosed: { party: 'text', order: 'text' },
   /** The party has the whole secret. */

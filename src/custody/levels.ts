@@ -137,8 +137,9 @@ export function answerParagraphs(
   [answer, because, noticed]: readonly [string, string, string],
   next: string,
   after: string | undefined,
+  leadIn = 'Next:',
 ): readonly string[] {
-  const step = `Next: ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
+  const step = `${leadIn} ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
 

@@ -153,3 +153,6 @@ export const PAST_THIEF = 'thief-of-copy';
 export const FORMER_AWS = 'former-aws-provider';
 /** The kind of party of any other source of a migration. */
 export const FORMER_PROVIDER = 'former-provider';
+
+/** The `cause` of an `unproven` fact about the source of a migration. */
+export const MIGRATION_CAUSE = 'migration';

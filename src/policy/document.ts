@@ -55,20 +55,36 @@ export interface Condition {
 /** IAM's message for a policy with a valid structure but an invalid value. */
 export const LEGACY_PARSING = 'The policy failed legacy parsing';
 
+type RequiredElement = 'Statement' | 'Principal' | 'Action' | 'Resource';
+
+/** The errors in a policy that S3 reports in its own words. */
+export type PolicyDefect =
+  | { readonly kind: 'missing-element'; readonly element: RequiredElement }
+  | { readonly kind: 'invalid-principal' };
+
 /** Thrown for an invalid policy. The message names the offending element. */
 export class PolicyError extends Error {
   override readonly name = 'PolicyError';
   /** The message that AWS IAM returns for this error, which rarely names the element. */
   readonly answer: string;
+  readonly defect: PolicyDefect | undefined;
 
-  constructor(message: string, answer = 'Syntax errors in policy.') {
+  constructor(message: string, answer = 'Syntax errors in policy.', defect?: PolicyDefect) {
     super(message);
     this.answer = answer;
+    this.defect = defect;
   }
 }
 
 /** Returns an error for which IAM's message is clear enough to serve as both texts. */
-const iamError = (message: string): PolicyError => new PolicyError(message, message);
+const iamError = (message: string, defect?: PolicyDefect): PolicyError =>
+  new PolicyError(message, message, defect);
+
+/** Returns the error for a missing element. IAM's message names only a missing Action or Principal. */
+function missingElement(element: RequiredElement, message: string): PolicyError {
+  const answer = element === 'Action' || element === 'Principal' ? missing(element) : undefined;
+  return new PolicyError(message, answer, { kind: 'missing-element', element });
+}
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -129,7 +145,7 @@ export function readPolicy(document: unknown, attachment: Attachment): PolicyDoc
   if (version !== undefined && !VERSIONS.includes(version))
     throw new PolicyError('Version must be 2012-10-17 or 2008-10-17.');
   if (id !== undefined && typeof id !== 'string') throw new PolicyError('Id must be a string.');
-  if (statement === undefined) throw new PolicyError('The policy has no Statement.');
+  if (statement === undefined) throw missingElement('Statement', 'The policy has no Statement.');
   const statements = Array.isArray(statement) ? statement : [statement];
   if (statements.length === 0) throw new PolicyError('A policy must have at least one statement.');
   return {
@@ -177,7 +193,7 @@ function eitherOf(statement: Fields, name: string, where: string): readonly [val
 function readActions(statement: Fields, where: string, attachment: Attachment): Values {
   const [value, not] = eitherOf(statement, 'Action', where);
   if (value === undefined && isLenient(attachment)) return NOTHING;
-  if (value === undefined) throw new PolicyError(`${where} has no Action.`, missing('Action'));
+  if (value === undefined) throw missingElement('Action', `${where} has no Action.`);
   const values = readStrings(value, `Action of ${where}`);
   if (attachment === 'new-identity') return { not, values };
   const form = attachment === 'identity' ? IDENTITY_ACTION : ACTION;
@@ -193,7 +209,7 @@ function readResources(statement: Fields, where: string, attachment: Attachment)
     return undefined;
   }
   if (value === undefined && isLenient(attachment)) return NOTHING;
-  if (value === undefined) throw new PolicyError(`${where} has no Resource.`);
+  if (value === undefined) throw missingElement('Resource', `${where} has no Resource.`);
   // IAM skips null in a list of resources.
   const listed = isIdentity(attachment) ? listOf(value).filter((each) => each !== null) : value;
   const values = readStrings(listed, `Resource of ${where}`);
@@ -214,7 +230,7 @@ function readPrincipal(statement: Fields, where: string, attachment: Attachment)
     return undefined;
   }
   if (value === undefined)
-    throw new PolicyError(`${where} must have a Principal or NotPrincipal.`, missing('Principal'));
+    throw missingElement('Principal', `${where} must have a Principal or NotPrincipal.`);
   if (value === '*') return { not, values: [{ kind: 'AWS', name: '*' }] };
   if (!isObject(value)) throw new PolicyError(`Principal of ${where} must be "*" or an object.`);
   return { not, values: Object.entries(value).flatMap(([kind, names]) => readNames(kind, names, where)) };
@@ -224,7 +240,9 @@ function readNames(kind: string, names: unknown, where: string): Principals['val
   if (!isPrincipalKind(kind)) throw new PolicyError(`Unknown kind of principal ${kind} in ${where}.`);
   return readStrings(names, `Principal ${kind} of ${where}`).map((name) => {
     if (kind === 'AWS' && !AWS_PRINCIPAL.test(name))
-      throw iamError(`Invalid principal in policy: "AWS":${JSON.stringify(name)}`);
+      throw iamError(`Invalid principal in policy: "AWS":${JSON.stringify(name)}`, {
+        kind: 'invalid-principal',
+      });
     return { kind, name };
   });
 }

@@ -45,6 +45,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'server/platform/bucket/settings.ts',
     'server/platform/database/postgres/address.ts',
   ],
+  'It splits a text for display, and accepts every text.': ['base/text/next-step.ts'],
   'The input is what the server itself has stored. The tests of each format damage it.': [
     'keys/engine/algorithms/key-pair.ts#parseTokenKeyPair',
     'keys/hsm/files/',

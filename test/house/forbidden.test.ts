@@ -116,6 +116,30 @@ const rules: readonly Rule[] = [
     allowed: ['cli/', 'main.ts'],
     catches: ['console.log(x)', 'console.error(x)'],
   },
+  {
+    name: 'decisions read codes and types, and the text of a message only where it comes from other software or from the HSM protocol',
+    pattern:
+      /(?:[mM]essage|messageOf\(\w+\))\??\.(?:includes|startsWith|endsWith|match|indexOf)\(|\.(?:test|exec)\([\w.]*[mM]essage(?:Of)?\b|\bmessage [!=]== [A-Z]/,
+    allowed: [
+      'keys/hsm/protocol/error-details.ts',
+      // Errors of AWS, of its SDK, and of other S3 stores.
+      'custody/aws/collect/',
+      'cli/migrate/errors.ts',
+      'cli/migrate/objects/errors.ts',
+      'cli/migrate/sides.ts',
+      // Errors of the PostgreSQL driver.
+      'server/platform/database/postgres/failures.ts',
+      // It removes a caller's ARN from a message, whatever the message says.
+      'server/platform/audit/event.ts',
+      'cli/init/sign-in.ts',
+    ],
+    catches: [
+      'error.message.includes(x)',
+      'StateMessage?.startsWith(x)',
+      'SKEW.test(error.message)',
+      'message === LOCKED',
+    ],
+  },
 ];
 
 const breaches = (rule: Rule): readonly string[] =>

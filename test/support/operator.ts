@@ -108,6 +108,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
       adminEndpoint: undefined,
       problems: async () => [],
       certificates: () => [],
+      measureDisks: () => [],
       diskProblem: () => undefined,
       throttling: () => undefined,
     },

@@ -1,4 +1,5 @@
 /** The answer to one question: the level, the path and the next step, and its proof as a picture. */
+
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import CopyToClipboard from '@cloudscape-design/components/copy-to-clipboard';
@@ -6,6 +7,7 @@ import ExpandableSection from '@cloudscape-design/components/expandable-section'
 import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
+import { parseStep } from '../../../src/base/text/next-step.ts';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
 import { RekeyStep } from '../buckets/rekey.tsx';
@@ -113,18 +115,12 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
 const withExports = (step: string) =>
   server.exports && step.startsWith('lockholm ') ? [server.exports, step] : [step];
 
-/** A step is a command in lower case, or a sentence that may end in a colon and a command. */
-function splitStep(step: string): readonly [sentence: string, command: string] {
-  if (!/^[A-Z]/.test(step)) return ['', step];
-  const at = step.search(/(?<=: )(?:lockholm |aws |--)/);
-  return at === -1 ? [step, ''] : [step.slice(0, at), step.slice(at)];
-}
-
 export const StepList = ({ steps }: { readonly steps: readonly string[] }) => (
   <ol className="advice">
-    {[...new Set(steps.flatMap(withExports))].map(splitStep).map(([sentence, command]) => (
-      <li key={sentence + command}>
-        {sentence}
+    {[...new Set(steps.flatMap(withExports))].map(parseStep).map(({ instruction, command }) => (
+      <li key={instruction + command}>
+        {instruction}
+        {instruction !== '' && command !== '' && ' '}
         {command !== '' && (
           <CopyToClipboard
             variant="inline"

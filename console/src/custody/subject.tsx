@@ -25,8 +25,8 @@ export function SubjectPage() {
   const [question] = useQuestion();
   const today = useCustody('DescribeCustody', inputOf({ ...question, supposed: [] }));
   const subject = today.data?.Subject;
-  const [, emptyBucket] = /^bucket (\S+) holds no object/.exec(today.error?.message ?? '') ?? [];
-  if (emptyBucket !== undefined) return <EmptyBucketPage bucket={emptyBucket} />;
+  if (hasCode(today.error, 'EmptyBucketException'))
+    return <EmptyBucketPage bucket={question.subject.replace('s3://', '').split('/')[0] ?? ''} />;
   return (
     <Page
       title={`Can they read ${subject?.Label ?? question.subject} without you?`}

@@ -22,9 +22,11 @@ export async function signIn(credentials: Credentials): Promise<void> {
     .call('GetCallerIdentity', {}, { credentials })
     .catch((error: unknown) => {
       // AWS's message tells programmers to check their signing method. Clock errors have the same code.
-      if (!hasCode(error, 'SignatureDoesNotMatch') || !/does not match/.test((error as Error).message))
-        throw error;
-      throw new Error('The secret access key does not belong to this access key ID. Copy all of it again.');
+      if (!hasCode(error, 'SignatureDoesNotMatch')) throw error;
+      throw new Error(
+        'The secret access key does not belong to this access key ID. Copy all of it again. ' +
+          'If the key is correct, check this computer’s clock: it must be within 15 minutes of the server’s.',
+      );
     });
   const started = { credentials, account: Account, arn: Arn };
   session.set(started);

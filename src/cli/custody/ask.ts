@@ -108,8 +108,8 @@ function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions):
  */
 export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
   const { Answer, Because, Noticed, Assumed, Next, After } = found;
-  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
+  const leadIn = Assumed ? 'If the assumption is correct,' : undefined;
+  const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer, leadIn);
   const step = After ? `${next} ${hint}`.trim() : next;
-  const advice = Assumed && After ? step?.replace(/^Next:/, 'If the assumption is correct,') : step;
-  return [Assumed, advice].filter((text) => text !== undefined);
+  return [Assumed, step].filter((text) => text !== undefined);
 }

@@ -1,4 +1,5 @@
 /** One subject on one screen: the answer for each of the main parties. */
+import { parseInstruction } from '../../base/text/next-step.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { RatedParty, SubjectReport } from '../../server/custody/model/report.ts';
 import { askHint, shownAnswers } from '../../server/custody/report/overview.ts';
@@ -37,13 +38,13 @@ export const subjectText = (
  * as code.
  */
 function noteText(note: string, width: number, target: Target): readonly string[] {
-  const at = note.indexOf(': lockholm ');
-  if (at === -1) return paragraph(note, width, '  ');
-  const command = `    ${printable(withTarget(note.slice(at + 2), target))}`;
+  const step = parseInstruction(note);
+  if (step.command === '') return paragraph(note, width, '  ');
+  const command = `    ${printable(withTarget(step.command, target))}`;
   const last = command.lastIndexOf(' ');
   const isSplit = command.length > width && !command.includes("'");
   return [
-    ...paragraph(note.slice(0, at + 1), width, '  '),
+    ...paragraph(step.instruction, width, '  '),
     ...(isSplit ? [`${command.slice(0, last)} \\`, `   ${command.slice(last)}`] : [command]),
   ];
 }

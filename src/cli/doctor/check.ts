@@ -7,7 +7,7 @@ import type { Status } from '../../server/operator/operations/get-status.ts';
 import { machineKinds } from '../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../server/platform/machines/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
-import { callOperator, findKeyHostOutage, OperatorFailure } from '../operator-client.ts';
+import { callOperator, findKeyHostOutage, OperatorFailure, ServerNotRunning } from '../operator-client.ts';
 import { quoteForShell } from '../output.ts';
 import type { Flags } from '../program.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../settings-file.ts';
@@ -143,7 +143,10 @@ async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage
   if (ofKeyHost !== undefined) return withoutStatus(`The server is not ready: ${ofKeyHost}.`, true);
   return callOperator(data, 'GetStatus', {}).then(
     (status) => ({ status, outage: undefined }),
-    (error: unknown) => withoutStatus(messageOf(error), error instanceof OperatorFailure),
+    (error: unknown) =>
+      error instanceof ServerNotRunning
+        ? withoutStatus(`No server runs on the data folder ${data}.`, false)
+        : withoutStatus(messageOf(error), error instanceof OperatorFailure),
   );
 }
 

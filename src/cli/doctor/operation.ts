@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { processUser } from '../../base/processes/process-user.ts';
-import { describeLowDisks } from '../../server/operator/monitoring/disks.ts';
+import { describeLowDisks, lowDiskIds } from '../../server/operator/monitoring/disks.ts';
 import { writtenFolders } from '../../server/settings/written-folders.ts';
 import { hostAndPort } from '../../server/startup/endpoint.ts';
 import { CHECKS, filesBeside } from '../init/layout.ts';
@@ -44,15 +44,11 @@ const server: Check = (checkup) => {
   if (status !== undefined)
     return passUnless(
       ...status.Problems.filter(({ Kind }) => Kind !== 'DiskLow').map(({ Kind, Detail, Advice, Level }) =>
-        (Level === 'unready' ? fault : problem)(
-          `${Kind} (${Detail}). ${Advice}`,
-          /`(lockholm [^`]+)`/.exec(Advice)?.[1] ?? command('status'),
-          Kind,
-        ),
+        (Level === 'unready' ? fault : problem)(`${Kind} (${Detail}). ${Advice}`, command('status'), Kind),
       ),
     );
   if (outage?.isRunning) return fault(outage.reason, command('status'));
-  return fault(`${outage?.reason.split('. ')[0]}.`, startLine(checkup, 'serve'));
+  return fault(outage?.reason ?? 'No server runs.', startLine(checkup, 'serve'));
 };
 
 const settings: Check = (checkup) => {
@@ -177,15 +173,15 @@ const monitoring: Check = ({ settings: { adminListen }, status, set }) => {
 const disks: Check = async ({ settings, kind, status }) => {
   const folders = kind === undefined ? writtenFolders(settings) : [{ id: 'data', folder: settings.data }];
   const gauge = new DiskGauge(() => measureFolders(folders));
-  const low =
-    status?.Problems.find(({ Kind }) => Kind === 'DiskLow')?.Detail ??
-    describeLowDisks(await gauge.refresh(10_000));
+  const reported = status?.Problems.find(({ Kind }) => Kind === 'DiskLow');
+  const measured = reported ? [] : await gauge.refresh(10_000);
+  const low = reported?.Detail ?? describeLowDisks(measured);
   if (low === undefined)
     return gauge.disks.some(({ id }) => id === 'data' || id === 'database')
       ? PASSED
       : skipped('The disk of the data folder could not be measured.');
-  const lowIds = low.split(', ').flatMap((each) => (each.includes(' has ') ? each.split(' ', 1) : []));
-  const paths = folders.filter(({ id }) => `, ${low}`.includes(`, ${id} has`)).map(({ folder }) => folder);
+  const lowIds = reported ? (status?.LowDisks ?? []) : lowDiskIds(measured);
+  const paths = folders.filter(({ id }) => lowIds.includes(id)).map(({ folder }) => folder);
   return problem(
     `Disk space is low: ${low}. Enlarge the disk, or free space: docs/reference/alerts.md#lockholmdisklow`,
     ['df', '-h', ...paths].map(quoteForShell).join(' '),

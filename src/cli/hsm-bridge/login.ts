@@ -1,5 +1,5 @@
 /** The login of one application. It keeps the password, to log in to another HSM if the current one fails. */
-import { HsmError, NOT_LOGGED_IN } from '../../keys/hsm/protocol/errors.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/protocol/messages.ts';
 import { CKA } from '../../keys/pkcs11/constants.ts';
 import type { BridgedCluster, Credentials, Route } from './cluster.ts';
@@ -77,7 +77,7 @@ export class Login {
       } catch (error) {
         if (!(error instanceof HsmError)) throw error;
         // The HSM ends a login when it is locked, or when the user's password changes.
-        const wasEnded = error.code === 'not-allowed' && error.message === NOT_LOGGED_IN;
+        const wasEnded = error.detail?.kind === 'not-logged-in';
         if (!wasEnded && error.code !== 'unavailable' && error.code !== 'state') throw error;
         connection.close();
         if (attempt === MAX_ATTEMPTS || !(wasEnded || repeatable.has(name))) throw error;

@@ -1,15 +1,8 @@
 /** Converts errors of an HSM to messages that say what to do next. */
 
 import { RENEW_COMMAND } from '../../keys/hsm/client/address.ts';
-import { EXPIRED_AND_UNKNOWN, IS_LOCKED, NOT_PINNED, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
-import {
-  HsmError,
-  type HsmErrorCode,
-  KEY_STAYS,
-  NEEDS_TRUSTED_KEY,
-  UNCONFIRMED,
-  UNWRAPPED_TO_STAY,
-} from '../../keys/hsm/protocol/errors.ts';
+import type { HsmErrorDetail } from '../../keys/hsm/protocol/error-details.ts';
+import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
 import type { HsmState } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
@@ -54,6 +47,29 @@ const byState: Partial<Record<HsmState, string>> = {
     'It has been erased. Before you create another, delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id HSM_ID',
 };
 
+/** This advice replaces that for the error's code. */
+const byDetail: Readonly<Record<HsmErrorDetail['kind'], string | undefined>> = {
+  'not-pinned':
+    'Nothing was sent to it. It is an impostor, or it has a former key, as after a restore from an earlier backup. ' +
+    'To accept that key, get it from lockholm hsm info on the machine of the HSM, and pass it as --cluster-key. ' +
+    'If a new cluster has taken over the address, name it with --cluster-id.',
+  expired: `Nothing was sent to it, and no key is lost. Check the clock. Then an administrator renews it: ${RENEW_COMMAND}`,
+  'expired-and-not-pinned':
+    'Nothing was sent to it. Pass --cluster-key: the fingerprint that activation printed, ' +
+    'or that lockholm hsm info shows on the machine of the HSM.',
+  'loopback-refused': `This address works only on the HSM’s own machine. If you are on another, see docs/use/hsms-on-your-machine.md. ${byCode.unavailable}`,
+  'unconfirmed-key': MISSING_MEMBER,
+  'unconfirmed-change': `It may have taken effect. Repeat the command when no HSM is missing. ${MISSING_MEMBER}`,
+  'needs-trusted-key':
+    'To mark the wrapping key: lockholm hsm key set-attribute --filter attr.label=LABEL --name trusted --value true --user admin',
+  'unwrapped-not-extractable':
+    'The unwrap template of the key that unwrapped it decides that, and by default says extractable=false: ' +
+    'lockholm hsm key list --verbose. Keep the wrapped copy as its backup.',
+  locked: byState.locked,
+  'not-logged-in': undefined,
+  'pending-request': undefined,
+};
+
 /** The state of an HSM that refused a call. */
 export interface HsmCondition {
   readonly state: HsmState;
@@ -81,35 +97,5 @@ export function adviseOnError(
   return new Failure(next === undefined ? message : `${message} ${next}`, undefined, error);
 }
 
-function nextStep({ code, message }: HsmError): string | undefined {
-  if (code === 'untrusted' && message === NOT_PINNED)
-    return (
-      'Nothing was sent to it. It is an impostor, or it has a former key, as after a restore from an earlier backup. ' +
-      'To accept that key, get it from lockholm hsm info on the machine of the HSM, and pass it as --cluster-key. ' +
-      'If a new cluster has taken over the address, name it with --cluster-id.'
-    );
-  if (code === 'untrusted' && message === NOT_VALID_NOW)
-    return `Nothing was sent to it, and no key is lost. Check the clock. Then an administrator renews it: ${RENEW_COMMAND}`;
-  if (code === 'untrusted' && message === EXPIRED_AND_UNKNOWN)
-    return (
-      'Nothing was sent to it. Pass --cluster-key: the fingerprint that activation printed, ' +
-      'or that lockholm hsm info shows on the machine of the HSM.'
-    );
-  if (code === 'unavailable' && message.includes('ECONNREFUSED 127.'))
-    return (
-      'This address works only on the HSM’s own machine. If you are on another, see docs/use/hsms-on-your-machine.md. ' +
-      byCode.unavailable
-    );
-  if (message.endsWith(KEY_STAYS)) return MISSING_MEMBER;
-  if (message.startsWith(UNCONFIRMED))
-    return `It may have taken effect. Repeat the command when no HSM is missing. ${MISSING_MEMBER}`;
-  if (message === NEEDS_TRUSTED_KEY)
-    return 'To mark the wrapping key: lockholm hsm key set-attribute --filter attr.label=LABEL --name trusted --value true --user admin';
-  if (message === UNWRAPPED_TO_STAY)
-    return (
-      'The unwrap template of the key that unwrapped it decides that, and by default says extractable=false: ' +
-      'lockholm hsm key list --verbose. Keep the wrapped copy as its backup.'
-    );
-  // A locked HSM cannot prove its identity, so a client that would send secrets stops here.
-  return code === 'untrusted' && message === IS_LOCKED ? byState.locked : byCode[code];
-}
+const nextStep = ({ code, detail }: HsmError): string | undefined =>
+  (detail && byDetail[detail.kind]) ?? byCode[code];

@@ -2,7 +2,6 @@
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import type { Trust } from '../../keys/hsm/client/trust.ts';
-import { IS_LOCKED, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
@@ -103,7 +102,7 @@ export const withHsmAt = async <T>(
 /** Whether the HSM is down, locked or expired, so that a later attempt may succeed. */
 export const isTemporary = ({ cause }: Failure): boolean =>
   cause instanceof HsmError &&
-  (cause.code === 'unavailable' || [IS_LOCKED, NOT_VALID_NOW].includes(cause.message));
+  (cause.code === 'unavailable' || cause.detail?.kind === 'locked' || cause.detail?.kind === 'expired');
 
 /** Runs `work` on every selected HSM in turn, also on locked ones, and continues after a failure. */
 export const withEachHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../keys/hsm/client/connection.ts';
-import { expiryOf, identityFingerprint, NOT_VALID_NOW } from '../../keys/hsm/protocol/chain.ts';
+import { expiryOf, identityFingerprint } from '../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates, modes } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../failure.ts';
@@ -110,7 +110,7 @@ async function unproven({ address }: Target, selection: Selection, why: HsmError
   try {
     // The chain of an expired HSM has the cluster key, which its renewal needs. Only `info` is sent.
     const trust =
-      why.message === NOT_VALID_NOW
+      why.detail?.kind === 'expired'
         ? { anchor: await readAnchor(selection.trustAnchor), allowLocked: true, allowExpired: true }
         : { identity: identityFingerprint(await fetchUnverifiedIdentity(address)) };
     const found = await describeHsm(await HsmConnection.connect({ address, trust }), where, selection, false);

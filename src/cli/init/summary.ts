@@ -1,7 +1,9 @@
 /** Formats the summary that `lockholm init` prints at its end. */
+
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
+import { parseStep } from '../../base/text/next-step.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { SLOT_HOLDERS } from '../../custody/names.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../server/custody/words/seal-steps.ts';
@@ -61,7 +63,7 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
   const steps = [...ADD_QUORUM.map(asService), `lockholm seal remove ${slot}`, ROTATE_SEAL];
   return settings.store === null
     ? [
-        ...steps.map((step) => (/^[A-Z]/.test(step) ? `# ${step}` : step)),
+        ...steps.map((step) => (parseStep(step).instruction === '' ? step : `# ${step}`)),
         // The people have the operator's law, but a device or a program may be another company's.
         ...(slot === 'file' ? [] : [`lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`]),
         `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,

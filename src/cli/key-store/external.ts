@@ -4,7 +4,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
-import { ApiClient } from '../api-client.ts';
+import { ApiClient, ApiFailure } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
@@ -64,7 +64,7 @@ function parseEndpoint(given: string): string {
 }
 
 function explainUnreachable(error: unknown): never {
-  if (!messageOf(error).includes('cannot communicate')) throw error;
+  if (!(error instanceof ApiFailure && error.code === 'XksProxyUriUnreachableException')) throw error;
   throw new Failure(
     `${messageOf(error)}\nA private address, or a port other than 443, needs an entry in the server's xks-allow-list.`,
   );

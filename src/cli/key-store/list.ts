@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { CustomKeyStoresListEntry as Store } from '../../base/aws/shapes/kms.ts';
-import { UNLOCK_COMMAND } from '../../keys/hsm/client/address.ts';
 import { expiryOf } from '../../keys/hsm/protocol/chain.ts';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
@@ -72,7 +71,7 @@ function problemsOf(
   unlock: string,
   expires = Infinity,
 ) {
-  const { length: locked } = Hsms.filter((hsm) => hsm.StateMessage?.includes(UNLOCK_COMMAND));
+  const { length: locked } = Hsms.filter(({ StateCode }) => StateCode === 'LOCKED');
   return [
     locked > 0 && `${locked} of ${Hsms.length} HSMs locked: ${unlock}`,
     locked === 0 && expires > Date.now() && StateMessage,

@@ -113,7 +113,7 @@ async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string
   const device = await asAdmin(({ connection }) => sendPin(connection, pin));
   if (device !== options.device) throw new Failure(`The HSMs of ${clusterId} use another device, ${device}.`);
   await awaitCluster(api, clusterId, ({ Hsms = [] }) =>
-    Hsms.every(({ StateMessage }) => !StateMessage?.startsWith('The device')),
+    Hsms.every(({ StateCode }) => StateCode !== 'DEVICE_UNAVAILABLE'),
   );
 }
 
@@ -246,8 +246,7 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
   await updateClusterProfile(clusterId, { isActivating: false });
 }
 
-const isJoining = ({ StateMessage }: cloudhsm.Hsm): boolean =>
-  StateMessage?.includes('member approve') === true;
+const isJoining = ({ StateCode }: cloudhsm.Hsm): boolean => StateCode === 'JOINING';
 const hasTwoHsms = ({ Hsms = [] }: cloudhsm.Cluster): boolean =>
   Hsms.filter(({ State }) => State === 'ACTIVE').length >= 2;
 

@@ -241,7 +241,7 @@ async function saveProfile(
 /** Repeats a refused call for ten seconds, because each node takes a moment to reach a replaced machine. */
 const onceConnected = <T>(call: () => Promise<T>): Promise<T> =>
   retry(call, {
-    isTransient: (error) => error instanceof ApiFailure && error.message.includes('cannot be reached'),
+    isTransient: (error) => error instanceof ApiFailure && error.code === 'CloudHsmInvalidRequestException',
     attempts: 10,
     pauseMs: 1000,
   });

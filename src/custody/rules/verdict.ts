@@ -3,8 +3,13 @@ import { type Coalition, coversAny, difference, minimalCoalitions } from '../eva
 import { dependentsOf, type Ways } from '../evaluate/fixpoint.ts';
 import { type Atom, type Clause, reads, ruleNumbers } from './clause.ts';
 
+const BY_OPENING = ' by opening ';
+
 /** Returns a variant of the atom that holds only if its derivation decrypts a copy stored in `place`. */
-export const opening = (place: string, atom: Atom): Atom => `${atom} by opening ${place}` as Atom;
+export const opening = (place: string, atom: Atom): Atom => `${atom}${BY_OPENING}${place}` as Atom;
+
+/** Returns the atom of a proof's conclusion, without the place that `opening` has added. */
+export const withoutOpening = (conclusion: string): Atom => conclusion.split(BY_OPENING)[0] as Atom;
 
 /**
  * Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in a place.

@@ -33,9 +33,16 @@ export interface RemoteHostOptions {
 }
 
 const EXCHANGE_MS = 5_000;
-const IS_COPY =
-  'its nodes have seen a commit that this database lacks, so this database is a copy or has gone back in time. ' +
-  'If no other copy will run again, remove the file last-commit from the data folder of that machine';
+
+/** The host has seen a commit that this server's database lacks. */
+class OutdatedDatabase extends Error {
+  constructor() {
+    super(
+      'its nodes have seen a commit that this database lacks, so this database is a copy or has gone back in time. ' +
+        'If no other copy will run again, remove the file last-commit from the data folder of that machine',
+    );
+  }
+}
 
 /** Provides a client with TLS connections, until it is closed. */
 export class RemoteHost {
@@ -73,7 +80,7 @@ export class RemoteHost {
       this.#key = await readKey();
       const psk = this.#key;
       const isCurrent = commits && (() => this.#exchange(psk, identity, commits));
-      if (isCurrent && !(await isCurrent())) throw new Error(IS_COPY);
+      if (isCurrent && !(await isCurrent())) throw new OutdatedDatabase();
       const socket = await connectToHost(address, { psk, identity }, kind);
       if (isCurrent) void closeUnless(isCurrent, socket);
       this.#triedAt = performance.now();
@@ -83,7 +90,7 @@ export class RemoteHost {
       this.#triedAt = performance.now();
       const { message } = error as Error;
       const failure = `The ${kind.noun} machine ${addressText(address)} cannot be reached`;
-      const problem = `${failure}: ${message === IS_COPY ? message : (advice ?? message)}`;
+      const problem = `${failure}: ${error instanceof OutdatedDatabase ? message : (advice ?? message)}`;
       if (host.problem !== problem)
         warn(`${kind.noun.toLowerCase()}-machine-not-reached`, { reason: `${failure}: ${message}` });
       host.problem = problem;

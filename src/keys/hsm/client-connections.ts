@@ -32,7 +32,8 @@ import {
 import { quorumOperations } from './operations/quorum.ts';
 import { useOperations } from './operations/use.ts';
 import { userOperations } from './operations/users.ts';
-import { HsmError, NOT_LOGGED_IN } from './protocol/errors.ts';
+import { NOT_LOGGED_IN } from './protocol/error-details.ts';
+import { HsmError } from './protocol/errors.ts';
 import { HsmLink } from './protocol/link.ts';
 import {
   ALPN,

@@ -128,9 +128,6 @@ export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): st
 export const SEALED_SUMMARY =
   'The server is sealed, and waits for its share holders or for the program of a slot.';
 
-/** Each reason that a health check gives for an unavailable key host begins with these words. */
-export const KEY_HOST_REASON = 'the key host';
-
 export const SHARES_TO_KEY_HOST =
   'The seal is on a key host, and this machine must not see a share. Run `lockholm seal unseal` there.';
 

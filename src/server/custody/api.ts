@@ -2,11 +2,11 @@
 
 import { randomUUID } from 'node:crypto';
 import type { Path } from '../../base/aws/shapes/lockholm.ts';
-import { validationError } from '../../base/errors.ts';
+import { ServiceError, validationError } from '../../base/errors.ts';
 import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
 import { compareEncryption, toApiRating } from './ask/compare.ts';
-import { SubjectError } from './collect/found-subject.ts';
+import { EmptyBucketError, SubjectError } from './collect/found-subject.ts';
 import type { ReporterParts } from './model/parts.ts';
 import { packReport } from './report/packed.ts';
 import { type ExplainedPath, Reporter } from './report/reporter.ts';
@@ -92,8 +92,12 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
 
 const pathOf = ({ others, steps }: ExplainedPath): Path => ({ Others: others, Steps: steps });
 
-/** Rethrows an error, as a validation error if the subject does not exist or cannot be evaluated. */
+/**
+ * Rethrows an error, as a validation error if the subject does not exist or cannot be evaluated. An empty
+ * bucket has its own code.
+ */
 export function refuseUnknown(error: unknown): never {
+  if (error instanceof EmptyBucketError) throw new ServiceError('EmptyBucketException', error.message);
   const isRefused = error instanceof SubjectError || error instanceof TooManyWays;
   throw isRefused ? validationError(error.message) : error;
 }

@@ -141,6 +141,9 @@ export async function startListening(front: ServingFront): Promise<Listening> {
     protocols: [new OperatorJson(operator, caller, HOME_REGION)],
     // An operator who looks into an outage needs its reason at once.
     unready: () => unready() ?? (monitoring.health.isWaitingForDatabase() ? DATABASE_SILENT : undefined),
+    unreadyKind: () =>
+      monitoring.monitor.unreadyKind() ??
+      (monitoring.health.isWaitingForDatabase() ? 'DatabaseUnavailable' : undefined),
     limits: { heartbeatMs: HEARTBEAT_MS, databaseMs: DATABASE_WAIT_MS },
   });
 

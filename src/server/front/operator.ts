@@ -69,6 +69,7 @@ async function serverFacts(front: MonitoredFront, endpoints: Endpoints): Promise
     ...front.databaseWatch.facts,
     problems: () => front.monitor.inspect(),
     certificates: () => front.trust.entries(),
+    measureDisks: front.measureDisks,
     diskProblem: () => front.disks.problem ?? s3.disk.problem,
     throttling: () => front.budget.problem,
   };

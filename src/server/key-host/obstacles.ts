@@ -1,12 +1,12 @@
 /** The one sentence for each reason why a key host is unavailable. */
 
 import { messageOf } from '../../base/errors.ts';
-import { KEY_HOST_REASON, type SealState, waitingFor } from '../../keys/seal/state.ts';
+import { type SealState, waitingFor } from '../../keys/seal/state.ts';
 import type { Obstacle } from '../supervisor/key-backend.ts';
 
 const obstacle = (summary: string, message: string): Obstacle => ({
   problem: 'KeyHostUnavailable',
-  summary: `${KEY_HOST_REASON} ${summary}`,
+  summary: `the key host ${summary}`,
   message,
 });
 

@@ -2,6 +2,7 @@
 
 import type { IssuerFile } from '../../base/aws/issuers.ts';
 import type { Clock } from '../../base/clock.ts';
+import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { FreeSpace } from '../../base/files/disk-space.ts';
 import type { Engine } from '../../keys/engine/protocol/messages.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
@@ -95,6 +96,7 @@ export interface ServerFacts {
   /** Returns everything that needs the operator now. */
   readonly problems: () => Promise<readonly Problem[]>;
   readonly certificates: () => readonly TrustEntry[];
+  readonly measureDisks: () => readonly DiskSpace[];
   /** Describes a disk that is full, or too full for uploads. */
   readonly diskProblem: () => string | undefined;
   /** Describes the calls that are being throttled to save journal space. */

@@ -67,6 +67,20 @@ export interface Certificates {
 
 export type HsmState = 'CREATE_IN_PROGRESS' | 'ACTIVE' | 'DEGRADED' | 'DELETE_IN_PROGRESS' | 'DELETED';
 
+export type HsmStateCode =
+  | 'MACHINE_UNAVAILABLE'
+  | 'PROCESS_FAILED'
+  | 'DEVICE_UNAVAILABLE'
+  | 'STARTING'
+  | 'CERTIFICATE_EXPIRED'
+  | 'MEMBER_UNREACHABLE'
+  | 'JOINING'
+  | 'RESTORING'
+  | 'LOCKED'
+  | 'SYNCHRONIZING'
+  | 'HALTED'
+  | 'ZEROIZED';
+
 export interface Hsm {
   readonly AvailabilityZone?: string | undefined;
   readonly ClusterId?: string | undefined;
@@ -78,6 +92,7 @@ export interface Hsm {
   readonly State?: HsmState | undefined;
   readonly StateMessage?: string | undefined;
   readonly SubnetId?: string | undefined;
+  readonly StateCode?: HsmStateCode | undefined;
 }
 
 export type ClusterState =
@@ -400,6 +415,22 @@ const hsmState: Shape = { type: 'string', enum: hsmStateValues };
 
 const string: Shape = { type: 'string' };
 
+export const hsmStateCodeValues = [
+  'MACHINE_UNAVAILABLE',
+  'PROCESS_FAILED',
+  'DEVICE_UNAVAILABLE',
+  'STARTING',
+  'CERTIFICATE_EXPIRED',
+  'MEMBER_UNREACHABLE',
+  'JOINING',
+  'RESTORING',
+  'LOCKED',
+  'SYNCHRONIZING',
+  'HALTED',
+  'ZEROIZED',
+] as const;
+const hsmStateCode: Shape = { type: 'string', enum: hsmStateCodeValues };
+
 const hsm: StructureShape = {
   type: 'structure',
   members: {
@@ -413,6 +444,7 @@ const hsm: StructureShape = {
     State: hsmState,
     StateMessage: string,
     SubnetId: subnetId,
+    StateCode: hsmStateCode,
   },
   required: ['HsmId'],
 };

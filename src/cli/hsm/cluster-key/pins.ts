@@ -5,7 +5,7 @@
  */
 import { readdir, readFile } from 'node:fs/promises';
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
-import { EXPIRED_AND_UNKNOWN, NOT_PINNED, untrusted } from '../../../keys/hsm/protocol/chain.ts';
+import { untrustedBecause } from '../../../keys/hsm/protocol/chain.ts';
 import { printNotice } from '../../output.ts';
 import { statePath, writePrivateFile } from '../../user-state.ts';
 import type { Selection } from '../selection.ts';
@@ -38,9 +38,9 @@ export async function checkPins(
     given.clusterKey === undefined
       ? isUnderPins(peer, pins, given.clusterId ?? lastThere)
       : given.clusterKey === shown;
-  if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrusted(NOT_PINNED);
+  if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrustedBecause('not-pinned');
   if (peer.isExpired && given.clusterKey === undefined && pinsOfFamily(peer, pins).length === 0)
-    throw untrusted(EXPIRED_AND_UNKNOWN);
+    throw untrustedBecause('expired-and-not-pinned');
   if (peer.locked) return;
   if (shown !== pins.get(peer.clusterId)?.key) await savePin(peer, shown);
   if (lastThere !== peer.clusterId) await save(addressFile, peer.clusterId);

@@ -68,7 +68,7 @@ function explain({ code, message }: HsmError, { hint }: Target): string {
   if (code === 'unavailable') return 'its module crashed or hangs.';
   if (code === 'wrong-credential')
     return `${message}. Check the PIN before you try again, because devices lock or erase themselves.`;
-  return `${message}.${/no token|C_Initialize/.test(message) ? hint : ''}`;
+  return `${message}.${hint}`;
 }
 
 /** The module of a seal gets the server's whole environment. */

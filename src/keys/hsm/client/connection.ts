@@ -100,7 +100,10 @@ async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOpt
     return socket;
   } catch (error) {
     socket.destroy();
-    throw new HsmError('unavailable', `${address.host}:${address.port}: ${(error as Error).message}`);
+    const { code, message } = error as NodeJS.ErrnoException;
+    const isLoopbackRefused = code === 'ECONNREFUSED' && address.host.startsWith('127.');
+    const detail = isLoopbackRefused ? ({ kind: 'loopback-refused' } as const) : undefined;
+    throw new HsmError('unavailable', `${address.host}:${address.port}: ${message}`, undefined, detail);
   } finally {
     clearTimeout(timer);
   }

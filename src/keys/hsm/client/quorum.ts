@@ -5,8 +5,8 @@ import type { HsmConnection } from './connection.ts';
 
 /** Returns the id of the pending request if the error is `needs-approval`, and otherwise undefined. */
 export function requestIdOf(error: unknown): string | undefined {
-  if (!(error instanceof HsmError) || error.code !== 'needs-approval') return undefined;
-  return /^request ([0-9a-f]{12}) /.exec(error.message)?.[1];
+  const detail = error instanceof HsmError ? error.detail : undefined;
+  return detail?.kind === 'pending-request' ? detail.requestId : undefined;
 }
 
 /**

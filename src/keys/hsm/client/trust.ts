@@ -4,17 +4,16 @@ import type { TLSSocket } from 'node:tls';
 import {
   certificateFingerprint,
   checkIssuer,
-  IS_LOCKED,
   identityFingerprint,
   isOfCluster,
   isValidChain,
-  NOT_VALID_NOW,
   parseCertificate,
   peerChain,
   requireAnchor,
   requireClusterKey,
   spkiOf,
   untrusted,
+  untrustedBecause,
 } from '../protocol/chain.ts';
 
 /**
@@ -76,7 +75,7 @@ export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   requireAnchor(cluster, anchor);
   const { hsmId, clusterId, use, clusterKeys } = checkIssuer(shown, cluster);
   const isExpired = !isValidChain(shown, cluster, anchor, Date.now());
-  if (isExpired && !trust.allowExpired) throw untrusted(NOT_VALID_NOW);
+  if (isExpired && !trust.allowExpired) throw untrustedBecause('expired');
   if (
     (trust.clusterCertificate !== undefined &&
       trust.clusterCertificate !== certificateFingerprint(cluster)) ||
@@ -86,7 +85,7 @@ export function checkPeer(socket: TLSSocket, trust: Trust): HsmPeer {
   if (trust.clusterId !== undefined && trust.clusterId !== clusterId)
     throw untrusted(`the HSM belongs to cluster ${clusterId}`);
   requireClusterKey({ clusterKeys }, trust.clusterKey);
-  if (use === 'locked' && !trust.allowLocked) throw untrusted(IS_LOCKED);
+  if (use === 'locked' && !trust.allowLocked) throw untrustedBecause('locked');
   return {
     hsmId,
     clusterId,

@@ -15,13 +15,8 @@ import { permit } from '../objects/rules.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
-import {
-  HsmError,
-  KEY_STAYS,
-  NEEDS_TRUSTED_KEY,
-  UNWRAPPED_TO_STAY,
-  unconfirmed,
-} from '../protocol/errors.ts';
+import { KEY_STAYS, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY } from '../protocol/error-details.ts';
+import { HsmError, unconfirmed } from '../protocol/errors.ts';
 import type { Mechanism } from '../protocol/mechanisms.ts';
 import type { ExportStatement } from '../protocol/receipts.ts';
 import { keyOrigins, keyUsages } from '../protocol/values.ts';

@@ -45,7 +45,6 @@ export interface Certification {
 
 /** "SignedCert", "TrustAnchor" of InitializeCluster: at most 5,000 characters, whatever the shape allows. */
 export const MAX_PEM_LENGTH = 5000;
-export const IS_LOCKED = 'the HSM is locked';
 export const NOT_VALID_NOW = 'the certificate of the cluster, or of its CA, has expired or is not valid yet';
 
 /**
@@ -61,7 +60,7 @@ export function checkChain(
 ): HsmCertificate {
   requireAnchor(cluster, anchor);
   const checked = checkIssuer(shown, cluster);
-  require_(isValidChain(shown, cluster, anchor, now), NOT_VALID_NOW);
+  if (!isValidChain(shown, cluster, anchor, now)) throw untrustedBecause('expired');
   return checked;
 }
 
@@ -142,10 +141,8 @@ export function requireClusterKey(
   { clusterKeys }: Pick<HsmCertificate, 'clusterKeys'>,
   pinned: string | undefined,
 ): void {
-  if (pinned !== undefined && !clusterKeys.includes(pinned)) throw untrusted(NOT_PINNED);
+  if (pinned !== undefined && !clusterKeys.includes(pinned)) throw untrustedBecause('not-pinned');
 }
-export const NOT_PINNED = "the HSM's certificate is not under the pinned cluster key";
-export const EXPIRED_AND_UNKNOWN = `${NOT_VALID_NOW}, and its key is not pinned here`;
 
 /** Returns the certificates that the other end sent, in order, without verifying them. */
 export function peerChain(socket: TLSSocket): readonly X509Certificate[] {
@@ -214,3 +211,14 @@ function require_(holds: boolean, message: string): void {
 
 /** Returns the error for a peer, certificate or receipt that fails verification. */
 export const untrusted = (message: string): HsmError => new HsmError('untrusted', message);
+
+const untrustedMessages = {
+  locked: 'the HSM is locked',
+  expired: NOT_VALID_NOW,
+  'not-pinned': "the HSM's certificate is not under the pinned cluster key",
+  'expired-and-not-pinned': `${NOT_VALID_NOW}, and its key is not pinned here`,
+};
+
+/** Like `untrusted`, for the causes that callers distinguish by the error's `detail`. */
+export const untrustedBecause = (kind: keyof typeof untrustedMessages): HsmError =>
+  new HsmError('untrusted', untrustedMessages[kind], undefined, { kind });

@@ -22,6 +22,12 @@
  */
 import { CodedError } from '../../../base/errors.ts';
 import type { results } from '../../pkcs11/constants.ts';
+import {
+  type ClientErrorDetail,
+  detailOfRefusal,
+  type HsmErrorDetail,
+  UNCONFIRMED,
+} from './error-details.ts';
 
 export const hsmErrorCodes = [
   'state',
@@ -115,18 +121,24 @@ export const pkcs11Results: Readonly<Record<HsmErrorCode, keyof typeof results>>
 
 /**
  * An expected failure. Its code and message are sent to the caller, so the message MUST NOT contain secrets.
+ * Callers branch on `code` and `detail`, and never on the message.
  */
 export class HsmError extends CodedError<HsmErrorCode> {
   override readonly name = 'HsmError';
+  /** Set for the errors that a caller must distinguish from others with the same code. */
+  readonly detail: HsmErrorDetail | undefined;
+
+  /** `detail` is for errors that arise in the client. That of an HSM's refusal is read from its message. */
+  constructor(code: HsmErrorCode, message: string, cause?: unknown, detail?: ClientErrorDetail) {
+    super(code, message, cause);
+    this.detail = detail ?? detailOfRefusal(code, message);
+  }
 }
 
 /**
  * The free bytes required before a change: more than it needs on this HSM, the other members and the host.
  */
 export const CHANGE_SPACE = 64 * 1024;
-
-/** The message of `not-allowed` on a connection that has no login, or whose login the HSM has ended. */
-export const NOT_LOGGED_IN = 'log in first';
 
 /** If the disk is full, HSMs use their keys but create and change nothing. */
 export const DISK_FULL = 'the disk of the HSMs is full';
@@ -142,16 +154,6 @@ export const membersDown = (unreachableMembers: readonly string[]): HsmError =>
     `these members of the cluster cannot be reached: ${unreachableMembers.join(', ')}`,
   );
 
-/** The command line recognises this start of a message, and does not say that nothing was changed. */
-export const UNCONFIRMED = 'these members of the cluster have not confirmed the change';
-/** The end of that message, if the change added a key. */
-export const KEY_STAYS = '. The new key stays, but do not use it until every HSM has it';
-
 /** Returns the error for a change that some members missed. They receive it when they reconnect. */
 export const unconfirmed = (missed: readonly string[], ending = ''): HsmError =>
   new HsmError('members-down', `${UNCONFIRMED}: ${missed.join(', ')}${ending}`);
-
-/** The command line recognises these refusals of a wrap, and adds advice. */
-export const NEEDS_TRUSTED_KEY =
-  'the key leaves only under a key that an administrator has marked as trusted';
-export const UNWRAPPED_TO_STAY = 'the key was unwrapped, and is not extractable';

@@ -110,7 +110,9 @@ export const pendingRequest = struct({
 });
 export type PendingRequest = FieldType<typeof pendingRequest>;
 
-/** Returns the message of the error `needs-approval`. Clients read the id from it. */
+/**
+ * Returns the message of the error `needs-approval`. Its start is part of the protocol: see error-details.ts.
+ */
 export const needsApprovalMessage = (id: string, missing: number): string =>
   `request ${id} needs the approval of ${missing} more administrator${missing === 1 ? '' : 's'}: ` +
   `lockholm hsm approve ${id}`;

@@ -9,12 +9,12 @@ import {
   checkIssuer,
   isValidChain,
   keyFingerprintOf,
-  NOT_VALID_NOW,
   parseCertificate,
   parseChain,
   requireAnchor,
   requireClusterKey,
   untrusted,
+  untrustedBecause,
 } from './chain.ts';
 import type { KeyOrigin, KeyUsage } from './values.ts';
 
@@ -117,7 +117,7 @@ export function readReceipt(
     if (pinned !== undefined && pinned !== keyFingerprintOf(shown)) throw untrusted(OF_ANOTHER_CLUSTER);
     requireAnchor(shown, anchor);
   });
-  if (!isValidChain(chain, cluster, anchor, stated.time)) throw untrusted(NOT_VALID_NOW);
+  if (!isValidChain(chain, cluster, anchor, stated.time)) throw untrustedBecause('expired');
   return stated;
 }
 

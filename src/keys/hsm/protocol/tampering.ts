@@ -1,6 +1,6 @@
 /**
  * An HSM reports tampering by one of these phrases in the `reason` of its status. They are part of the
- * protocol.
+ * protocol, and MUST NOT change. `test/vectors/hsm-texts.json` pins them.
  */
 export const tamperPhrases = {
   altered: 'was altered',

@@ -9,6 +9,7 @@ import { questions } from '../../../custody/judge.ts';
 import { isYes } from '../../../custody/levels.ts';
 import { ANYBODY, credentialName } from '../../../custody/names.ts';
 import { type Atom, member } from '../../../custody/rules/clause.ts';
+import { withoutOpening } from '../../../custody/rules/verdict.ts';
 import { type AccessPath, isCut } from '../collect/callers/access-path.ts';
 import { type Ladder, pathOf, type Standing } from '../rate/ladder.ts';
 import { labelOfActor } from '../rate/main-parties.ts';
@@ -58,7 +59,7 @@ const kinds: Readonly<Record<string, NodeKind>> = {
   pass: 'use',
 };
 
-const atomOf = ({ conclusion }: Step): Atom => conclusion.split(' by opening ')[0] as Atom;
+const atomOf = ({ conclusion }: Step): Atom => withoutOpening(conclusion);
 
 class Graph {
   readonly #drawing: Drawing;

@@ -53,14 +53,23 @@ export function deviceBackupIn({ world }: Judged, proof: Step) {
   return keeper && device !== undefined ? { holder: keeper.party, device } : undefined;
 }
 
-export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPath[]): string {
+/**
+ * Returns what a proof lets the actor do, such as `use the key through this server`. `used` replaces `the
+ * key` after `use`, for a sentence that has already named the key.
+ */
+export function pathPhrase(
+  judged: Judged,
+  proof: Step,
+  calls: readonly AccessPath[],
+  used = 'the key',
+): string {
   const step = decidingStep(proof);
   const call = ownCall(step, calls);
   if (call !== undefined) return callPhrase(call);
   const backup = deviceBackupIn(judged, proof);
   if (backup !== undefined) return `take the key from a backup of ${placeWords(backup.device)}`;
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
-  const where = processWords(judged, process, step);
+  const where = locate(judged, process, step).words;
   const { place = '', secret } = factOf(step, 'stored') ?? {};
   const [credential, wrapping] = step.because.map(firstSecret);
   switch (step.rule) {
@@ -75,12 +84,11 @@ export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPa
     case rules.credentialAllowsUse: {
       // A credential is named only if it was found in a file, because moving that file ends the path.
       if (credential && factOf(credential, 'stored'))
-        return `use the key through ${where}, with ${secretWords(judged, credential)}`;
-      const entered = credential && factOf(credential, 'mem');
-      return `use the key through ${processWords(judged, entered?.process ?? process, step)}`;
+        return `use ${used} through ${where}, with ${secretWords(judged, credential)}`;
+      return `use ${used} through ${entryPoint(judged, step).words}`;
     }
     case rules.processAllowsUse:
-      return `use the key inside ${where}`;
+      return `use ${used} inside ${where}`;
     case rules.approvalAllowsUse:
       return 'have the server decrypt it';
     case rules.processSeesPlaintext:
@@ -92,6 +100,22 @@ export function pathPhrase(judged: Judged, proof: Step, calls: readonly AccessPa
     default:
       return 'use a copy of the key that is outside this server';
   }
+}
+
+/** Locates the process through which a step uses a credential. */
+function entryPoint(judged: Judged, step: Step): Location {
+  const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
+  const [credential] = step.because.map(firstSecret);
+  const entered = credential && factOf(credential, 'mem');
+  return locate(judged, entered?.process ?? process, step);
+}
+
+/** Whether the proof uses the key by way of the server's machine, with a credential that no file holds. */
+export function isUseThroughServer(judged: Judged, proof: Step, calls: readonly AccessPath[]): boolean {
+  const step = decidingStep(proof);
+  if (step.rule !== rules.credentialAllowsUse || ownCall(step, calls) !== undefined) return false;
+  const [credential] = step.because.map(firstSecret);
+  return !(credential && factOf(credential, 'stored')) && entryPoint(judged, step).isOnServer;
 }
 
 /** Names the first permit, and the last one if there are several steps. `--why` has all of them. */
@@ -118,28 +142,36 @@ const isYours = ({ world, parties }: Judged, host: string | undefined): boolean 
     .filter((fact) => fact.host === host && !parties.isSupposed(fact.party))
     .every(({ party }) => parties.owner(party) === TENANT);
 
+/** Where a process runs. */
+interface Location {
+  readonly words: string;
+  /** Whether the words name the server's machine, or the HSMs on it. */
+  readonly isOnServer: boolean;
+  readonly isHsm: boolean;
+}
+
 /**
  * The engines of a key host that earns no credit count as running on the server too. So the machine that the
  * proof goes through is preferred.
  */
-function processWords(judged: Judged, process: string, step: Step): string {
+function locate(judged: Judged, process: string, step: Step): Location {
   const all = judged.world.each('proc');
   const inProof = allSteps(step).flatMap(({ facts }) => factsOfKind(facts, 'proc'));
   const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
-  if (role === 'network') return 'the network, where calls are not encrypted';
-  if (role === KEY_HOST) return 'the key host';
-  if (role === DEVICE_ROLE) return placeWords(process);
-  const isServer = all.some((each) => each.role === 'front' && each.host === host);
+  const elsewhere = (words: string): Location => ({ words, isOnServer: false, isHsm: false });
+  if (role === 'network') return elsewhere('the network, where calls are not encrypted');
+  if (role === KEY_HOST) return elsewhere('the key host');
+  if (role === DEVICE_ROLE) return elsewhere(placeWords(process));
   const [server, other] = isYours(judged, host) ? ['your server', 'your own machine'] : ['this server', host];
-  const machine = isServer ? server : (other ?? server);
-  return role === 'hsm' ? `the HSMs on ${machine}` : machine;
+  const isOnServer = other === undefined || all.some((each) => each.role === 'front' && each.host === host);
+  const machine = isOnServer ? server : other;
+  const isHsm = role === 'hsm';
+  return { words: isHsm ? `the HSMs on ${machine}` : machine, isOnServer, isHsm };
 }
 
 function memoryWords(judged: Judged, process: string, step: Step): string {
-  const where = processWords(judged, process, step);
-  return where.endsWith('server') && !where.startsWith('the')
-    ? `${where}’s memory`
-    : `the memory of ${where}`;
+  const { words, isOnServer, isHsm } = locate(judged, process, step);
+  return isOnServer && !isHsm ? `${words}’s memory` : `the memory of ${words}`;
 }
 
 /** Whether HSMs on your own machine are the only processes that have the key. */

@@ -11,6 +11,7 @@
  * `moveTo` encrypts the data again under a new key.
  */
 
+import { parseStep } from '../../../base/text/next-step.ts';
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../custody/facts.ts';
@@ -140,7 +141,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
 const leaveToOperator = (remedy: Remedy): Remedy => ({
   ...remedy,
   steps: remedy.steps.map((step) =>
-    /^[A-Z]/.test(step)
+    parseStep(step).instruction !== ''
       ? `Ask the operator to ${step.charAt(0).toLowerCase()}${step.slice(1)}`
       : `Ask the operator to run: ${step}`,
   ),

@@ -21,6 +21,7 @@ import {
   deviceBackupIn,
   factOf,
   isInYourHsms,
+  isUseThroughServer,
   ownCall,
   pathPhrase,
   placeWords,
@@ -38,8 +39,10 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   const path = pathOf(standing);
   if (path === undefined || (through === 'reconnect' && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you reconnect the key.`;
-  const can = `${agentWords(judged, actor, path.step)} ${pathPhrase(judged, path.step, calls)}`;
-  if (through === 'reconnect') return `Once you reconnect the key, ${can.replace('use the key', 'use it')}.`;
+  const agent = agentWords(judged, actor, path.step);
+  const can = `${agent} ${pathPhrase(judged, path.step, calls)}`;
+  const canUseIt = `${agent} ${pathPhrase(judged, path.step, calls, 'it')}`;
+  if (through === 'reconnect') return `Once you reconnect the key, ${canUseIt}.`;
   if (level === 'only-through') {
     const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
     return place === undefined
@@ -49,10 +52,8 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   const backup = actor.kind === 'provider' ? deviceBackupIn(judged, path.step) : undefined;
   if (backup && judged.parties.owner(backup.holder) === OPERATOR)
     return `${capitalize(can)}, and counts as the provider’s staff.`;
-  const isThroughServer =
-    decidingStep(path.step).rule === rules.credentialAllowsUse && can.endsWith(' server');
-  return level === 'for-now' && isThroughServer && isInYourHsms(judged)
-    ? `The key stays in your HSMs, but ${can.replace('use the key', 'use it')}, until you disconnect them.`
+  return level === 'for-now' && isUseThroughServer(judged, path.step, calls) && isInYourHsms(judged)
+    ? `The key stays in your HSMs, but ${canUseIt}, until you disconnect them.`
     : `${capitalize(can)}.`;
 }
 

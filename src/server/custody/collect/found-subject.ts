@@ -53,3 +53,6 @@ export interface FoundSubject extends Question {
 export class SubjectError extends Error {
   override readonly name = 'SubjectError';
 }
+
+/** The subject is a bucket of which no object is left, on the server or in a backup. */
+export class EmptyBucketError extends SubjectError {}

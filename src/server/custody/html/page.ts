@@ -1,6 +1,7 @@
 /** The custody report as an HTML page. */
 
 import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
+import { parseStep } from '../../../base/text/next-step.ts';
 import { type Html, html } from '../../../custody/escape.ts';
 import { answerParagraphs } from '../../../custody/levels.ts';
 import type { Report } from '../model/report.ts';
@@ -96,9 +97,9 @@ function answerSection(found: AskCustodyResponse): Html {
   const [first = '', ...next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
   const assumptions = [...Caveats, ...(Assumed ? [Assumed] : [])].map((text) => html`<p>${text}</p>\n`);
   const bold = (text: string) => html`<p><b>${text}</b></p>\n`;
-  // A command starts in lower case, and work by hand is a sentence.
-  const steps = Steps.map(
-    (step) => html`<li>${/^[A-Z]/.test(step) ? step : html`<code>${step}</code>`}</li>\n`,
+  const steps = Steps.map(parseStep).map(
+    ({ instruction, command }) =>
+      html`<li>${instruction}${instruction && command && ' '}${command && html`<code>${command}</code>`}</li>\n`,
   );
   return html`<section>${bold(first)}${assumptions}${next.map(bold)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
 }

@@ -96,6 +96,8 @@ export interface SubjectReport {
   readonly state?: string;
   /** Caveats: why an answer is not known, what it does not cover, and what to do. */
   readonly notes: readonly string[];
+  /** Those of the notes that the answers depend on. Reports of version 0.5.0 lack this member. */
+  readonly assumptions?: readonly string[];
   /** Subjects in the same group have the same rows, except for their exposure periods. */
   readonly group: string;
   /** The level of each party, the main ones first. */

@@ -87,6 +87,7 @@ const subject = object({
   arrangements: list(Type.Enum(arrangements)),
   state: Type.Optional(text),
   notes: list(text),
+  assumptions: Type.Optional(list(text)),
   group: text,
   exposed: list(ref('exposure')),
   paths: list(object({ party: text, origin: text, steps: list(step), isCertain: flag })),

@@ -24,6 +24,7 @@ import { diskState } from '../subjects/disk-subjects.ts';
 import { exposuresOf } from './exposure.ts';
 import { notesOf } from './notes.ts';
 import { type Group, withExposures } from './packed.ts';
+import type { Note } from './words.ts';
 
 export interface BuildParts {
   readonly rows: Rows;
@@ -60,7 +61,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     ...(key && { state: keyStateNow(key, now, collected.holdings) }),
     ...(found.cluster && { state: clusterState(found.cluster, collected.facts) }),
     ...(found.disk && { state: diskState(found.disk, found, collected, now) }),
-    notes: notesOf(found, collected),
+    ...reportNotes(notesOf(found, collected)),
     group: id,
     ...group,
     rows: withExposures(group.rows, exposed),
@@ -214,3 +215,8 @@ async function monthlyCosts(
   }
   return costs;
 }
+
+const reportNotes = (notes: readonly Note[]): Pick<SubjectReport, 'notes' | 'assumptions'> => ({
+  notes: notes.map((note) => (typeof note === 'string' ? note : note.assumption)),
+  assumptions: notes.flatMap((note) => (typeof note === 'string' ? [] : note.assumption)),
+});

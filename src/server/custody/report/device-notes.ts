@@ -6,7 +6,7 @@ import type { Collected } from '../collect/collector.ts';
 import { HOLDERS_ARE_YOURS, isInHardware } from '../collect/hsms/device.ts';
 import { declareCommand } from '../model/assumptions.ts';
 import { joinWords } from '../words/party-names.ts';
-import { ASSUMES } from './words.ts';
+import { ASSUMES, assumption, type Note } from './words.ts';
 
 /** Returns the devices that have the subject's keys, and whether each is declared to be hardware. */
 const devicesOf = ({ holdings, facts }: Collected) =>
@@ -40,7 +40,7 @@ const howToDeclare = (collected: Collected, name: string, host: string | undefin
   `If it is hardware whose PIN cannot make a backup, declare who holds its backups: ${declareHardware(collected, name, host)}`;
 
 /** Returns the notes of a report on the devices that have the subject's keys. */
-export const deviceNotes = (collected: Collected): readonly string[] => [
+export const deviceNotes = (collected: Collected): readonly Note[] => [
   ...new Set(
     devicesOf(collected).flatMap(({ name, host, isHardware }) => [
       `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected.`,
@@ -52,7 +52,7 @@ export const deviceNotes = (collected: Collected): readonly string[] => [
         : [`If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`]),
     ]),
   ),
-  ...holderCaveats(collected),
+  ...holderCaveats(collected).map(assumption),
 ];
 
 /** Returns the caveat of a "Yes, for ever" that counts a device as software. */

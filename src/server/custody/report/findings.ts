@@ -8,12 +8,12 @@ import {
   credentialName,
   DATA_FOLDER,
   HIDDEN_ACCOUNT,
+  MIGRATION_CAUSE,
   SEAL,
   unlockName,
 } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { isFromFilesTogether } from '../collect/copies/files-together.ts';
-import { migrationSourcesIn } from '../collect/copies/migration-advice.ts';
 import { THIEF } from '../collect/machines/thief.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
 import { joinWords, namesOf, partyWords } from '../words/party-names.ts';
@@ -164,7 +164,9 @@ const checks: readonly Check[] = [
     title: 'Migrated',
     actor: outsider,
     find: ({ facts }) =>
-      migrationSourcesIn(facts).map((party) => `${partyWords(party)} may have kept data or data keys of`),
+      factsOfKind(facts, 'unproven')
+        .filter(({ cause }) => cause === MIGRATION_CAUSE)
+        .map(({ party }) => `${partyWords(party)} may have kept data or data keys of`),
   },
   {
     title: 'Shared snapshot',

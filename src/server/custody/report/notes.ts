@@ -6,7 +6,7 @@
  * assumption or cause and, if there is one, the command that resolves it.
  *
  * `notesOf` lists every kind of note with the condition under which it appears. Notes are derived from the
- * collected data, and never change a verdict. The overview repeats those that begin with `ASSUMES`.
+ * collected data, and never change a verdict. The overview repeats the assumptions among them.
  */
 
 import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
@@ -36,10 +36,10 @@ import { diskNotes } from '../subjects/disk-subjects.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts';
 import { deviceNotes } from './device-notes.ts';
 import { quorumNotes } from './quorum-notes.ts';
-import { ASSUMES } from './words.ts';
+import { ASSUMES, assumption, type Note } from './words.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
-export const notesOf = (found: FoundSubject, collected: Collected): readonly string[] => [
+export const notesOf = (found: FoundSubject, collected: Collected): readonly Note[] => [
   ...collected.readNotes,
   ...collected.proxyNotes,
   ...(found.kind === 'hsm-cluster'
@@ -73,12 +73,14 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ),
   ...(collected.facts.facts.some(isImportersOnly)
     ? [
-        `${ASSUMES} you imported the key, that nobody else has its original, and that it was imported nowhere else. The server cannot check that.`,
+        assumption(
+          `${ASSUMES} you imported the key, that nobody else has its original, and that it was imported nowhere else. The server cannot check that.`,
+        ),
       ]
     : []),
   ...migrationNotes(found),
   ...(collected.hasLeftAws
-    ? [`${ASSUMES} the applications no longer run on AWS, which could read what they read.`]
+    ? [assumption(`${ASSUMES} the applications no longer run on AWS, which could read what they read.`)]
     : []),
   ...keyHostNotes(collected),
   ...found.keys.flatMap(externalStoreNotes),
@@ -90,17 +92,21 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ...sharingNotes(collected),
   ...[...new Set(collected.holdings.flatMap(({ cluster }) => (cluster.hasFirstKey ? cluster.id : [])))].map(
     (id) =>
-      `${ASSUMES} nobody copied the cluster key of ${id} before its activation, when its host could read it. With a copy, one can impersonate its HSMs and receive passwords. To replace it: lockholm hsm cluster-key replace`,
-  ),
-  ...unsavedSecretsNotes(collected),
-  ...new Set(
-    collected.holdings
-      .flatMap(claimsOf)
-      .map(
-        ({ host, by, time }) =>
-          `${ASSUMES} the HSM machine ${host} is the tenant’s, because ${by} added it at ${new Date(time).toISOString()}. Anyone with a credential of that caller could have added their own, and the operator has seen each one that it issued unencrypted, as in a plain join file. Unless you activated or approved the HSMs on that machine yourself, treat their keys as stolen: lockholm machine list`,
+      assumption(
+        `${ASSUMES} nobody copied the cluster key of ${id} before its activation, when its host could read it. With a copy, one can impersonate its HSMs and receive passwords. To replace it: lockholm hsm cluster-key replace`,
       ),
   ),
+  ...unsavedSecretsNotes(collected).map(assumption),
+  ...[
+    ...new Set(
+      collected.holdings
+        .flatMap(claimsOf)
+        .map(
+          ({ host, by, time }) =>
+            `${ASSUMES} the HSM machine ${host} is the tenant’s, because ${by} added it at ${new Date(time).toISOString()}. Anyone with a credential of that caller could have added their own, and the operator has seen each one that it issued unencrypted, as in a plain join file. Unless you activated or approved the HSMs on that machine yourself, treat their keys as stolen: lockholm machine list`,
+        ),
+    ),
+  ].map(assumption),
   ...(isLockedHere(collected)
     ? [
         'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/use/hsms-on-your-machine.md.',
@@ -127,11 +133,11 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly str
   ),
 ];
 
-function keyHostNotes({ facts: { facts } }: Collected): readonly string[] {
+function keyHostNotes({ facts: { facts } }: Collected): readonly Note[] {
   const stored = factsOfKind(facts, 'stored');
   if (!stored.some(({ secret }) => secret === KEY_HOST_KEY)) return [];
   return [
-    `${ASSUMES} ${KEY_HOST_IS_SAFE} ${PROTECTS_ONLY_KEYS}`,
+    assumption(`${ASSUMES} ${KEY_HOST_IS_SAFE} ${PROTECTS_ONLY_KEYS}`),
     ...(stored.some(({ place }) => place === BEFORE_KEY_HOST)
       ? [
           'The key host does not protect it: it has key material from a time when the server had the root key.',
@@ -260,10 +266,10 @@ const VERSIONS_UNKNOWN =
 function backupNotes(
   { kind: subject, keys }: FoundSubject,
   { backups: groups, facts }: Collected,
-): readonly string[] {
+): readonly Note[] {
   return groups
     .flatMap(({ backups }) => backups)
-    .flatMap(({ id, kind, created, days, where, keepsVersions }) => {
+    .flatMap(({ id, kind, created, days, where, keepsVersions }): Note | readonly Note[] => {
       if (id === PULLED_COPY) return pulledCopyNote(created);
       if (kind === 'unknown')
         return [
@@ -305,11 +311,7 @@ const pulledCopyNote = (since: number): string =>
   `The pulled copy may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --pulled-since.`;
 
 /** `since` is the start of the history that may still exist, and `days` its declared retention. */
-function databaseNotes(
-  keys: FoundSubject['keys'],
-  since: number,
-  days: number | undefined,
-): readonly string[] {
+function databaseNotes(keys: FoundSubject['keys'], since: number, days: number | undefined): readonly Note[] {
   const until = (deleted: number): string =>
     days === undefined
       ? 'for as long as that is kept. To say how long, use lockholm custody declare --database-days'
@@ -323,7 +325,9 @@ function databaseNotes(
           ? []
           : `Material ${id} was deleted, but is recoverable with the seal from the database’s history, ${until(deleted)}.`;
       }),
-    `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, and an older or deleted one is refused. But they can undo a revocation by putting back the rows and the audit log together, for all nodes or for one.`,
+    assumption(
+      `${ASSUMES} whoever administers the database only reads it. Without the seal they cannot forge a row, and an older or deleted one is refused. But they can undo a revocation by putting back the rows and the audit log together, for all nodes or for one.`,
+    ),
   ];
 }
 

@@ -4,7 +4,7 @@ import { partyGroupValues } from '../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { compareLevels, isSafe, worstLevel } from '../../../custody/levels.ts';
 import type { RatedParty, Report, SubjectReport } from '../model/report.ts';
-import { ASSUMES, arrangementWords } from './words.ts';
+import { arrangementWords } from './words.ts';
 
 export const COST_HEAD = 'a month on AWS';
 export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
@@ -85,9 +85,13 @@ export function askHint(subject: SubjectReport): readonly string[] {
       ];
 }
 
-/** Returns the assumptions about single subjects that the overview's answers rest on. */
+/**
+ * Returns the assumptions about single subjects that the overview's answers rest on. A report of version
+ * 0.5.0
+ * does not mark them, so all its notes count.
+ */
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
-  ...new Set(subjects.flatMap(({ notes }) => notes.filter((note) => note.startsWith(ASSUMES)))),
+  ...new Set(subjects.flatMap(({ notes, assumptions }) => assumptions ?? notes)),
 ];
 
 /** A key or HSM that several subjects use counts once. */

@@ -11,7 +11,7 @@ import { countedQuorum } from '../collect/hsms/hsm-quorum.ts';
 import { pathOf, type Standing } from '../rate/ladder.ts';
 import { nameOfActor } from '../rate/main-parties.ts';
 import { capitalize } from '../words/party-names.ts';
-import { ASSUMES } from './words.ts';
+import { ASSUMES, assumption, type Note } from './words.ts';
 
 const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only the keeper has the unlock code, and that nobody kept a copy of an earlier backup. The keeper must have no password or access key, and none of them access to the machines or backups. The server cannot check that.`;
 
@@ -53,7 +53,7 @@ export function withQuorumReason(answer: Answer, { holdings }: Collected, standi
 }
 
 /** Returns the paragraphs of a report about the quorum, and the offer of one if it would help. */
-export function quorumNotes(name: string, collected: Collected): readonly string[] {
+export function quorumNotes(name: string, collected: Collected): readonly Note[] {
   const sizes = new Set(collected.holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []));
   return [
     ...[...sizes].map(
@@ -61,7 +61,7 @@ export function quorumNotes(name: string, collected: Collected): readonly string
         `The HSMs export a key only if ${size} administrators approve. That does not stop root on their machines.`,
     ),
     ...quorumLimits(collected),
-    ...quorumCaveats(collected),
+    ...quorumCaveats(collected).map(assumption),
     ...uncountedQuorumNotes(collected),
     ...(quorumAdvice(collected)
       ? [`To keep any one of its users from exporting a key: lockholm custody ask "HSM user" ${name} --steps`]

@@ -140,3 +140,8 @@ export const before = (
 
 /** The overview repeats the notes that begin with these words. */
 export const ASSUMES = 'This assumes that';
+
+/** A paragraph about a subject. An assumption is one that the subject's answers depend on. */
+export type Note = string | { readonly assumption: string };
+
+export const assumption = (text: string): Note => ({ assumption: text });

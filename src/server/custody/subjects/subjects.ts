@@ -22,7 +22,7 @@ import {
 import { bucketTable, isBucketName, isKey } from '../../services/s3/index.ts';
 import { hasCopy } from '../collect/copies/earlier-keys.ts';
 import { contentsOf, keyNameOf, usedMaterials } from '../collect/copies/objects.ts';
-import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
+import { EmptyBucketError, type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import type { EarlierMaterial } from '../collect/question.ts';
 import { bucketKeysOf } from '../collect/secrets/bucket-keys.ts';
 import {
@@ -86,7 +86,7 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
   // PostgreSQL keeps deleted rows even after an erasure.
   const remaining = used.filter((each) => nodes !== undefined || hasCopy(each, backups));
   if (remaining.length === 0)
-    throw new SubjectError(
+    throw new EmptyBucketError(
       `bucket ${own.bucket.id} holds no object, and none is left on the disk or in a backup: there is nothing left to ask about. Copies that were made earlier are not covered`,
     );
   const known = remaining.flatMap(({ under }) => under ?? []);

@@ -14,6 +14,7 @@ import {
   OWN_CLUSTER,
   OWN_MACHINE,
 } from '../../../custody/names.ts';
+import { withoutOpening } from '../../../custody/rules/verdict.ts';
 import { type AccessPath, type AccessStep, stepSentence } from '../collect/callers/access-path.ts';
 import { capitalize, joinWords, partyWords } from './party-names.ts';
 
@@ -29,7 +30,7 @@ export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): reado
     if (path?.origin !== ANYBODY) because.forEach(visit);
     for (const call of path?.steps ?? []) steps.set(call.to, callStep(call, rule));
     if (path?.steps.length) return;
-    const [atom = ''] = conclusion.split(' by opening ');
+    const atom = withoutOpening(conclusion);
     if (facts.length === 0 || steps.has(atom)) return;
     steps.set(atom, { Gain: gainWords(atom), Rule: rule, Because: reasonsOf(facts) });
   };

@@ -17,6 +17,10 @@ const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
   bytes < Math.min(total / 10, LOW_BYTES) ||
   (id === 'backup' && bytes < Math.min(total / 2, 2 * backupReserveOf(total)));
 
+/** Returns the ids of the disks that are low on space. */
+export const lowDiskIds = (disks: readonly DiskSpace[]): readonly string[] =>
+  disks.filter(isLow).map(({ id }) => id);
+
 /** Names the disks that need the operator, with their free space. Returns undefined if there are none. */
 export const describeLowDisks = (disks: readonly DiskSpace[]): string | undefined =>
   listed(disks.filter(isLow).map(({ id, bytes }) => `${id} has ${Math.floor(bytes / MIB)} MiB free`));

@@ -73,6 +73,9 @@ export class Monitor {
   /** Returns why calls cannot succeed, or undefined. */
   readonly unready = (): string | undefined => this.#find('unready')[0]?.detail;
 
+  /** Returns the kind of the problem that `unready` describes, or undefined. */
+  readonly unreadyKind = (): string | undefined => this.#find('unready')[0]?.kind;
+
   /** Returns which part does not work, in words that name no tenant, or undefined. */
   readonly degraded = (): string | undefined => this.#find('degraded')[0]?.summary;
 

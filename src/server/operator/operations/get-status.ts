@@ -21,6 +21,7 @@ import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { describeProgress, progressMembers } from '../../rotation/operations/describe-domain.ts';
 import { hsmStatusMembers } from '../../services/cloudhsm/index.ts';
+import { lowDiskIds } from '../monitoring/disks.ts';
 import type { AccessSettings, OperatorParts, ServerFacts } from '../parts.ts';
 import { sandboxShape } from '../sandbox.ts';
 import { findSignInState } from './sign-in-state.ts';
@@ -71,6 +72,8 @@ const output = structure(
         'Alert',
       ]),
     ),
+    /** The ids of the disks that the problem `DiskLow` is about. Version 0.5.0 does not report them. */
+    LowDisks: listOf(text),
     /** The server's trust material that is in use. `Source` names the setting and its files. */
     Certificates: listOf(structure({ Use: text, Source: text, Expires: text })),
     /** The default Region in generated client profiles. */
@@ -150,6 +153,7 @@ const output = structure(
     'Rotation',
     'Sandbox',
     'SettingsFile',
+    'LowDisks',
     'SignIn',
     'Theft',
   ],
@@ -205,6 +209,7 @@ export const getStatus = (parts: OperatorParts) =>
           Detail: detail,
           Advice: advice,
         })),
+        LowDisks: lowDiskIds(server.measureDisks()),
         Certificates: server
           .certificates()
           .flatMap(({ use, name, validity }) =>

@@ -14,10 +14,27 @@ export class MalformedSessionToken extends ServiceError {
   }
 }
 
-export const invalidSignature = (message: string): ServiceError =>
-  new ServiceError('InvalidSignatureException', message);
+/**
+ * Why a signature was rejected.
+ * - `mismatch`: the signature is not the one that the server computed.
+ * - `clock-skew`: the signing time is too far from the server's time.
+ * - `scope`: the credential scope has the wrong Region, service, date or terminator.
+ * - `unsigned-header`: the signature does not cover a header that it must cover.
+ * - `ambiguous`: the request is signed both in a header and in its query.
+ */
+export type SignatureFault = 'mismatch' | 'clock-skew' | 'scope' | 'unsigned-header' | 'ambiguous';
+
+/** Thrown for a rejected signature. Most services have one error code for all reasons, but S3 has several. */
+export class InvalidSignature extends ServiceError {
+  readonly reason: SignatureFault;
+  constructor(reason: SignatureFault, message: string) {
+    super('InvalidSignatureException', message);
+    this.reason = reason;
+  }
+}
+
 export const notSigned = (name: string): ServiceError =>
-  invalidSignature(`'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
+  new InvalidSignature('unsigned-header', `'${name}' must be a 'SignedHeader' in the AWS Authorization.`);
 /** Returns the error for unknown, inactive or deleted credentials. It does not reveal which case applies. */
 export const unrecognized = (): ServiceError =>
   new ServiceError('UnrecognizedClientException', INVALID_TOKEN);
@@ -25,7 +42,7 @@ export const unrecognized = (): ServiceError =>
 const MISMATCH =
   'The request signature we calculated does not match the signature you provided. ' +
   'Check your AWS Secret Access Key and signing method. Consult the service documentation for details.';
-export const mismatch = (): ServiceError => invalidSignature(MISMATCH);
+export const mismatch = (): ServiceError => new InvalidSignature('mismatch', MISMATCH);
 
 const SECRET_HEADER = /^(x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key):).*/gm;
 const SECRET_PARAMETER =
@@ -40,7 +57,7 @@ const withoutSecrets = (text: string): string =>
  * text sees what a proxy has changed. As on AWS, S3 returns the texts as elements after `summary`, and the
  * other services in the message. Only version 4 in a header or a URL has a canonical request.
  */
-export class SignatureMismatch extends ServiceError {
+export class SignatureMismatch extends InvalidSignature {
   readonly summary = MISMATCH;
   readonly stringToSign: string;
   readonly canonicalRequest: string | undefined;
@@ -51,7 +68,7 @@ export class SignatureMismatch extends ServiceError {
     const details =
       `\n\nThe Canonical String for this request should have been\n'${request}'` +
       `\n\nThe String-to-Sign should have been\n'${text}'\n`;
-    super('InvalidSignatureException', request === undefined ? MISMATCH : MISMATCH + details);
+    super('mismatch', request === undefined ? MISMATCH : MISMATCH + details);
     this.stringToSign = text;
     this.canonicalRequest = request;
   }

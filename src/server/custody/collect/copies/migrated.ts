@@ -8,12 +8,16 @@
 import { AWS_SOURCE } from '../../../../base/aws/migration.ts';
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactWithoutBasis, withNewParties } from '../../../../custody/facts.ts';
-import { FORMER_AWS, FORMER_PROVIDER } from '../../../../custody/names.ts';
+import { FORMER_AWS, FORMER_PROVIDER, MIGRATION_CAUSE } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
 import { migrationRecordTable } from '../../../services/lockholm/index.ts';
 import type { Question, SubjectExposure } from '../question.ts';
-import { NEW_DATA_KEYS, NEW_OBJECTS } from './migration-advice.ts';
+
+const NEW_DATA_KEYS =
+  'Use a new key and new data keys for what applications encrypt themselves, because what was read stays read. New objects in S3 need no new key.';
+const NEW_OBJECTS =
+  'Ask about a new object: the migration does not expose those, even in the same bucket and under the same key. What was read stays read.';
 
 const dayOf = (time: number): string => toIsoTime(time).slice(0, 10);
 
@@ -59,6 +63,7 @@ export function withMigrationSources(facts: readonly Fact[], question: Question)
       party: source === AWS_SOURCE ? FORMER_AWS : source,
       because,
       settle: 'key' in subject ? NEW_DATA_KEYS : NEW_OBJECTS,
+      cause: MIGRATION_CAUSE,
     },
   ]);
   return more.length === 0 ? facts : withNewParties(facts, withBasis(recorded('store'), ...more));

@@ -16,15 +16,19 @@ export interface PlainReply extends Reply {
 
 /**
  * Returns the /healthz response: 503 with the reason if `unready` is set, otherwise 200, even if `degraded`
- * is set.
+ * is set. `problem` is the kind of problem that `unready` describes, for programs.
  */
-export function healthReply(unready: string | undefined, degraded: string | undefined): Reply {
+export function healthReply(
+  unready: string | undefined,
+  degraded: string | undefined,
+  problem?: string,
+): Reply {
   const reply = (status: number, body: object) => ({
     status,
     contentType: JSON_TYPE,
     body: JSON.stringify(body),
   });
-  if (unready !== undefined) return reply(503, { status: 'unready', reason: unready });
+  if (unready !== undefined) return reply(503, { status: 'unready', reason: unready, problem });
   return reply(200, degraded === undefined ? { status: 'ok' } : { status: 'degraded', reason: degraded });
 }
 

@@ -12,6 +12,10 @@ export interface ListenerOptions {
   readonly log: Log;
   /** Returns why the server is not ready, or undefined if it is. /healthz reports this. */
   readonly unready: () => string | undefined;
+  /**
+   * Returns the kind of the problem that `unready` describes. If this is set, /healthz reports the kind too.
+   */
+  readonly unreadyKind?: () => string | undefined;
   /** Returns a problem that does not stop the server from serving, or undefined. */
   readonly degraded?: () => string | undefined;
   readonly limits?: Partial<ListenerLimits>;

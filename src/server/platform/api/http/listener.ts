@@ -228,7 +228,10 @@ export class HttpListener {
       this.#options.pipeline.refused.add('MalformedHttp');
       this.#answer(exchange, withoutHost);
     } else if (head.path === '/healthz' && (method === 'GET' || method === 'HEAD') && !isSignedForS3(head))
-      this.#answer(exchange, healthReply(this.#options.unready(), this.#options.degraded?.()));
+      this.#answer(
+        exchange,
+        healthReply(this.#options.unready(), this.#options.degraded?.(), this.#options.unreadyKind?.()),
+      );
     else this.#route(exchange);
   }
 

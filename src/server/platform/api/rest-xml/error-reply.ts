@@ -1,7 +1,12 @@
 /** S3's XML error responses. */
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
-import { MalformedSessionToken, SignatureMismatch } from '../../auth/signature-errors.ts';
+import {
+  InvalidSignature,
+  MalformedSessionToken,
+  type SignatureFault,
+  SignatureMismatch,
+} from '../../auth/signature-errors.ts';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
 import { type ErrorFacts, RestXmlError } from './error.ts';
 import { errorText, writeXml, XML_TYPE } from './xml.ts';
@@ -13,7 +18,6 @@ export const requestIdHeaders: readonly string[] = ['x-amz-request-id', 'x-amz-i
 const common: ReadonlyMap<string, readonly [number, string]> = new Map([
   ['AccessDeniedException', [403, 'AccessDenied']],
   ['MissingAuthenticationTokenException', [403, 'AccessDenied']],
-  ['InvalidSignatureException', [403, 'SignatureDoesNotMatch']],
   ['IncompleteSignatureException', [400, 'AuthorizationHeaderMalformed']],
   ['UnrecognizedClientException', [403, 'InvalidAccessKeyId']],
   ['ExpiredTokenException', [400, 'ExpiredToken']],
@@ -24,19 +28,19 @@ const common: ReadonlyMap<string, readonly [number, string]> = new Map([
   ['ValidationException', [400, 'InvalidArgument']],
   ['ServiceUnavailable', [503, 'ServiceUnavailable']],
 ]);
-const SKEW = /^Signature (?:expired|not yet current):/;
-const UNSIGNED_HEADER = / must be a 'SignedHeader' /;
-const SCOPE = /^(?:Credential should be scoped|Date in Credential scope)/;
+const signatureErrors: Readonly<Record<SignatureFault, readonly [number, string]>> = {
+  mismatch: [403, 'SignatureDoesNotMatch'],
+  // SDKs adjust their clock offset when they receive this code.
+  'clock-skew': [403, 'RequestTimeTooSkewed'],
+  scope: [400, 'AuthorizationHeaderMalformed'],
+  'unsigned-header': [403, 'AccessDenied'],
+  ambiguous: [403, 'SignatureDoesNotMatch'],
+};
 
 function statusAndCode(error: ServiceError): readonly [number, string] {
   if (error instanceof RestXmlError) return [error.status, error.code];
   if (error instanceof MalformedSessionToken) return [400, 'InvalidToken'];
-  if (error.code === 'InvalidSignatureException') {
-    // SDKs adjust their clock offset when they receive this code.
-    if (SKEW.test(error.message)) return [403, 'RequestTimeTooSkewed'];
-    if (UNSIGNED_HEADER.test(error.message)) return [403, 'AccessDenied'];
-    if (SCOPE.test(error.message)) return [400, 'AuthorizationHeaderMalformed'];
-  }
+  if (error instanceof InvalidSignature) return signatureErrors[error.reason];
   return common.get(error.code) ?? (error.fault === 'server' ? [500, 'InternalError'] : [400, error.code]);
 }
 

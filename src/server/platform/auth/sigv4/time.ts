@@ -1,6 +1,7 @@
 /** The time of a signature: X-Amz-Date in ISO 8601 basic format, or else the Date header in either format. */
-import { ServiceError } from '../../../../base/errors.ts';
+
 import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { InvalidSignature } from '../signature-errors.ts';
 import { incomplete } from './authorization.ts';
 
 const BASIC = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
@@ -60,8 +61,5 @@ export function checkSkew(time: SignatureTime, now: number): void {
   }
 }
 
-const skewed = (what: string, bound: number, now: number, sign: string): ServiceError =>
-  new ServiceError(
-    'InvalidSignatureException',
-    `${what} ${basic(bound)} (${basic(now)} ${sign} ${SKEW_MINUTES} min.)`,
-  );
+const skewed = (what: string, bound: number, now: number, sign: string): InvalidSignature =>
+  new InvalidSignature('clock-skew', `${what} ${basic(bound)} (${basic(now)} ${sign} ${SKEW_MINUTES} min.)`);

@@ -25,7 +25,7 @@ import { refusalOf } from '../removed-person.ts';
 import { decodeSession, isSessionLive } from '../session.ts';
 import {
   expired,
-  invalidSignature,
+  InvalidSignature,
   MalformedSessionToken,
   mismatch,
   notSigned,
@@ -245,7 +245,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const region = servedRegion(credential, policy, this.#parts.regions);
     const right = credential.service === service && credential.terminator === TERMINATOR;
     if (!right || !time.text.startsWith(date) || date.length !== DATE_LENGTH) {
-      throw invalidSignature(wrongScope(credential, region !== undefined, service, time));
+      throw new InvalidSignature('scope', wrongScope(credential, region !== undefined, service, time));
     }
     if (region === undefined) throw new UnservedRegion(credential.regionText);
     return region;
@@ -331,10 +331,10 @@ const invalidRegion = (regionText: string): string =>
   `Credential should be scoped to a valid region, not '${regionText}'.`;
 
 /** Thrown if only the scope's Region is wrong. S3 clients retry if the response names the right one. */
-export class UnservedRegion extends ServiceError {
+export class UnservedRegion extends InvalidSignature {
   readonly requestedRegion: string;
   constructor(requestedRegion: string) {
-    super('InvalidSignatureException', invalidRegion(requestedRegion));
+    super('scope', invalidRegion(requestedRegion));
     this.requestedRegion = requestedRegion;
   }
 }
@@ -371,7 +371,8 @@ export function authorizationHeader(head: HttpHead): string {
   }
   if (head.repeats('authorization')) throw incomplete('The request has more than one Authorization header.');
   if (head.query !== '' && /(?:^|&)X-Amz-Algorithm=/.test(head.query)) {
-    throw invalidSignature(
+    throw new InvalidSignature(
+      'ambiguous',
       "Found both 'X-Amz-Algorithm' as a query-string param and 'Authorization' as HTTP header.",
     );
   }

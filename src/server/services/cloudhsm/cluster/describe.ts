@@ -3,7 +3,7 @@
  */
 import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import { QUORUM_TAG } from '../../../../base/aws/quorum-tag.ts';
-import type { Backup, Certificates, Cluster, Hsm, HsmState } from '../../../../base/aws/shapes/cloudhsmv2.ts';
+import type { Backup, Certificates, Cluster, Hsm } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { BackupRecord } from '../backup.ts';
 import { type ClusterRecord, type HsmRecord, membersOf } from '../cluster.ts';
@@ -72,14 +72,14 @@ function hsmState(
   cluster: ClusterRecord,
   hsm: HsmRecord,
   host: HsmHosts,
-): { State: HsmState; StateMessage?: string } {
+): Pick<Hsm, 'State' | 'StateCode' | 'StateMessage'> {
   if (hsm.state === 'DELETE_IN_PROGRESS') {
     const waits = `Its deletion waits until it runs and is unlocked. If it is lost for good: lockholm hsm give-up ${hsm.id}`;
     return { State: hsm.state, ...(host.state(hsm.id) !== 'active' && { StateMessage: waits }) };
   }
   const problem = hsmProblem(cluster, hsm, host);
   const State = hsm.state === 'ACTIVE' && problem !== undefined ? 'DEGRADED' : hsm.state;
-  return { State, ...(problem !== undefined && { StateMessage: problem }) };
+  return { State, ...(problem !== undefined && { StateCode: problem.code, StateMessage: problem.message }) };
 }
 
 /** Whether the HSM can be used through its host now, such as for a backup. */
@@ -112,7 +112,7 @@ export function clusterState(
   const problem = members.map((hsm) => hsmProblem(cluster, hsm, host)).find((each) => each !== undefined);
   // A cluster is not degraded while its first HSM is being created.
   if (members.every(({ state }) => state === 'CREATE_IN_PROGRESS')) return { State: cluster.state };
-  return { State: 'DEGRADED', StateMessage: `No HSM is active. ${problem ?? ''}`.trim() };
+  return { State: 'DEGRADED', StateMessage: `No HSM is active. ${problem?.message ?? ''}`.trim() };
 }
 
 /** The two hardware certificates of AWS are left out, because there is no hardware to certify. */

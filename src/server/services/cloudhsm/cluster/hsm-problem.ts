@@ -1,4 +1,5 @@
-/** Why an HSM cannot be used, and what to do: the StateMessage of the API, at most 300 characters. */
+/** Why an HSM cannot be used, and what to do: the StateCode and StateMessage of the API. */
+import type { HsmStateCode } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import { RENEW_COMMAND, UNLOCK_COMMAND } from '../../../../keys/hsm/client/address.ts';
 import type { HsmState } from '../../../../keys/hsm/protocol/values.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
@@ -9,47 +10,67 @@ import { expiryOfCluster, hasExpired } from './certificates.ts';
 
 const MAX_LENGTH = 300;
 
-type Advice = (hsm: HsmRecord, reason: string, address: string) => string | undefined;
-const nothing: Advice = () => undefined;
+type ProblemInState = (hsm: HsmRecord, reason: string, address: string) => HsmProblem | undefined;
+const nothing: ProblemInState = () => undefined;
 
-const advice: Readonly<Record<HsmState, Advice>> = {
+const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
   uninitialized: nothing,
   initialized: nothing,
   active: nothing,
   joining: ({ id }, _reason, address) =>
-    'Waiting for an administrator. If no other HSM is left, delete it and create another one, which is restored ' +
-    `from the newest backup. To approve it: lockholm hsm member approve ${id} --joining ${address}`,
-  restoring: () => 'The backup is being restored.',
+    problem(
+      'JOINING',
+      'Waiting for an administrator. If no other HSM is left, delete it and create another one, which is restored ' +
+        `from the newest backup. To approve it: lockholm hsm member approve ${id} --joining ${address}`,
+    ),
+  restoring: () => problem('RESTORING', 'The backup is being restored.'),
   locked: (_hsm, _reason, address) =>
-    `Locked: its keys are encrypted until it gets the unlock code: ${UNLOCK_COMMAND} --hsm ${address}`,
-  behind: () => 'Receiving the latest changes from the other HSMs of the cluster.',
-  halted: (_hsm, reason) => `Halted: ${reason}`,
-  zeroized: () => 'Zeroized: its keys are erased. Delete it and create another HSM.',
+    problem(
+      'LOCKED',
+      `Locked: its keys are encrypted until it gets the unlock code: ${UNLOCK_COMMAND} --hsm ${address}`,
+    ),
+  behind: () => problem('SYNCHRONIZING', 'Receiving the latest changes from the other HSMs of the cluster.'),
+  halted: (_hsm, reason) => problem('HALTED', `Halted: ${reason}`),
+  zeroized: () => problem('ZEROIZED', 'Zeroized: its keys are erased. Delete it and create another HSM.'),
 };
 
-/** Returns what is wrong with the HSM and how to fix it, or undefined if nothing is. */
-export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): string | undefined {
+export interface HsmProblem {
+  readonly code: HsmStateCode;
+  /** What is wrong and how to fix it, on one line. */
+  readonly message: string;
+}
+
+/** Returns what is wrong with the HSM, or undefined if nothing is. */
+export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): HsmProblem | undefined {
   const misplaced = machineProblem(cluster, hsm, host);
-  if (misplaced !== undefined) return shortened(misplaced);
+  if (misplaced !== undefined) return problem('MACHINE_UNAVAILABLE', misplaced);
   const status = host.status(hsm.id);
-  if (status !== undefined && status.problem !== '') return shortened(status.problem);
-  if (status?.deviceProblem) return shortened(status.deviceProblem);
+  if (status !== undefined && status.problem !== '') return problem('PROCESS_FAILED', status.problem);
+  if (status?.deviceProblem) return problem('DEVICE_UNAVAILABLE', status.deviceProblem);
   const state = host.state(hsm.id);
-  if (status === undefined || state === undefined) return 'The HSM is being started.';
+  if (status === undefined || state === undefined) return problem('STARTING', 'The HSM is being started.');
   if (state === 'active' && hasExpired(cluster))
-    return `The certificate of the cluster or of its CA expired at ${new Date(expiryOfCluster(cluster)).toISOString()}, so clients refuse the HSM. No key is lost. An administrator renews it: ${RENEW_COMMAND}`;
+    return problem(
+      'CERTIFICATE_EXPIRED',
+      `The certificate of the cluster or of its CA expired at ${new Date(expiryOfCluster(cluster)).toISOString()}, so clients refuse the HSM. No key is lost. An administrator renews it: ${RENEW_COMMAND}`,
+    );
   // A peer that is down has a problem of its own.
   const cutOff = status.unreached.find(
     (id) => cluster.hsms.some((each) => each.id === id) && host.state(id) === 'active',
   );
   if (cutOff !== undefined)
-    return `Its machine cannot connect to the machine of ${cutOff}, so no keys are replicated or created. Allow connections between them to the port of their HSM hosts.`;
+    return problem(
+      'MEMBER_UNREACHABLE',
+      `Its machine cannot connect to the machine of ${cutOff}, so no keys are replicated or created. Allow connections between them to the port of their HSM hosts.`,
+    );
   const address = formatAddress(cluster, hsm, host);
   // An HSM that is restored from a backup has no certificate until it is unlocked.
   const proof = state === 'locked' && status.certificate === '' ? `${address} --identity` : address;
-  const problem = advice[state](hsm, status.reason, proof);
-  return problem === undefined ? undefined : shortened(problem);
+  return problemsByState[state](hsm, status.reason, proof);
 }
 
 /** Fits the text into StateMessage, whose pattern in the service model (`.*`) allows only one line. */
-const shortened = (text: string): string => text.replaceAll(/\s+/g, ' ').slice(0, MAX_LENGTH);
+const problem = (code: HsmStateCode, text: string): HsmProblem => ({
+  code,
+  message: text.replaceAll(/\s+/g, ' ').slice(0, MAX_LENGTH),
+});

@@ -116,7 +116,7 @@ function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm
     HsmId: each.id,
     Address: addressText(addressOf(of, each, parts)),
     State: parts.host.state(each.id) ?? 'unknown',
-    ...(problem !== undefined && { Problem: problem }),
+    ...(problem !== undefined && { Problem: problem.message }),
     ...(command !== undefined && { Command: command }),
   };
 }

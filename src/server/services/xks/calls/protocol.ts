@@ -8,6 +8,7 @@ import { jsonRoute } from '../../../platform/api/json/route.ts';
 import type { BufferedRoute, Protocol, Reply } from '../../../platform/api/protocol.ts';
 import { bindOperation } from '../../../platform/api/services.ts';
 import type { Authenticated, Authenticator } from '../../../platform/auth/authenticator.ts';
+import { InvalidSignature } from '../../../platform/auth/signature-errors.ts';
 import { SigV4Verifier } from '../../../platform/auth/sigv4/verifier.ts';
 import { buildService } from '../../../platform/service/build.ts';
 import { proxyCredentials } from '../credentials.ts';
@@ -90,7 +91,8 @@ function proxyAuthenticator({ rows, engine, clock, kms }: Xks): Authenticator {
         sender = await verifier.authenticate(head, service, payloadHash);
       } catch (error) {
         if (!(error instanceof ServiceError) || error.code === 'ThrottlingException') throw error;
-        throw error.message.startsWith('Signature ') ? failed(error.message) : unknown();
+        const isSkewed = error instanceof InvalidSignature && error.reason === 'clock-skew';
+        throw isSkewed ? failed(error.message) : unknown();
       }
       const proxy = parsePath(head);
       if (!proxy || sender.caller.arn !== proxyArn(proxy) || !kms.serves(proxy.region)) throw unknown();

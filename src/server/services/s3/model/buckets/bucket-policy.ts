@@ -76,7 +76,7 @@ function parse(text: string): PolicyDocument {
   try {
     return parsePolicy(text, 'resource');
   } catch (error) {
-    throw error instanceof PolicyError ? malformedPolicy(toS3Message(error.message)) : error;
+    throw error instanceof PolicyError ? malformedPolicy(toS3Message(error)) : error;
   }
 }
 
@@ -89,10 +89,7 @@ function isObject(text: string): boolean {
   }
 }
 
-const MISSING = /\b(?:has no|must have a) (Statement|Principal|Action|Resource)\b/;
-
-function toS3Message(message: string): string {
-  const [, field] = MISSING.exec(message) ?? [];
-  if (field !== undefined) return `Missing required field ${field}`;
-  return message.startsWith('Invalid principal in policy') ? 'Invalid principal in policy' : message;
+function toS3Message({ defect, message }: PolicyError): string {
+  if (defect?.kind === 'missing-element') return `Missing required field ${defect.element}`;
+  return defect?.kind === 'invalid-principal' ? 'Invalid principal in policy' : message;
 }

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { KEY_STAYS } from '../../../src/keys/hsm/protocol/error-details.ts';
+import { HsmError, type HsmErrorCode, unconfirmed } from '../../../src/keys/hsm/protocol/errors.ts';
+import { needsApprovalMessage } from '../../../src/keys/hsm/protocol/quorum.ts';
+import { tamperPhrases } from '../../../src/keys/hsm/protocol/tampering.ts';
+import { readVectors } from '../../support/vectors.ts';
+
+interface Vectors {
+  readonly errors: readonly {
+    readonly code: HsmErrorCode;
+    readonly message: string;
+    readonly detail?: object;
+  }[];
+  readonly tamperPhrases: object;
+}
+
+const vectors = readVectors<Vectors>('hsm-texts');
+
+test('the errors of an HSM on 0.5.0 get their details', () => {
+  assert.equal(vectors.errors.length, 8);
+  for (const { code, message, detail } of vectors.errors)
+    assert.deepEqual(new HsmError(code, message).detail, detail, message);
+});
+
+test('an HSM sends the texts that clients and servers on 0.5.0 recognize', () => {
+  const sent = [
+    unconfirmed(['hsm-a', 'hsm-b']).message,
+    unconfirmed(['hsm-a'], KEY_STAYS).message,
+    needsApprovalMessage('0123456789ab', 2),
+  ];
+  for (const message of sent)
+    assert.ok(
+      vectors.errors.some((each) => each.message === message),
+      message,
+    );
+  assert.deepEqual(tamperPhrases, vectors.tamperPhrases);
+});
