@@ -58,6 +58,14 @@ test('a first start fails if its state cannot be stored', () =>
 test('a journal without a domain state is refused', () =>
   assert.rejects(requireStateOfJournal(journal.store, emptyStore), { code: 'lost' }));
 
+test('a corrupt row is refused with the command that restores a backup', async () => {
+  const row = encodeState((await load()).domain.inForce, 1);
+  for (const text of ['\0\0\0', 'null', '{"epoch":1,"blnb":""}', '{"epmch":1,"blob":""}']) {
+    const corrupt = withFaults(store, { get: async () => ({ ...row, content: Buffer.from(text) }) });
+    await assert.rejects(load({ store: corrupt }), { code: 'damaged', message: /lockholm backup restore/ });
+  }
+});
+
 test('--dev does not open regular data', () => assert.rejects(load({ dev: true }), { code: 'not-dev' }));
 
 test('another seal does not open the state', () =>

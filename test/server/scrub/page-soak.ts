@@ -23,7 +23,6 @@ for (let round = Number(values.first); played.length < Number(values.rounds); ro
   const [kind, fault] = assertDefined(faults[round % faults.length], 'fault');
   const result = await rounds.play(fault, seeded(`${values.seed} ${round}`)).catch((error: unknown) => {
     console.error(error, rounds.site.server().logged().split('\n').slice(-15).join('\n'));
-    process.exitCode = 1;
     return 'FAILED';
   });
   console.log(`${round}: ${kind}: ${rounds.damage}: ${result}`);
@@ -36,3 +35,5 @@ printTable(
   ['fault', ...results],
   faults.map(([kind]) => [kind, ...results.map((result) => count(kind, result))]),
 );
+// The commands of a round run in this process and read its exit code, so it is set only now.
+if (played.some(({ result }) => result === 'FAILED')) process.exitCode = 1;

@@ -6,10 +6,10 @@ import type { EngineError } from '../../../keys/engine/protocol/messages.ts';
 /**
  * `stale`: the state is older than the one in the journal or the engines. `lost`: the journal records a
  * state, but the store has none. `wrong-seal`: the state is sealed under another root key. `altered`: the
- * row's epoch differs from the sealed one. `not-dev`: `--dev` was given for a data folder that was created
- * without it.
+ * row's epoch differs from the sealed one. `damaged`: the row cannot be decoded. `not-dev`: `--dev` was given
+ * for a data folder that was created without it.
  */
-export type DomainErrorCode = 'stale' | 'lost' | 'wrong-seal' | 'altered' | 'not-dev';
+export type DomainErrorCode = 'stale' | 'lost' | 'wrong-seal' | 'altered' | 'damaged' | 'not-dev';
 
 /** The stored domain state must not be used. */
 export class DomainError extends CodedError<DomainErrorCode> {
@@ -54,6 +54,13 @@ export const alteredState = (claimed: number, sealed: number): DomainError =>
     'altered',
     `the row of the domain state was changed in the database: it claims epoch ${claimed}, and what is sealed in it is ` +
       `of epoch ${sealed}. Find out who can write to the database. ${RESTORE}`,
+  );
+
+/** The error for a state row that cannot be decoded, as after the corruption of its page. */
+export const damagedState = (): DomainError =>
+  new DomainError(
+    'damaged',
+    `the database is corrupt: its domain state, which holds the domain keys, cannot be read. ${RESTORE}`,
   );
 
 export const rulesRolledBack = (): DomainError =>

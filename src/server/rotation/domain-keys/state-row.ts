@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import type { Row, Store } from '../../platform/database/contract.ts';
-import { lostState } from './errors.ts';
+import { damagedState, lostState } from './errors.ts';
 
 export const domainRow = { table: 'domain', id: 'state' } as const;
 
@@ -36,9 +36,19 @@ export async function readState(store: Store): Promise<StoredState | undefined> 
   return row && decodeState(row);
 }
 
-/** Decodes the row. The epoch is unauthenticated until an engine has opened the blob. */
+/**
+ * Decodes the row. The epoch is unauthenticated until an engine has opened the blob. Throws DomainError
+ * `damaged`.
+ */
 export function decodeState({ version, content }: Pick<Row, 'version' | 'content'>): StoredState {
-  const { epoch, blob } = JSON.parse(Buffer.from(content).toString()) as { epoch: number; blob: string };
+  let epoch: unknown;
+  let blob: unknown;
+  try {
+    ({ epoch, blob } = JSON.parse(Buffer.from(content).toString()));
+  } catch {
+    throw damagedState();
+  }
+  if (typeof epoch !== 'number' || typeof blob !== 'string') throw damagedState();
   return { epoch, blob: Buffer.from(blob, 'base64'), version };
 }
 
