@@ -4,6 +4,7 @@ import type { ConditionValues } from '../base/aws/call.ts';
 import type { StepBudget } from '../base/scheduling/step-budget.ts';
 import type { Condition, PolicyDocument, Statement, Values } from './document.ts';
 import { type Comparison, operatorNamed } from './operators.ts';
+import { isAdministrative } from './own-actions.ts';
 import {
   type ArnPattern,
   compileArnPattern,
@@ -87,7 +88,11 @@ function compileStatement(
   variables: boolean,
 ): Omit<CompiledStatement, 'policy' | 'position'> {
   const { id, effect, action, resource, principal } = statement;
-  const coversAction = compileActions(action);
+  const matchesAction = compileActions(action);
+  const coversAction: typeof matchesAction =
+    effect === 'Allow' && action.not
+      ? (name, budget) => !isAdministrative(name) && matchesAction(name, budget)
+      : matchesAction;
   const coversResource = compileResources(resource, effect, variables);
   const conditions = statement.conditions.map((each) => compileCondition(each, effect, variables));
   return {

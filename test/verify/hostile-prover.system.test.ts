@@ -9,7 +9,7 @@ import { TlogError } from '../../src/base/tlog/error.ts';
 import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
 import type { Entry, Head } from '../../src/verify/tenant/evidence.ts';
-import { approvalBy, checkRecords, ForgedLog, firstRules, type Tamper } from './forged-log.ts';
+import { ACCOUNT, approvalBy, checkRecords, ForgedLog, firstRules, type Tamper } from './forged-log.ts';
 
 type Change = readonly [description: string, value: unknown];
 
@@ -73,7 +73,11 @@ async function requireNoticed(description: string, check: Promise<Verified>, tru
   if (found && found.incomplete.length === 0) assert.deepEqual(reportOf(found), reportOf(truth), description);
 }
 
-const ORDER = { action: 'disclose', operation: 'ProduceOrder', input: { OrderId: 'one' } } as const;
+const ORDER = {
+  action: 'disclose',
+  operation: 'ProduceOrder',
+  input: { OrderId: 'one', AccountId: ACCOUNT },
+} as const;
 const log = new ForgedLog().write('CreateAccount').run(firstRules());
 const { saved } = await log.check();
 log

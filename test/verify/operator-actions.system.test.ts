@@ -14,7 +14,7 @@ import { lockholm } from '../support/command-line.ts';
 import { establishCustodians, runApproved, testRules } from '../support/custodians.ts';
 import { startServer } from '../support/server.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
-import { approvalBy, checkRecords, ForgedLog, firstRules, laterRules } from './forged-log.ts';
+import { ACCOUNT, approvalBy, checkRecords, ForgedLog, firstRules, laterRules } from './forged-log.ts';
 
 test('the cron line is silent until a takeover is announced or the rules change', async (t) => {
   const server = await startServer();
@@ -68,7 +68,7 @@ test("the account's own calls print nothing", async () => {
 
 test('the items of a legal order are counted, and hide no later action', async () => {
   const printed = await printedAfter((log) => {
-    const input = { OrderId: 'one' };
+    const input = { OrderId: 'one', AccountId: ACCOUNT };
     log.run(approvalBy(['ana', 'ben', 'dee'], { action: 'disclose', operation: 'ProduceOrder', input }));
     for (let i = 0; i < 25; i++) log.write('OrderItemDisclosed', { orderId: 'one' });
     log.run(approvalBy(['ana', 'ben']));

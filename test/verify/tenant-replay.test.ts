@@ -6,13 +6,16 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { registerAudit } from '../../src/cli/audit.ts';
 import { type Declaration, declarations } from '../../src/server/platform/service/operator/declarations.ts';
+import type { Statement } from '../../src/verify/approvals/actions.ts';
 import { APPROVED_OPERATIONS } from '../../src/verify/approvals/approved-operations.ts';
 import type { Rules } from '../../src/verify/approvals/rules.ts';
 import type { Verified } from '../../src/verify/tenant/check.ts';
 import type { Head } from '../../src/verify/tenant/evidence.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person, signedBy } from '../support/custodians.ts';
+import { readVectors } from '../support/vectors.ts';
 import {
+  ACCOUNT,
   type Approval,
   approvalBy,
   checkRecords,
@@ -31,7 +34,11 @@ const plain = () => new ForgedLog().write('CreateAccount').call('Encrypt').diges
 const appointed = firstRules();
 const governed = () => plain().run(appointed).digest();
 const change = approvalBy(['ana', 'ben', 'dee', 'gus'], putRules(laterRules));
-const ORDER = { action: 'disclose', operation: 'ProduceOrder', input: { OrderId: 'one' } } as const;
+const ORDER = {
+  action: 'disclose',
+  operation: 'ProduceOrder',
+  input: { OrderId: 'one', AccountId: ACCOUNT },
+} as const;
 const KEY = { action: 'credentials', operation: 'CreateAccessKey' } as const;
 const order = approvalBy(['ana', 'ben', 'dee'], ORDER);
 const fails = (check: Promise<unknown>, message: RegExp) =>
@@ -173,7 +180,15 @@ test('a stranger cannot sign an order under rules that the log did not put in fo
 test('an account that is younger than the custodians gets the rules of its first day', async () => {
   const log = new ForgedLog();
   log.rules.push(rules);
-  log.run(approvalBy(['ana', 'ben'], { action: 'accounts', operation: 'CreateAccount' })).run(change);
+  log
+    .run(
+      approvalBy(['ana', 'ben'], {
+        action: 'accounts',
+        operation: 'CreateAccount',
+        input: { AccountId: ACCOUNT },
+      }),
+    )
+    .run(change);
   const { approvals, incomplete } = await log.copy().check();
   assert.deepEqual([approvals, incomplete], [2, []]);
   await fails(log.copy().write('CreateAccessKey').check(), /has no approval/);
@@ -205,7 +220,7 @@ test('an approval needs valid signatures and its quorum, and serves one call of 
     [ran(approvalBy(['ana', 'ben'], { ...ORDER, action: 'seal' })), /the quorum for "seal"/],
     [ran(approvalBy(['ana', 'ben'], { notAfter: '2026-01-01T00:00:00Z' })), /it expired/],
     [governed().run(order, { orderId: 'two' }), /given for other input/],
-    [ran(approvalBy(['ana', 'ben', 'dee'], { ...ORDER, effects: ['Disclose.'] })), /for another account/],
+    [ran(approvalBy(['ana', 'ben', 'dee'], { ...ORDER, input: { OrderId: 'one' } })), /for another account/],
     [
       ran(approvalBy(['ana', 'ben'], { ...KEY, input: { AccountId: '222222222222' } })),
       /for another account/,
@@ -221,6 +236,34 @@ test('an approval needs valid signatures and its quorum, and serves one call of 
   const { saved } = await log.check();
   await verifies(log.copy().check(saved));
   await fails(log.run(approval).check(saved, true), /it was used before/);
+});
+
+test('a statement without AccountId is valid only for the account at the fixed position of its text', async () => {
+  type Case = Pick<Statement, 'action' | 'operation' | 'input' | 'effects'>;
+  const { cases } = readVectors<{ cases: readonly Case[] }>('approval-accounts');
+  assert.equal(cases.length, 4);
+  const signed = (statement: Case) =>
+    approvalBy(['ana', 'ben', ...(statement.action === 'disclose' ? ['dee'] : [])], statement);
+  for (const foreign of cases) {
+    const effects = foreign.effects.map((sentence) => sentence.replace('222222222222', ACCOUNT));
+    await verifies(
+      governed()
+        .run(signed({ ...foreign, effects }))
+        .check(),
+    );
+    for (const statement of [
+      foreign,
+      { ...foreign, effects: [...foreign.effects, ...effects] },
+      { ...foreign, effects, input: { ...foreign.input, AccountId: '222222222222' } },
+    ])
+      for (const event of [foreign.operation, 'OrderApproval', 'ReviewAction'])
+        await fails(
+          governed()
+            .write(event, { approval: signed(statement) })
+            .check(),
+          /for another account/,
+        );
+  }
 });
 
 test('a review needs the signature of a reviewer who took no part, under the same rules or later ones', async () => {

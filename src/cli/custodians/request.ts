@@ -80,9 +80,11 @@ export async function draftRequest<Name extends OperatorName, const Given>(
  * Shows a request or a finding on standard error. No member can add a line, since the file may be hostile.
  */
 export function showFile({ statement, finding }: SignedFile, isDone = finding !== undefined): void {
-  const { id, server, requester, reason, effects, notAfter } = statement;
+  const { id, server, requester, reason, effects, input, notAfter } = statement;
   const lines = [
     `Request ${id} to server ${server}`,
+    // Tenants verify an approval by this member, so the signer must see it as well as the sentences.
+    ...(typeof input.AccountId === 'string' ? [`Account: ${unpadded(input.AccountId)}`] : []),
     unpadded(`${requester} gives this reason: ${JSON.stringify(reason)}`),
     isDone ? 'This was done:' : `If it is run by ${unpadded(notAfter)}, the server does this, once:`,
     ...effects.map((effect) => `  - ${unpadded(effect)}`),

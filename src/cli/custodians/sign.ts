@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
 import { dateProblem } from '../../verify/approvals/actions.ts';
+import { accountProblem } from '../../verify/approvals/approved-operations.ts';
 import { type SignedFile, signedText } from '../../verify/approvals/signed-file.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
@@ -19,7 +20,8 @@ export async function signFile(file: SignedFile, key: string, yes = false): Prom
       throw new Failure('The file was changed after it was signed. Ask for a new one.');
     return earlier;
   });
-  const problem = file.finding === undefined && dateProblem(file.statement, Date.now());
+  const problem =
+    file.finding === undefined && (dateProblem(file.statement, Date.now()) ?? accountProblem(file.statement));
   if (problem) throw new Failure(`${problem} Ask for a new one.`);
   showFile(file);
   for (const earlier of signers) printNotice(`Signed by ${sshFingerprint(earlier)}`);

@@ -6,6 +6,7 @@
 import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 import type { Statement } from './actions.ts';
+import { earlierAccount } from './earlier-statements.ts';
 import type { CoveredAction } from './rules.ts';
 
 /**
@@ -44,21 +45,31 @@ export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
 /** These entries exist only for an order whose `ProduceOrder` was approved. */
 export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
 
-/**
- * The operations of these actions concern one account. `ResumeAccount` does too, and names it in its input.
- */
-const FOR_ONE_ACCOUNT: readonly CoveredAction[] = ['accounts', 'credentials', 'disclose', 'policy-reset'];
+/** Every operation of these actions concerns one account. Of the action `restore`, only two operations do. */
+const SINGLE_ACCOUNT_ACTIONS = ['accounts', 'credentials', 'disclose', 'policy-reset'] as const;
+const SINGLE_ACCOUNT_RESTORES = ['ResumeAccount', 'RetrieveObjects'] as const;
+export type SingleAccountAction = (typeof SINGLE_ACCOUNT_ACTIONS)[number];
+
+/** Returns whether a statement concerns one account, which its `input.AccountId` must then name. */
+export const isSingleAccount = ({ action, operation }: Pick<Statement, 'action' | 'operation'>): boolean =>
+  SINGLE_ACCOUNT_ACTIONS.some((each) => each === action) ||
+  SINGLE_ACCOUNT_RESTORES.some((each) => each === operation);
 
 /**
- * Returns whether the signers approved an action on this account. The operator's log has the actions on all.
- *
- * If the input names no account, only the sentences do. A member for it cannot be added, because the
- * verifiers of 0.4.0 refuse a statement with an unknown one. So such sentences MUST keep the account's id.
+ * Returns why a request cannot be signed or run, if it concerns one account and its input does not name it.
+ * Otherwise it returns undefined.
  */
-export function isForAccount({ action, input, effects }: Statement, account: string): boolean {
+export const accountProblem = (statement: Statement): string | undefined =>
+  isSingleAccount(statement) && typeof statement.input.AccountId !== 'string'
+    ? 'This request does not name its account in AccountId. It was edited, or an earlier version created it.'
+    : undefined;
+
+/** Returns whether the signers approved an action on this account. The operator's log has the actions on all. */
+export function isForAccount(statement: Statement, account: string): boolean {
   if (account === OPERATOR_ACCOUNT) return true;
-  if (input.AccountId !== undefined) return input.AccountId === account;
-  return !FOR_ONE_ACCOUNT.includes(action) || effects.some((sentence) => sentence.includes(account));
+  const { AccountId } = statement.input;
+  if (AccountId !== undefined) return AccountId === account;
+  return !isSingleAccount(statement) || earlierAccount(statement) === account;
 }
 
 /** Returns whether a call of one of the operations needed no approval because of its input. */

@@ -215,10 +215,10 @@ export class ApprovalCheck {
     if (known === undefined) this.#verifySigners(approval, name);
     else if (known.hash !== hashOf(approval)) throw new Error('it differs from its earlier copy');
     if (this.#canKeep(this.#seen, name)) this.#seen.set(`${log}/${id}`, seen);
-    // A review may reach an account that is younger than its action, so its rules may be unknown there.
-    if (event.envelope.name === 'ReviewAction') return seen;
     if (!isForAccount(approval.statement, event.envelope.account))
       throw new Error('it was given for another account');
+    // A review may reach an account that is younger than its action, so its rules may be unknown there.
+    if (event.envelope.name === 'ReviewAction') return seen;
     if (event.envelope.name === 'OrderApproval') this.#addDelayed(rules, event, name);
     else this.#spend(approval, event, seen, name);
     if (operation === 'ProduceOrder' && this.#canKeep(this.#approvedOrders, name))

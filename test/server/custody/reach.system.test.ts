@@ -164,6 +164,67 @@ test('who-can includes those who can give themselves access', async () => {
   });
 });
 
+const pathsTo = async (action: string, subject: string) =>
+  new Map((await firm.whoCan(action, subject)).map(({ Principal, ...path }) => [Principal, path]));
+const NOBODY = trust(`${IAM}:root`, { Effect: 'Deny' });
+const when = (key: string, value: string) => ({ Condition: { StringEquals: { [key]: value } } });
+
+test('who-can names the action that works for an administrator, and lists unconditional paths first', async () => {
+  const { arn } = await firm.key();
+  const management = ['kms:Create*', 'kms:Put*', 'kms:Update*', 'kms:Delete*', 'kms:TagResource'];
+  const inContext = allow('kms:Decrypt', arn, when('kms:EncryptionContext:app', 'a'));
+  const conditional = await firm.role('conditional', NOBODY, inContext);
+  const administrator = await firm.role('key-administrator', NOBODY, allow(management, arn), inContext);
+  const manager = await firm.role('key-manager', NOBODY, allow(management, arn));
+  const granter = await firm.role('creator', NOBODY, allow('kms:Create*', arn));
+  const iam = await firm.role('iam-administrator', NOBODY, allow('iam:*'));
+  const paths = await pathsTo('kms:Decrypt', arn);
+  assert.deepEqual(
+    [manager, administrator, granter, iam].map((role) => paths.get(role)),
+    ['kms:PutKeyPolicy', 'kms:PutKeyPolicy', 'kms:CreateGrant', 'iam:PutRolePolicy'].map((action) => ({
+      Through: [action],
+      Conditions: [],
+    })),
+  );
+  assert.equal(paths.get(conditional)?.Conditions.length, 1);
+  const hasConditions = Array.from(paths.values(), ({ Conditions }) => Conditions.length > 0);
+  assert.deepEqual(hasConditions, hasConditions.toSorted());
+  // No grant allows ScheduleKeyDeletion.
+  assert.equal((await pathsTo('kms:ScheduleKeyDeletion', arn)).get(granter), undefined);
+  await firm.must('iam:DeleteRolePolicy', { RoleName: 'iam-administrator', PolicyName: 'own' });
+});
+
+test('a change of aliases or tags counts only if a policy has a condition on them', async () => {
+  const owner = allow('kms:*', '*', { Principal: { AWS: `${IAM}:root` } });
+  for (const [name, action, Condition] of [
+    ['aliases', 'kms:CreateAlias', when('kms:RequestAlias', 'alias/open')],
+    ['tags', 'kms:TagResource', when('aws:ResourceTag/open', 'yes')],
+  ] as const) {
+    const shared = allow([action, 'kms:ReplicateKey'], '*', { Principal: { AWS: firm.partner } });
+    const { arn } = await firm.key({ Policy: policyOf(owner, shared) });
+    const partnersPath = async () =>
+      (await pathsTo('kms:Decrypt', arn)).get(`arn:aws:iam::${firm.partner}:root`);
+    await firm.role(`by-${name}`, NOBODY, allow('kms:Encrypt', arn, Condition));
+    assert.deepEqual([await partnersPath(), await firm.verdict('partner', arn)], [undefined, 'No'], name);
+    await firm.setPolicy(`by-${name}`, allow('kms:Decrypt', arn, Condition));
+    const path = await partnersPath();
+    assert.deepEqual([path?.Through, path?.Conditions.length], [[action], 1], name);
+    assert.equal(await firm.verdict('partner', arn), 'Possibly', name);
+  }
+});
+
+test('who-can names PutBucketPolicy, and counts DeleteBucketPolicy only for a policy with a Deny', async () => {
+  const bucket = await bucketWith('guarded', 'a');
+  const arn = 'arn:aws:s3:::guarded';
+  const editor = await firm.role('bucket-editor', NOBODY, allow(['s3:Delete*', 's3:Put*'], arn));
+  const remover = await firm.role('bucket-remover', NOBODY, allow('s3:DeleteBucketPolicy', arn));
+  const paths = await pathsTo('s3:GetObject', bucket);
+  assert.deepEqual([paths.get(editor)?.Through, paths.get(remover)], [['s3:PutBucketPolicy'], undefined]);
+  const denial = allow('s3:GetObject', `${arn}/*`, { Effect: 'Deny', Principal: '*' });
+  succeeded(await firm.s3('PUT', '/guarded?policy', { body: policyOf(denial) }));
+  assert.deepEqual((await pathsTo('s3:GetObject', bucket)).get(remover)?.Through, ['s3:DeleteBucketPolicy']);
+});
+
 test('a read through a presigned URL is noted', async () => {
   const bucket = await bucketWith(
     'links',

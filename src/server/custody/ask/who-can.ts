@@ -5,7 +5,7 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import { findNamedKey } from '../../services/kms/index.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 import { bucketGate, diskGate, type Gate, keyGate } from '../collect/callers/gates.ts';
-import { type Path, Reach } from '../collect/callers/reach.ts';
+import { type Path, Reach, rankOf } from '../collect/callers/reach.ts';
 import { XksProxies } from '../collect/callers/xks-proxies.ts';
 import type { Sources } from '../collect/sources.ts';
 import { abbreviatedKeyId } from '../subjects/subject-name.ts';
@@ -14,7 +14,7 @@ import { findSubject } from '../subjects/subjects.ts';
 export interface Permitted {
   /** The ARN of the key or bucket. */
   readonly arn: string;
-  /** By the name of a principal. */
+  /** By the name of a principal. Direct paths come first, and paths with conditions last. */
   readonly paths: ReadonlyMap<string, Path>;
 }
 
@@ -28,7 +28,7 @@ export async function whoCan(sources: Sources, action: string, name: string): Pr
     const { value } = await findNamedKey(gate.arn, sources);
     for (const step of (await XksProxies.open(sources.rows)).steps(value, [])) paths.set(step.from, [step]);
   }
-  return { arn: gate.arn, paths };
+  return { arn: gate.arn, paths: new Map([...paths].sort(([, a], [, b]) => rankOf(a) - rankOf(b))) };
 }
 
 async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {

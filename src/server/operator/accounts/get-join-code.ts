@@ -2,10 +2,10 @@ import { accountId, structure, text } from '../../../base/aws/operator-shapes.ts
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId } from '../../../base/ids.ts';
 import type { ApprovedAction } from '../../../verify/approvals/actions.ts';
+import { earlierRecipient } from '../../../verify/approvals/earlier-statements.ts';
 import { listActions } from '../../platform/service/custodians/actions.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
-import { earlierRecipient } from './earlier-approvals.ts';
 import { joinCodeOf } from './join-file.ts';
 import { type JoinInput, joinAddress, joinMembers } from './joining.ts';
 

@@ -33,6 +33,7 @@ export const updateAccessKey = (parts: OperatorParts) =>
           effects: [
             `Activate access key ${AccessKeyId}. Anyone who ever had its secret can then act as ${principal}.`,
           ],
+          account,
           accounts: [account],
           boundTo: [stored.version],
         };

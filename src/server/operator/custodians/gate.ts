@@ -10,12 +10,13 @@
 import { hash, randomUUID } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../../base/aws/call.ts';
-import { isoTime, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
+import { accountId, isoTime, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { ServiceError, validationError } from '../../../base/errors.ts';
 import { accountInArn, assertDefined } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import { type ApprovedAction, REQUEST_DAYS, type Statement } from '../../../verify/approvals/actions.ts';
+import { accountProblem } from '../../../verify/approvals/approved-operations.ts';
 import { quorumFor, refused } from '../../../verify/approvals/quorum.ts';
 import { quorumInWords } from '../../../verify/approvals/rules.ts';
 import { ensureIdentity } from '../../log-tree/identity.ts';
@@ -65,7 +66,8 @@ export async function loadRules({ rows, sealedRules }: GateParts): Promise<Store
 }
 
 /**
- * Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request.
+ * Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request,
+ * and the input member `AccountId`, which that request may add (see `Description.account`).
  */
 export function enforceApproval(
   declared: OperatorOperation,
@@ -79,9 +81,14 @@ export function enforceApproval(
     operation,
     coverage: operation.approval,
   };
+  const members = {
+    ...(covered && { AccountId: accountId }),
+    ...operation.input.members,
+    Approval: signedFile,
+  };
   const guarded: Operation = {
     ...operation,
-    input: { ...operation.input, members: { ...operation.input.members, Approval: signedFile } },
+    input: { ...operation.input, members },
     run(given, call) {
       const { Approval, ...input } = given as JsonObject;
       if (typeof Approval !== 'string')
@@ -195,6 +202,8 @@ async function checkRequest(
   const spent = await rows.get(actionTable, statement.id);
   if (spent !== undefined) throw refused(`This request was run already, at ${isoTime(spent.value.time)}.`);
   const signed = verifyRequest(file, { ...(await expectationOf(covered, stored, input)), now: time });
+  const problem = accountProblem(statement);
+  if (problem !== undefined) throw refused(`${problem} Make a new request.`);
   const voidId = `void-request/${statement.id}`;
   if (await rows.get(voidTable, voidId)) throw effectsChanged();
   const description = await coverage.describe(input);
@@ -216,10 +225,13 @@ const stateOf = ({ boundTo }: Description, stored: Stored<RulesRecord> | undefin
   hash('sha256', JSON.stringify([stored?.value.changed ?? 0, ...boundTo]));
 
 const isDescribedBy = (
-  { effects, state }: Statement,
+  { effects, input, state }: Statement,
   description: Description,
   stored: Stored<RulesRecord> | undefined,
-): boolean => isDeepStrictEqual(effects, description.effects) && state === stateOf(description, stored);
+): boolean =>
+  isDeepStrictEqual(effects, description.effects) &&
+  (description.account === undefined || description.account === input.AccountId) &&
+  state === stateOf(description, stored);
 
 /** Throws ApprovalRefusedException unless these are the sentences that were signed. */
 export function requireEffects(
@@ -265,6 +277,7 @@ const requestOperation = (covered: CoveredOperation): Operation =>
           reason,
           notAfter,
           ...subject,
+          input: { ...subject.input, ...(description.account && { AccountId: description.account }) },
         };
         requireSmall(statement);
         call.record.additionalEventData = { request: statement.id };

@@ -22,7 +22,7 @@ export const delayOrderNotice = (parts: OrderParts) =>
         const { stored, from, to } = await planDelay(parts, given);
         const { id, account, authority } = stored.value.terms;
         const effect = `Account ${account} gets notice of order ${id} by ${JSON.stringify(authority)} at ${isoTime(to)} instead of ${isoTime(from)}.`;
-        return { effects: [effect], accounts: [], boundTo: [] };
+        return { effects: [effect], account, accounts: [], boundTo: [] };
       },
     },
     async run(given, call) {

@@ -21,6 +21,7 @@ export const produceOrder = (parts: OrderParts) =>
         const { value } = await requireOpen(parts, OrderId);
         return {
           effects: effectsOf(value, await ciphertextEffects(parts, value)),
+          account: value.terms.account,
           accounts: value.noticeDue === undefined ? [value.terms.account] : [],
           boundTo: [],
         };

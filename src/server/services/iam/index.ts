@@ -67,5 +67,6 @@ export const iamService = defineService({
 // What other folders may use.
 
 export { globalTagKey } from './conditions.ts';
+export { iamTarget } from './operation.ts';
 export { providerArn } from './operations/oidc-providers.ts';
 export { requireValidSids, requireValidTags } from './rules.ts';

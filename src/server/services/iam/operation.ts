@@ -6,7 +6,8 @@ import type { InputOf, NameIn, OutputOf } from '../../../base/aws/shapes/operati
 import { ServiceError } from '../../../base/errors.ts';
 import { assertDefined, parseRegion } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
-import { CallDirectory } from '../../platform/auth/directory/directory.ts';
+import { CallDirectory, Directory } from '../../platform/auth/directory/directory.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operationsOf } from '../../platform/service/operation.ts';
 import { type Conditional, iamConditions } from './conditions.ts';
 import type { Iam, IamCall } from './iam.ts';
@@ -81,6 +82,21 @@ async function targetsOf<Input>(
     targets.push({ action, resource, account: call.account, region: IAM_REGION, conditions });
   }
   return targets;
+}
+
+/**
+ * Returns the target that an operation of another service must authorize if it has the effect of an IAM
+ * action on `resource`. Throws UnrecognizedClientException if the caller's credentials cannot call IAM.
+ */
+export function iamTarget(
+  name: NameIn<typeof model>,
+  resource: string,
+  { account, caller }: Pick<IamCall, 'account' | 'caller'>,
+  rows: Rows,
+): Target {
+  refuseOwnSession(caller);
+  const conditions = iamConditions(name, {}, resource, account, new Directory(rows));
+  return { action: `iam:${name}`, resource, account, region: IAM_REGION, conditions };
 }
 
 /**

@@ -153,6 +153,7 @@ export { type GivenCiphertext, isDestroyedMaterial, materialIdOf, OrderKeys } fr
 export { regionsOf, relatedArns } from './related-keys.ts';
 export type { KmsRow } from './row.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
+export { grantableOperations } from './rules/grants.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
 export { stateOf } from './rules/key-states.ts';
 export { hideDecryptionCause } from './rules/key-use.ts';

@@ -5,6 +5,7 @@
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
+import type { LockholmActionName } from '../../../policy/own-actions.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
 import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { defineService } from '../../platform/service/definition.ts';
@@ -59,7 +60,7 @@ const question = <N extends CustodyOperation>(
     run: (input, { account }, _, { questions }) => questions.answer(account, name, input),
   });
 
-export const lockholmService = defineService<Parts, Parts, keyof typeof model.operations>({
+export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   name: 'lockholm',
   actionPrefix: 'lockholm',
   model,
@@ -74,6 +75,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
     live,
     peers,
     audit,
+    authorizer,
     tree,
     hasRefusedRows,
   }: Platform) => ({
@@ -86,6 +88,7 @@ export const lockholmService = defineService<Parts, Parts, keyof typeof model.op
       isShared: peers !== undefined,
     }),
     rows,
+    authorizer,
     ledger,
     live,
     lastUse: audit.accessKeyUse,

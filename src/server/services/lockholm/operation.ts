@@ -8,6 +8,7 @@ import type { Ec2 } from '../ec2/index.ts';
 import type { Questions } from './questions.ts';
 
 export interface Parts extends MachineParts {
+  readonly authorizer: Platform['authorizer'];
   readonly ledger: Platform['ledger'];
   readonly clock: Platform['clock'];
   readonly live: Platform['live'];

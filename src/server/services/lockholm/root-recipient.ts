@@ -1,11 +1,13 @@
 /** A tenant's control of the age recipient to which its new root access keys are encrypted. */
 
+import { rootArn } from '../../../base/ids.ts';
 import {
   recipientAt,
   recipientTable,
   requireRecipient,
 } from '../../platform/service/custodians/recipients.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
+import { withIamPermission } from './iam-permission.ts';
 import { operation } from './operation.ts';
 
 export const getRootRecipient = operation('GetRootRecipient', {
@@ -25,7 +27,8 @@ export const getRootRecipient = operation('GetRootRecipient', {
 
 /** Sets or removes the recipient at once, and cancels a replacement that a quorum has announced. */
 export const putRootRecipient = operation('PutRootRecipient', {
-  on: noResource,
+  // The holder of the recipient's key receives the next root access key.
+  on: withIamPermission('CreateAccessKey', rootArn),
   accepts: 'all',
   readOnly: false,
   // Only a valid recipient is journalled, because an invalid one may be the private key.

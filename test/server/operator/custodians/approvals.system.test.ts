@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { after, test } from 'node:test';
 import { CreateKeyCommand, EncryptCommand, ListKeysCommand } from '@aws-sdk/client-kms';
+import type { JsonObject } from '../../../../src/base/text/json.ts';
 import { callUnchecked } from '../../../../src/cli/operator-client.ts';
 import type { Statement } from '../../../../src/verify/approvals/actions.ts';
 import type { Rules } from '../../../../src/verify/approvals/rules.ts';
@@ -164,18 +165,28 @@ test('a request runs once, even if it is sent ten times at once', async () => {
   await assertRefused(file, /was run already/);
 });
 
+/** Runs an operation whose own input names no account, after trying it without and with a wrong one. */
+async function runForAccount(operation: string, input: JsonObject): Promise<void> {
+  const file = await draft(data, operation, input);
+  assert.deepEqual(file.statement.input, { ...input, AccountId });
+  await assertRefused(byQuorum(edited(file, { input })), /does not name its account/);
+  const misdirected = edited(file, { id: randomUUID(), input: { ...input, AccountId: '222222222222' } });
+  await assertRefused(byQuorum(misdirected), /differs from what the approvers read/);
+  await runFile(data, byQuorum(file));
+}
+
 test('one operator deactivates an access key, and a quorum reactivates it and resets a policy', async () => {
   const credentials = await owner.open(await runApproved(data, 'CreateAccessKey', { AccountId }));
   const kms = kmsClient(server, credentials);
   await callUnchecked(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Inactive' });
   await assert.rejects(kms.send(new ListKeysCommand()), { name: 'UnrecognizedClientException' });
-  await runApproved(data, 'UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Active' });
+  await runForAccount('UpdateAccessKey', { AccessKeyId: credentials.accessKeyId, Status: 'Active' });
   const Policy = JSON.stringify({
     Statement: [{ Effect: 'Deny', Principal: '*', Action: 'kms:*', Resource: '*' }],
   });
   const KeyId = (await kms.send(new CreateKeyCommand({ Policy, BypassPolicyLockoutSafetyCheck: true })))
     .KeyMetadata?.Arn;
-  await runApproved(data, 'ResetKeyPolicy', { Key: KeyId });
+  await runForAccount('ResetKeyPolicy', { Key: KeyId });
   await kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
   await assertRefused(draft(data, 'ResetKeyPolicy', { Key: KeyId }), /may not reset it/);
 });

@@ -50,3 +50,11 @@ test('no text can hide, or fake a line with control characters or by filling the
 test('a request that could be kept for later is not signed', async () => {
   assert.match(await approve({ notAfter: inDays(8) }), /more than 7 days/);
 });
+
+test('a request for one account must name the account in its input, and the approver sees it', async () => {
+  const order = { action: 'disclose', operation: 'ProduceOrder' } as const;
+  const effects = ['Content of account 111111111111 is decrypted for "Court".'];
+  assert.match(await approve({ ...order, effects, input: { OrderId: 'one' } }), /does not name its account/);
+  const input = { OrderId: 'one', AccountId: '222222222222' };
+  assert.match(await approve({ ...order, effects, input }), /^Account: 222222222222$/m);
+});

@@ -1,6 +1,7 @@
 /** A leaver who makes the server rewrite her own row must not make her removal lose every conflict. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { ownerAuthorizer } from '../../../../src/server/platform/auth/authorizer.ts';
 import {
   type PersonRow,
   personId,
@@ -49,7 +50,8 @@ async function setUp(t: TestContext) {
     const commit = async (each: RowsChange) => void (await rows.commit(each));
     const call = { ...newCall({ account: ACCOUNT, caller: root(ACCOUNT) }), commit, commitStep: commit };
     const guard = new ClockGuard({ rows, lastTime: () => 0 });
-    const parts = { rows, guard, live: { current: settings }, lastUse: async () => undefined };
+    const live = { current: settings };
+    const parts = { rows, guard, live, lastUse: async () => undefined, authorizer: ownerAuthorizer };
     await removePerson.bind(parts, '').run({ Id }, call, () => undefined);
     return (await stored()).value;
   }

@@ -329,11 +329,10 @@ test('exposing a key, or creating a credential for it, needs the right to change
   const eve = {
     credentials: credentialsIn(succeeded(await api('iam:CreateAccessKey', { UserName: 'eve' }))),
   };
-  const PolicyDocument = policyOf({
-    Effect: 'Allow',
-    NotAction: ['kms:PutKeyPolicy', 'iam:*'],
-    Resource: '*',
-  });
+  const PolicyDocument = policyOf(
+    { Effect: 'Allow', NotAction: ['kms:PutKeyPolicy', 'iam:*'], Resource: '*' },
+    { Effect: 'Allow', Action: 'xks:*', Resource: '*' },
+  );
   succeeded(await api('iam:PutUserPolicy', { UserName: 'eve', PolicyName: 'most', PolicyDocument }));
   succeeded(await api('xks:CreateProxy', { Name: 'eve' }, eve));
   const put = { Name: 'eve', KeyName: 'a', KeyId };

@@ -3,6 +3,8 @@
  * use them.
  */
 
+import type { AccountId } from '../../../../base/ids.ts';
+
 /** A permit allows a step. Removing it is the smallest change that could end the step. */
 export interface Permit {
   readonly kind:
@@ -39,6 +41,24 @@ export interface AccessStep {
   readonly conditions: readonly string[];
   /** False if the step has a condition, or needs a change of permissions. */
   readonly isCertain: boolean;
+}
+
+/** A call that could give access to a resource. */
+export interface Attempt {
+  readonly action: string;
+  readonly effect: AccessStep['effect'];
+  readonly resource: string;
+  /** Whether `resource` stands for every ARN that begins with it. */
+  readonly isPrefix?: boolean;
+  /** What must be true for the allowed call to give access: `if ...`. */
+  readonly condition?: string;
+  /**
+   * The lower-case prefixes of the condition keys whose values the call changes, if that is its only effect.
+   * The attempt then counts only if some principal's access depends on one of these keys.
+   */
+  readonly changedKeys?: readonly string[];
+  /** A second permission that the call needs, on a resource of the account that it concerns. */
+  readonly alsoNeeds?: { readonly action: string; readonly resource: (account: AccountId) => string };
 }
 
 /** The best path of one party: a certain path if there is one, and otherwise the shortest. */

@@ -5,6 +5,7 @@ import { type AccountId, rootArn } from '../../../../base/ids.ts';
 import type { FixedKeys } from '../../../../policy/bounds.ts';
 import { userOrRoleArn } from '../../../platform/auth/caller-sets.ts';
 import type { Role, User } from '../../../platform/auth/directory/entity.ts';
+import { compileStored } from '../../../platform/auth/permissions.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { type Effect, effectsByAction } from '../../../platform/service/effects.ts';
 import { type Disk, holdersOf } from '../../../services/ec2/index.ts';
@@ -14,6 +15,7 @@ import {
   fixedKeyValues,
   type GrantRecord,
   Grants,
+  grantableOperations,
   type KeyRecord,
 } from '../../../services/kms/index.ts';
 import {
@@ -23,20 +25,14 @@ import {
   policyReach,
   type StoredBucket,
 } from '../../../services/s3/index.ts';
-import type { AccessStep } from './access-path.ts';
-
-export interface Attempt {
-  readonly action: string;
-  readonly effect: AccessStep['effect'];
-  readonly resource: string;
-  /** Whether `resource` stands for every ARN that begins with it. */
-  readonly isPrefix?: boolean;
-}
+import type { Attempt } from './access-path.ts';
+import { indirectAttempts } from './indirect-attempts.ts';
 
 export interface Gate {
   readonly kind: 'key' | 'bucket' | 'disk' | 'role' | 'user' | 'account';
   readonly arn: string;
   readonly account: AccountId;
+  /** The attempts that read or become come first, and those with a `condition` last. */
   readonly attempts: readonly Attempt[];
   readonly policy?: string | undefined;
   /** The keys are the account id or the unique id in the name of the grantee. */
@@ -80,13 +76,20 @@ export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Prom
   const grants = key.grants
     ? await new Grants(rows).list(key, undefined, Number.MAX_SAFE_INTEGER, () => true)
     : [];
+  const applies: Readonly<Record<string, boolean>> = {
+    'kms:CreateGrant':
+      action === undefined || grantableOperations(key).some((name) => `kms:${name}` === action),
+    'kms:ReplicateKey': key.multiRegion,
+    'kms:UpdatePrimaryRegion': key.multiRegion,
+  };
+  const changes = actionsWith('resource', 'kms:').filter((each) => applies[each] ?? true);
   return {
     kind: 'key',
     arn: resource,
     account: key.account,
     attempts: [
       ...(action ? [action] : reads).map((action) => ({ action, effect: 'reads', resource }) as const),
-      ...actionsWith('resource', 'kms:').map((action) => ({ action, effect: 'resource', resource }) as const),
+      ...indirectAttempts(changes.map((action) => ({ action, effect: 'resource', resource }))),
     ],
     policy: key.policy,
     grants: Map.groupBy(grants, ({ grantee }) => grantee.split(':', 1)[0] ?? ''),
@@ -109,13 +112,24 @@ export async function bucketGate(
   };
   const attempts = (effect: Attempt['effect'], actions = actionsWith(effect, 's3:')) =>
     actions.map((action) => ({ action, effect, ...resourceOf(action) }));
+  const isPrivate = policyReach(value).isPublic && (await isBlocked('RestrictPublicBuckets', value, rows));
+  const applies: Readonly<Record<string, boolean>> = {
+    's3:DeleteBucketPolicy':
+      value.policy !== undefined && compileStored(value.policy, 'resource').deny.length > 0,
+    's3:PutAccountPublicAccessBlock': isPrivate,
+    's3:PutBucketPublicAccessBlock': isPrivate,
+  };
+  const changes = actionsWith('resource', 's3:').filter((each) => applies[each] ?? true);
   return {
     kind: 'bucket',
     arn,
     account: value.account,
-    attempts: [...attempts('reads', action ? [action] : undefined), ...attempts('resource')],
+    attempts: [
+      ...attempts('reads', action ? [action] : undefined),
+      ...indirectAttempts(attempts('resource', changes)),
+    ],
     policy: value.policy,
-    isPrivate: policyReach(value).isPublic && (await isBlocked('RestrictPublicBuckets', value, rows)),
+    isPrivate,
     // The root user can always replace the policy.
     admitsOwner: true,
   };
@@ -130,7 +144,7 @@ const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
     'ebs:GetSnapshotBlock',
     'ebs:StartSnapshot',
   ],
-  snapshot: ['ec2:CreateSnapshot', 'ec2:AttachVolume'],
+  snapshot: ['ec2:CreateSnapshot', 'ec2:AttachVolume', 'ec2:ModifyVolume'],
 };
 
 /**
@@ -154,7 +168,10 @@ export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, a
     kind: 'disk',
     arn,
     account,
-    attempts: [...attempts('reads', action ? [action] : undefined), ...attempts('resource')],
+    attempts: [
+      ...attempts('reads', action ? [action] : undefined),
+      ...indirectAttempts(attempts('resource')),
+    ],
     policy: Statement.length > 0 ? JSON.stringify({ Version: '2012-10-17', Statement }) : undefined,
     holders: action === undefined || actions('reads').includes(action) ? holdersOf(attachment) : [],
     admitsOwner: true,
@@ -183,9 +200,11 @@ export function entityGate(entity: User | Role): Gate {
  * The actions that take over an account. Any way to become a principal counts as one, unless `entityGate` or
  * steps.ts models it.
  */
-export const takeovers: readonly Attempt[] = [...actionsWith('account'), ...actionsWith('becomes')]
-  .filter((action) => ![ASSUME_ROLE, ASSUME_WITH_TOKEN, CREATE_ACCESS_KEY, FEDERATE].includes(action))
-  .flatMap((action): readonly Attempt[] => [
-    { action, effect: 'account', resource: `arn:aws:${action.split(':', 1)[0]}:`, isPrefix: true },
-    { action, effect: 'account', resource: '*' },
-  ]);
+export const takeovers: readonly Attempt[] = indirectAttempts(
+  [...actionsWith('account'), ...actionsWith('becomes')]
+    .filter((action) => ![ASSUME_ROLE, ASSUME_WITH_TOKEN, CREATE_ACCESS_KEY, FEDERATE].includes(action))
+    .flatMap((action): readonly Attempt[] => [
+      { action, effect: 'account', resource: `arn:aws:${action.split(':', 1)[0]}:`, isPrefix: true },
+      { action, effect: 'account', resource: '*' },
+    ]),
+);

@@ -49,6 +49,13 @@ const isBetter = (path: Path, than: Path | undefined): boolean =>
 const mayImprove = (path: Path, known: Path | undefined): boolean =>
   known === undefined || (!isCertain(known) && isCertain(path));
 
+/** Orders paths for `whoCan`: 0 if certain, 1 if it changes permissions, and 2 if it has a condition. */
+export const rankOf = (path: Path): number =>
+  isCertain(path) ? 0 : path.every(({ conditions }) => conditions.length === 0) ? 1 : 2;
+
+const outranks = (path: Path, known: Path | undefined): boolean =>
+  known === undefined || rankOf(path) < rankOf(known);
+
 /** Stands for an account that no policy mentions. */
 const UNNAMED_ACCOUNT = '999999999998' as AccountId;
 
@@ -70,6 +77,7 @@ export class Reach {
   /** The nodes that another can become, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
+  readonly #narrowed = new WeakMap<Gate, Promise<Gate>>();
   /** Counts the accounts that gates have added to the graph, by the owner and the kind of the gate. */
   readonly #mentioned = new Map<string, number>();
   readonly #maxSteps: number;
@@ -195,11 +203,11 @@ export class Reach {
       for (const node of await this.#candidates(index, gate, to)) {
         const known = found.get(node.name);
         const isAssumed = to !== undefined && budget.isSpent(node);
-        if (!mayImprove(rest, known) || (isAssumed && known)) continue;
+        if (!outranks(rest, known) || (isAssumed && known)) continue;
         await yieldIfDue();
         budget.spend(node, 1);
         const step = isAssumed ? unexaminedStep(node, to) : await this.#step(node, gate, to);
-        if (!step || !mayImprove([step, ...rest], known)) continue;
+        if (!step || !outranks([step, ...rest], known)) continue;
         found.set(node.name, [step, ...rest]);
         const own = this.#gates.get(node);
         if (own !== undefined) queue.push({ gate: own, rest: [step, ...rest], to: node });
@@ -255,7 +263,35 @@ export class Reach {
   /** `to` is the node behind the gate, unless that is the subject. */
   async #step(from: PrincipalNode, gate: Gate, to?: PrincipalNode): Promise<AccessStep | undefined> {
     await yieldIfDue();
-    return this.#steps.find(from, gate) ?? (to && this.#heldStep(from, to));
+    let step = this.#steps.find(from, gate);
+    const { action, effect } = step ?? {};
+    if (effect === 'resource' && gate.attempts.some((each) => each.action === action && each.changedKeys)) {
+      const narrowed = await this.#narrowed.getOrInsertComputed(gate, () => this.#narrow(gate));
+      step = this.#steps.find(from, narrowed);
+    }
+    return step ?? (to && this.#heldStep(from, to));
+  }
+
+  /**
+   * Returns the gate without the attempts that change condition keys on which no principal's access depends.
+   * All principals count, because one party could set a tag for another. A party that could add such a
+   * condition to a policy has a path of its own. This loads all policies, so it runs only when needed.
+   */
+  async #narrow(gate: Gate): Promise<Gate> {
+    const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
+    const idle = new Set(
+      gate.attempts.map(({ changedKeys }) => changedKeys).filter((keys) => keys !== undefined),
+    );
+    // The gate's policy can also admit callers that are not nodes, such as XKS proxies.
+    for (const keys of idle) if (this.#steps.policyTests(gate, keys)) idle.delete(keys);
+    for (const node of await this.#candidates(index, gate)) {
+      await yieldIfDue();
+      for (const keys of idle) if (this.#steps.dependsOn(node, gate, keys)) idle.delete(keys);
+    }
+    return {
+      ...gate,
+      attempts: gate.attempts.filter(({ changedKeys }) => !(changedKeys && idle.has(changedKeys))),
+    };
   }
 
   /** Credentials remain valid after the permission to obtain them has ended. */

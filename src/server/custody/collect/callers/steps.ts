@@ -1,13 +1,14 @@
 /** The edges of the graph of principals: whether a set of callers can pass one gate. */
 import type { AccountId } from '../../../../base/ids.ts';
-import { bounds, type CallerSet } from '../../../../policy/bounds.ts';
+import { bounds, type CallerSet, type FixedKeys, OPEN } from '../../../../policy/bounds.ts';
 import type { CompiledPolicy, CompiledStatement } from '../../../../policy/compile.ts';
 import { limitsClaim } from '../../../../policy/open-trust.ts';
+import { lowerCase } from '../../../../policy/pattern.ts';
 import { type PrincipalMatch, principalName } from '../../../../policy/principal.ts';
 import { compileStored, type Permissions } from '../../../platform/auth/permissions.ts';
 import type { GrantRecord } from '../../../services/kms/index.ts';
-import { type AccessStep, type Cuts, isCut, type Permit } from './access-path.ts';
-import { ASSUME_WITH_TOKEN, type Attempt, FEDERATE, type Gate } from './gates.ts';
+import { type AccessStep, type Attempt, type Cuts, isCut, type Permit } from './access-path.ts';
+import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
 
 export interface PrincipalNode {
   /**
@@ -65,9 +66,33 @@ export class Steps {
     return namesAll || names.some((name) => principal.names.includes(name) || mayBeNamed(name));
   }
 
-  /** Returns a certain step if there is one, else a possible one. */
+  /** Returns a certain step if there is one, else one without conditions, else the first with conditions. */
   find(node: PrincipalNode, gate: Gate): AccessStep | undefined {
     return this.#findAs(node, gate) ?? this.#findFederated(node, gate);
+  }
+
+  /**
+   * Returns whether the node could pass the gate in a way that depends on a condition key with one of these
+   * lower-case prefixes. Attempts that only change condition keys are left out.
+   */
+  dependsOn(node: PrincipalNode, gate: Gate, prefixes: readonly string[]): boolean {
+    let isTested = false;
+    const keys: FixedKeys = (key) => {
+      if (!prefixes.some((prefix) => key.startsWith(prefix))) return gate.keys ? gate.keys(key) : OPEN;
+      isTested = true;
+      return OPEN;
+    };
+    const attempts = gate.attempts.filter(({ changedKeys }) => changedKeys === undefined);
+    return this.find(node, { ...gate, attempts, keys })?.isCertain === false && isTested;
+  }
+
+  /** Returns whether a condition in the gate's own policy mentions a key with one of these prefixes. */
+  policyTests(gate: Gate, prefixes: readonly string[]): boolean {
+    const { allow = [], deny = [] } = this.policyOf(gate).compiled ?? {};
+    // A value can refer to a key as a policy variable.
+    return [...allow, ...deny]
+      .flatMap(({ source }) => source.conditions.flatMap(({ key, values }) => [key, ...values]))
+      .some((text) => prefixes.some((prefix) => lowerCase(text).includes(prefix)));
   }
 
   /** Federated users can neither call IAM nor assume roles, so they matter only in the last step. */
@@ -109,11 +134,12 @@ export class Steps {
     let possible: AccessStep | undefined;
     for (const attempt of gate.attempts) {
       if (hasToken(node) !== (attempt.action === ASSUME_WITH_TOKEN)) continue;
-      if (possible && !isDirect(attempt)) break;
+      if (possible && !isDirect(attempt) && (possible.conditions.length === 0 || attempt.condition)) break;
       for (const grant of [undefined, ...this.#grantsFor(node, gate, attempt)]) {
         const step = this.#evaluate(node, gate, attempt, grant);
         if (step?.isCertain) return step;
-        possible ??= step;
+        if (possible === undefined || (possible.conditions.length > 0 && step?.conditions.length === 0))
+          possible = step;
       }
     }
     return possible ?? holderStep(node, gate);
@@ -142,12 +168,22 @@ export class Steps {
       },
     );
     if (allowed === 'never') return undefined;
+    const second =
+      attempt.alsoNeeds &&
+      this.#evaluate(node, gate, {
+        action: attempt.alsoNeeds.action,
+        effect,
+        resource: attempt.alsoNeeds.resource(gate.account),
+      });
+    if (attempt.alsoNeeds && second === undefined) return undefined;
     const permits = by.toReversed().flatMap(({ kind, statement }) => {
       if (statement === undefined) return grant ? [grantPermit(gate, grant)] : [];
       return [kind === 'identity' ? identityPermit(node, statement) : resourcePermit(gate, statement)];
     });
     const conditions = [
       ...open,
+      ...(second?.conditions ?? []),
+      ...(attempt.condition ? [attempt.condition] : []),
       ...(gate.conditions ?? []),
       ...Object.entries(grant?.constraints ?? {}).map(
         ([name, value]) => `if by a grant ${name} ${JSON.stringify(value)}`,

@@ -6,6 +6,7 @@ import { type AccountId, assertDefined } from '../../../../base/ids.ts';
 import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
 import type { Json, JsonObject } from '../../../../base/text/json.ts';
 import type { ApprovedAction } from '../../../../verify/approvals/actions.ts';
+import type { SingleAccountAction } from '../../../../verify/approvals/approved-operations.ts';
 import type { CoveredAction, Rules } from '../../../../verify/approvals/rules.ts';
 import { OPERATOR_SERVICE } from '../../auth/authorizer.ts';
 import type { RowsChange } from '../../database/rows-contract.ts';
@@ -25,6 +26,11 @@ export interface Description {
   /** The accounts whose logs get the action, its signatures and its review. */
   readonly accounts: readonly AccountId[] | 'all';
   /**
+   * The account that the action concerns, if the operation's own input does not name it. The request then has
+   * it as `input.AccountId`, by which a tenant verifies that the approval was given for its account.
+   */
+  readonly account?: AccountId;
+  /**
    * Values that never recur, such as versions of rows, for whatever could change and then change back. A
    * request is void once they change, so it does not revive when its sentences are true again.
    */
@@ -38,14 +44,14 @@ export interface Description {
  * no secrets. Its `run` MUST call `commit`, with the rows of the action or of its job, before any effect that
  * could happen twice.
  */
-export interface Coverage<Input> {
+export interface Coverage<Input, Described extends Description = Description> {
   /** Returns true for input that needs no approval, such as a dry run. */
   isExempt?(input: Input): boolean;
   /**
    * Describes the action for its approvers, or throws ServiceError if it cannot be done. It is called again
    * before `run`, and the request is refused if the sentences have changed.
    */
-  describe(input: Input): MaybePromise<Description>;
+  describe(input: Input): MaybePromise<Described>;
   /** Set only for the action that repairs a log which witnesses can no longer cosign. */
   readonly isUnwitnessed?: true;
   /** Returns the rules that the action puts in force. Every key that is new in them must sign too. */
@@ -76,9 +82,16 @@ interface OperationDefinition<
 }
 
 /** An operation has `approval` exactly if its declaration has an action. */
-type ApprovalOf<Declared, Input> = Declared extends { readonly action: CoveredAction }
-  ? { readonly approval: Coverage<Input> }
+type ApprovalOf<Declared, Input> = Declared extends { readonly action: infer Action extends CoveredAction }
+  ? { readonly approval: Coverage<Input, DescriptionOf<Action, Input>> }
   : { readonly approval?: never };
+
+/** A single-account operation must describe its account, unless its input already names it. */
+type DescriptionOf<Action, Input> = Action extends SingleAccountAction
+  ? 'AccountId' extends keyof Input
+    ? Description
+    : Description & { readonly account: AccountId }
+  : Description;
 
 /**
  * Builds an operation that has a row in declarations.ts. Its input and output types are derived from the

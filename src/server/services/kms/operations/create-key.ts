@@ -1,6 +1,7 @@
 import type { KeyKind } from '../../../../base/aws/key-specs.ts';
 import type { CreateKeyRequest, KeySpec } from '../../../../base/aws/shapes/kms.ts';
 import { keyArn, newKeyId } from '../../../../base/ids.ts';
+import type { LockholmAction } from '../../../../policy/own-actions.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { unsupported, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
@@ -63,7 +64,11 @@ export const createKey = onAccount('CreateKey', {
     if (chosen === undefined) return tagging;
     return [
       ...tagging,
-      { action: 'lockholm:ChooseKeyId', resource: keyArn(call, chosen), account: call.account },
+      {
+        action: 'lockholm:ChooseKeyId' satisfies LockholmAction,
+        resource: keyArn(call, chosen),
+        account: call.account,
+      },
     ];
   },
   async run(input, call, kms) {

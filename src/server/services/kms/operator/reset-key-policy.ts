@@ -26,7 +26,7 @@ export const resetKeyPolicy = (kms: Kms) =>
           `Replace the policy of ${arnOf(key)} with the default one.`,
           `The root of account ${key.account}, and everyone whom its IAM policies allow, can then use and delete the key.`,
         ];
-        return { effects, accounts: [key.account], boundTo: [version] };
+        return { effects, account: key.account, accounts: [key.account], boundTo: [version] };
       },
     },
     audit: ['Key'],

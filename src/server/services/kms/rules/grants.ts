@@ -41,6 +41,12 @@ const ofSymmetricKeys: readonly GrantOperation[] = [
 
 const isSymmetric = ({ keySpec }: KeyRecord): boolean => keySpec === 'SYMMETRIC_DEFAULT';
 
+/** Returns the operations that a grant on this key can allow. */
+export const grantableOperations = (key: KeyRecord): readonly GrantOperation[] => [
+  ...ofEveryKey,
+  ...(isSymmetric(key) ? ofSymmetricKeys : ofUsage[key.usage]),
+];
+
 /** Throws ValidationException for a grant that is invalid regardless of its key. */
 export function requireValidGrant(input: CreateGrantRequest): void {
   const { GranteePrincipal, GranteeServicePrincipal, RetiringPrincipal, RetiringServicePrincipal } = input;
@@ -61,7 +67,7 @@ export function requireValidGrant(input: CreateGrantRequest): void {
  * too large.
  */
 export function requireCompatibleKey({ Operations, Constraints }: CreateGrantRequest, key: KeyRecord): void {
-  const suiting = [...ofEveryKey, ...(isSymmetric(key) ? ofSymmetricKeys : ofUsage[key.usage])];
+  const suiting = grantableOperations(key);
   const other = Operations.find((operation) => !suiting.includes(operation));
   if (other !== undefined)
     throw validationError(

@@ -1,12 +1,16 @@
 /** Finds the lasting keys that derive from people: access keys, and the credentials of XKS proxies. */
-import type { SignedInPerson } from '../../../../base/aws/call.ts';
+import type { SignedInPerson, Target } from '../../../../base/aws/call.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { type AccessKey, accessKeyTable } from '../../../platform/auth/access-keys.ts';
+import type { Authorizer } from '../../../platform/auth/authorizer.ts';
 import { findUserKeyAccount } from '../../../platform/auth/damaged-owners.ts';
-import { isDamaged } from '../../../platform/database/damage.ts';
+import { entityArn, userTable } from '../../../platform/auth/directory/entity.ts';
+import { ignoreDamage, isDamaged } from '../../../platform/database/damage.ts';
 import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
+import { iamTarget } from '../../iam/index.ts';
 import {
   credentialTable,
   findCreation,
@@ -58,6 +62,33 @@ export async function originOf(rows: Rows, key: LastingKey) {
   if ('accessKey' in key)
     return { Principal: key.accessKey.value.principal, Created: key.accessKey.value.created };
   return { Principal: proxyArn(key.credential.value), Created: await findCreation(rows, key.credential) };
+}
+
+/**
+ * Rejects with AccessDeniedException unless the caller could also revoke each key with the API that manages
+ * it: `iam:UpdateAccessKey` on the key's user, or `xks:DeleteProxyCredential` on its proxy.
+ */
+export async function authorizeRevocation(
+  { rows, authorizer }: { readonly rows: Rows; readonly authorizer: Authorizer },
+  call: ServiceCall,
+  keys: readonly LastingKey[],
+): Promise<void> {
+  for (const key of keys) {
+    await call.budget.nextItem();
+    await authorizer.authorize(call, await revocationTarget(rows, call, key));
+  }
+}
+
+async function revocationTarget(rows: Rows, call: ServiceCall, key: LastingKey): Promise<Target> {
+  if ('credential' in key) {
+    const proxy = key.credential.value;
+    const { account, region } = proxy;
+    return { action: 'xks:DeleteProxyCredential', resource: proxyArn(proxy), account, region };
+  }
+  // The key has the ARN from its creation, but its user may have been renamed since.
+  const { user: id, principal } = key.accessKey.value;
+  const user = id === undefined ? undefined : await rows.get(userTable, id).catch(ignoreDamage);
+  return iamTarget('UpdateAccessKey', user ? entityArn('user', user.value) : principal, call, rows);
 }
 
 /** Returns the change that ends these keys. A proxy's credential has no status, so it is deleted. */

@@ -16,14 +16,20 @@ import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { operationsOf, type ServiceCall } from '../../../platform/service/operation.ts';
-import { noResource } from '../../../platform/service/resolvers.ts';
+import { withIamPermission } from '../iam-permission.ts';
 import type { Parts } from '../operation.ts';
 import { findOutsideRights, findUnconfirmedRecipient } from '../theft/outside-rights.ts';
-import { deactivationOf, findLastingKeys, type LastingKey, originOf } from './lasting-keys.ts';
+import {
+  authorizeRevocation,
+  deactivationOf,
+  findLastingKeys,
+  type LastingKey,
+  originOf,
+} from './lasting-keys.ts';
 import { summaryOf } from './list-people.ts';
 import { ownSignIn } from './own-sign-in.ts';
 
-type RemovalParts = Pick<Parts, 'rows' | 'guard' | 'live' | 'lastUse'>;
+type RemovalParts = Pick<Parts, 'rows' | 'guard' | 'live' | 'lastUse' | 'authorizer'>;
 const operation = operationsOf<typeof model, RemovalParts>();
 
 /** The keys that one commit deactivates. */
@@ -37,7 +43,8 @@ const INCOMPLETE: model.TheftItem = {
 };
 
 export const removePerson = operation('RemovePerson', {
-  on: noResource,
+  // Any user may have a key or a session of the person. `run` also authorizes each key that it revokes.
+  on: withIamPermission('UpdateAccessKey', (account) => `arn:aws:iam::${account}:user/*`),
   accepts: 'all',
   readOnly: false,
   audit: ['Id', 'Keep', 'DryRun', 'Undo'],
@@ -58,6 +65,8 @@ export const removePerson = operation('RemovePerson', {
     const unknown = Keep.find((id) => !ownKeys().some((key) => key.id === id));
     if (unknown !== undefined)
       throw validationError(`${unknown} is not a key that this person has created in this account.`);
+    const dueKeys = () => ownKeys().filter(({ id, isActive }) => isActive && !Keep.includes(id));
+    await authorizeRevocation(parts, call, dueKeys().slice(0, MAX_KEYS));
 
     if (isForAll && !DryRun && stored.value.removed === undefined) {
       const latest = await readLatest(rows, Id);
@@ -65,9 +74,10 @@ export const removePerson = operation('RemovePerson', {
       await call.commitStep(personTable.update(latest, removed));
       stored = await readLatest(rows, Id);
       found = await search();
+      await authorizeRevocation(parts, call, dueKeys().slice(0, MAX_KEYS));
     }
     const own = ownKeys();
-    const due = own.filter(({ id, isActive }) => isActive && !Keep.includes(id));
+    const due = dueKeys();
     // Clients ask once, and then repeat the call, so a dry run shows the keys of all those calls.
     const ended = DryRun ? due : due.slice(0, MAX_KEYS);
     const others = isForAll ? found.keys.filter((key) => key.isActive && key.account !== account) : [];

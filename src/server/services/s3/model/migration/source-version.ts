@@ -12,6 +12,7 @@ import {
 } from '../../../../../base/aws/migration.ts';
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import type { JsonObject } from '../../../../../base/text/json.ts';
+import type { LockholmAction } from '../../../../../policy/own-actions.ts';
 import { invalidArgument } from '../../errors.ts';
 import type { SupportedHeaders } from '../s3.ts';
 import { type Retrieved, requestedRetrieval } from './retrieval.ts';
@@ -95,7 +96,14 @@ export const sourceVersionTargets = (
   { resource, account, conditions }: Target,
 ): readonly Target[] =>
   isStating(head)
-    ? [{ action: 'lockholm:StateObjectDate', resource, account, ...(conditions && { conditions }) }]
+    ? [
+        {
+          action: 'lockholm:StateObjectDate' satisfies LockholmAction,
+          resource,
+          account,
+          ...(conditions && { conditions }),
+        },
+      ]
     : [];
 
 /** Returns the request parameters that the journal shows for a statement. */

@@ -1,0 +1,105 @@
+/**
+ * Classifies the actions of the services that AWS does not have.
+ *
+ * A policy that was written for AWS cannot exclude these actions. For example, PowerUserAccess allows
+ * everything except the management of identities and of the account, by listing AWS's services for those in
+ * NotAction. Therefore, an Allow with NotAction never matches an administrative action. An Action element,
+ * including `*`, matches it as usual, and so does a Deny with NotAction.
+ *
+ * An action is administrative if it changes credentials, how the account is recovered, which machines and
+ * laws the custody report assumes, or what a migration has recorded. If in doubt, choose `administrative`.
+ */
+import type * as lockholm from '../base/aws/shapes/lockholm.ts';
+import type * as xks from '../base/aws/shapes/xks.ts';
+import { lowerCase } from './pattern.ts';
+
+type ActionClass = 'administrative' | 'ordinary';
+
+/** Each operation of the `lockholm` service is an action. Calls to KMS and S3 can need two more. */
+export type LockholmActionName = keyof typeof lockholm.operations | 'ChooseKeyId' | 'StateObjectDate';
+export type LockholmAction = `lockholm:${LockholmActionName}`;
+
+const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
+  // Credentials and account recovery.
+  CreateRecoveryKey: 'administrative',
+  PutRootRecipient: 'administrative',
+  RemovePerson: 'administrative',
+  SecureAccount: 'administrative',
+  GetRootRecipient: 'ordinary',
+  ListPeople: 'ordinary',
+
+  // A console session has the permissions of the caller that created its link.
+  CreateSignInLink: 'ordinary',
+  EndConsoleSession: 'ordinary',
+  RedeemSignInLink: 'ordinary',
+
+  // Migration. A write decides what an old ciphertext, key id or object version refers to.
+  AdoptCiphertext: 'administrative',
+  ChooseKeyId: 'administrative',
+  PutMigrationRecord: 'administrative',
+  StateObjectDate: 'administrative',
+  ListAdoptedCiphertexts: 'ordinary',
+  ListCopyMarks: 'ordinary',
+  ListMigrationRecords: 'ordinary',
+
+  // HSM machines and their recovery. An image contains the keys of a cluster.
+  AddHsmMachine: 'administrative',
+  DeclareHsmMachine: 'administrative',
+  GetHsmImage: 'administrative',
+  GiveUpHsm: 'administrative',
+  GiveUpHsmMachine: 'administrative',
+  RemoveHsmMachine: 'administrative',
+  RestoreHsm: 'administrative',
+  DescribeKeyBackup: 'ordinary',
+  ListHsmMachines: 'ordinary',
+
+  // These do no more than attaching and detaching a volume.
+  GetVolumeConnection: 'ordinary',
+  RevokeVolumeConnection: 'ordinary',
+
+  // The custody report.
+  PutAccountLaw: 'administrative',
+  AskCustody: 'ordinary',
+  CompareEncryption: 'ordinary',
+  DescribeCustody: 'ordinary',
+  ExplainCustody: 'ordinary',
+  GetAccountLaw: 'ordinary',
+  ListCustodyFindings: 'ordinary',
+  ListKeyDependents: 'ordinary',
+  PreviewRekey: 'ordinary',
+  ReportCustody: 'ordinary',
+
+  // The audit log, oversight of the operator, and usage.
+  CountEvents: 'ordinary',
+  GetAccountUsage: 'ordinary',
+  GetCheckpoint: 'ordinary',
+  GetCustodianRules: 'ordinary',
+  GetLogProof: 'ordinary',
+  ListEvents: 'ordinary',
+  ListLogEntries: 'ordinary',
+  ListOperatorActions: 'ordinary',
+  ListOrders: 'ordinary',
+};
+
+/** A proxy has long-term credentials, and its external keys are their permissions. */
+const xksActions: Readonly<Record<keyof typeof xks.operations, ActionClass>> = {
+  CreateProxy: 'administrative',
+  CreateProxyCredential: 'administrative',
+  DeleteExternalKey: 'administrative',
+  DeleteProxy: 'administrative',
+  DeleteProxyCredential: 'administrative',
+  PutExternalKey: 'administrative',
+  DescribeProxy: 'ordinary',
+  ListProxies: 'ordinary',
+};
+
+const administrative: ReadonlySet<string> = new Set(
+  Object.entries({ lockholm: lockholmActions, xks: xksActions }).flatMap(([service, actions]) =>
+    Object.entries(actions).flatMap(([name, actionClass]) =>
+      actionClass === 'administrative' ? lowerCase(`${service}:${name}`) : [],
+    ),
+  ),
+);
+
+/** Returns whether an action is administrative. `action` must be in lower case, with its service prefix. */
+export const isAdministrative = (action: string): boolean => administrative.has(action);
