@@ -186,7 +186,7 @@ test('one operator deactivates an access key, and a quorum reactivates it and re
   });
   const KeyId = (await kms.send(new CreateKeyCommand({ Policy, BypassPolicyLockoutSafetyCheck: true })))
     .KeyMetadata?.Arn;
-  await runForAccount('ResetKeyPolicy', { Key: KeyId });
+  await runForAccount('ResetKeyPolicy', { Key: KeyId ?? assert.fail() });
   await kms.send(new EncryptCommand({ KeyId, Plaintext: Buffer.from('x') }));
   await assertRefused(draft(data, 'ResetKeyPolicy', { Key: KeyId }), /may not reset it/);
 });

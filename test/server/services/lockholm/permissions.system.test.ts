@@ -32,7 +32,8 @@ const managed = (name: string) => `arn:aws:iam::aws:policy/${name}`;
 const allow = (Action: string | readonly string[], Resource = '*') => ({ Effect: 'Allow', Action, Resource });
 const allBut = (NotAction: string, Effect = 'Allow') => ({ Effect, NotAction, Resource: '*' });
 /** Returns the action for which a call was refused. */
-const refusedAction = ({ text }: S3Reply) => /not authorized to perform: (\S+)/.exec(text)?.[1];
+const refusedAction = ({ status, text }: S3Reply) =>
+  status < 300 ? undefined : /not authorized to perform: (\S+)/.exec(text)?.[1];
 
 async function createUser(UserName: string, policy: string | readonly object[], more = {}) {
   await must('iam:CreateUser', { UserName, ...more });
