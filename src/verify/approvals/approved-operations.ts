@@ -64,7 +64,10 @@ export const accountProblem = (statement: Statement): string | undefined =>
     ? 'This request does not name its account in AccountId. It was edited, or an earlier version created it.'
     : undefined;
 
-/** Returns whether the signers approved an action on this account. The operator's log has the actions on all. */
+/**
+ * Returns whether the signers approved an action on this account. The operator's log has the actions on all
+ * accounts.
+ */
 export function isForAccount(statement: Statement, account: string): boolean {
   if (account === OPERATOR_ACCOUNT) return true;
   const { AccountId } = statement.input;
