@@ -2,7 +2,7 @@
  * Identifiers, branded so that only the parse functions here can create them. Forms: AWS KMS API reference,
  * "KeyId" (key id, key ARN, alias name, alias ARN).
  */
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from './crypto/random.ts';
 
 declare const brand: unique symbol;
 type Branded<Name extends string> = string & { readonly [brand]: Name };

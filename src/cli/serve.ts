@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
 import { cloneExports } from '../base/processes/clone-exports.ts';
 import { childEnvironment } from '../base/processes/environment.ts';
+import { hardened } from '../base/processes/hardening.ts';
 import { programFile } from '../base/program-file.ts';
 import type { RunningServer, ServerSummary } from '../server/supervisor/running-server.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
@@ -183,10 +184,10 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
     AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),
     AWS_CONFIG_FILE: join(data, 'config'),
   };
-  const args = ['--disable-sigusr1', programFile('main'), 'console', '--endpoint-url', endpoint];
+  const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
   // A lockholm.yaml in the current folder may be valid only with the server's flags, and the front could
   // write one into the data folder.
-  const { stdout } = await promisify(execFile)(process.execPath, args, { env, cwd: '/' });
+  const { stdout } = await promisify(execFile)(process.execPath, hardened(args), { env, cwd: '/' });
   return stdout.trim();
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { codeOnly, read, sourceFiles } from './source.ts';
+import { HARDENING_FLAGS } from '../../src/base/processes/hardening.ts';
+import { codeOnly, read, sourceFiles, withoutComments } from './source.ts';
 
 interface Rule {
   readonly name: string;
@@ -62,21 +63,44 @@ const rules: readonly Rule[] = [
     catches: ['key.export({ format })'],
   },
   {
-    name: 'random bytes outside the engine are salts and ids, the token for reading the journal, what encrypts key material for its import, and what a server and the machine of its HSMs know each other by',
-    pattern: /\b(?:randomBytes|randomFill(?:Sync)?|getRandomValues)\b/,
+    name: "key pairs are the only keys from OpenSSL's generator, and only where docs/reference/cryptographic-design.md says so",
+    pattern:
+      /\b(?:generateKeyPair(?:Sync)?\b(?!\(\{|:)|generateKeySync|generatePrime(?:Sync)?|createECDH|createDiffieHellman|webcrypto|subtle\.(?:generateKey|encapsulate))/,
     allowed: [
-      'keys/engine/',
-      'keys/seal/file/',
-      'keys/hsm/',
-      'base/crypto/',
-      'base/ids.ts',
-      'keys/algorithms/',
-      'server/platform/audit/',
-      'keys/hosts/admission.ts',
-      'keys/hosts/preshared-key.ts',
-      'server/log-tree/journal-token.ts',
+      'keys/engine/algorithms/ecc/generate.ts',
+      'keys/engine/algorithms/ml-dsa/generate.ts',
+      'keys/engine/algorithms/ml-kem/generate.ts',
+      'keys/engine/algorithms/rsa/key-pair-pool.ts',
+      'keys/hsm/objects/generate.ts',
+      'keys/hsm/certificates.ts',
+      'server/operator/tls/local-authority.ts',
     ],
-    catches: ['randomBytes(32)', 'randomFillSync(b)'],
+    catches: ["generateKeyPairSync('x25519')", 'promisify(generateKeyPair)', "generateKeySync('aes')"],
+  },
+  {
+    name: 'random values do not come from the Web Crypto API, or from the default source of a library',
+    pattern:
+      /\bgetRandomValues\b|\bcrypto\s*\.\s*random|\bextraEntropy: true|\.(?:keygen|randomSecretKey)\(\)/,
+    allowed: ['base/crypto/age.ts'],
+    catches: ['crypto.getRandomValues(b)', 'crypto.randomUUID()', '{ extraEntropy: true }', 'p256.keygen()'],
+  },
+  {
+    name: 'only the ids of requests and events are generated in advance',
+    pattern: /\bnewUuid\b/,
+    allowed: ['base/crypto/random-uuid.ts', 'server/platform/api/', 'server/platform/audit/event.ts'],
+    catches: ['newUuid()'],
+  },
+  {
+    name: 'every Node process gets the flags of base/processes/hardening.ts',
+    pattern: /[([]process\.execPath,(?! (?:\.\.\.)?hardened\()|^\s*process\.execPath,$|\bfork\b/,
+    // The first keeps its own flags when it replaces itself. The others only name Node's file.
+    allowed: [
+      'base/processes/launch.ts',
+      'base/processes/ruleset.ts',
+      'server/supervisor/front-sandbox.ts',
+      'cli/init/preflight.ts',
+    ],
+    catches: ['spawn(process.execPath, args)', 'return [process.execPath, main]', 'fork(program)'],
   },
   {
     name: 'Math.random is never used',
@@ -194,6 +218,45 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
       .map((path) => `${path} imports ${module}`),
   );
   assert.deepEqual(problems, []);
+});
+
+/** Returns what a module can use of OpenSSL's generator through its imports of `node:crypto`. */
+const generatorImportsOf = (text: string): readonly string[] =>
+  [...withoutComments(text).matchAll(/(import [^;]*? from |\w+\()'(?:node:)?crypto'/g)].flatMap(
+    ([, clause = '']) =>
+      /^import (?:type )?\{/.test(clause)
+        ? (clause.match(/\b(?:random\w*|getRandomValues|generateKey|encapsulate)\b/g) ?? [])
+        : 'the whole module',
+  );
+
+test('random values come from the kernel through base/crypto/random.ts, unless they may repeat', () => {
+  const found = sourceFiles().flatMap((path) =>
+    generatorImportsOf(read(path)).map((name) => `${path}: ${name}`),
+  );
+  assert.deepEqual(found, [
+    // The ids of requests and events.
+    'src/base/crypto/random-uuid.ts: randomFillSync',
+    // Client commands on Windows.
+    'src/base/crypto/random.ts: randomFillSync',
+    // Filler that tests for free disk space.
+    'src/keys/hsm/files/file.ts: randomBytes',
+    // The salts of audit events.
+    'src/server/platform/audit/event-buffers.ts: randomFillSync',
+    // The delay before a retry.
+    'src/server/platform/database/conflict.ts: randomInt',
+  ]);
+  for (const bypass of [
+    "import { hash, randomBytes as bytes } from 'node:crypto';",
+    "import {\n  generateKey,\n} from 'crypto';",
+    "import crypto from 'node:crypto';",
+    "import * as all from 'node:crypto';",
+    "await import('node:crypto');",
+  ])
+    assert.equal(generatorImportsOf(bypass).length, 1, bypass);
+});
+
+test('bin/lockholm starts the program with the hardening flags', () => {
+  assert.ok(read('bin/lockholm').includes(`exec "$node" ${HARDENING_FLAGS.join(' ')} "$main"`));
 });
 
 test('strings and comments are not code', () => {

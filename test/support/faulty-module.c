@@ -5,6 +5,10 @@
  *   slow      each encryption, and each request for random bytes, takes 50 ms
  *   full      no key can be generated
  *   forgets   if the module is restarted after it has generated a key, its first search finds nothing
+ *   fixed     C_SetAttributeValue is refused
+ *   no-copy   C_CopyObject is refused
+ *   bad-copy  C_CopyObject fails with a general error
+ *   ignores   C_SetAttributeValue reports success, and changes nothing
  */
 #include <dlfcn.h>
 #include <stdio.h>
@@ -15,7 +19,8 @@
 typedef unsigned long word;
 typedef word (*function)(word, word, word, word, word);
 enum { INITIALIZE = 0, FIND_OBJECTS = 27, ENCRYPT = 30, GENERATE_KEY = 58, GENERATE_RANDOM = 64, COUNT = 68 };
-enum { CKR_GENERAL_ERROR = 0x5, CKR_DEVICE_MEMORY = 0x31 };
+enum { COPY_OBJECT = 21, SET_ATTRIBUTE = 25 };
+enum { CKR_GENERAL_ERROR = 0x5, CKR_ACTION_PROHIBITED = 0x1b, CKR_DEVICE_MEMORY = 0x31 };
 
 static struct list { word version; function at[COUNT]; } *real, own;
 static int has_generated, is_forgetting;
@@ -58,6 +63,16 @@ WRAPPER(generate_random) {
   return PASS(GENERATE_RANDOM);
 }
 
+WRAPPER(copy_object) {
+  if (has("bad-copy")) return CKR_GENERAL_ERROR;
+  return has("no-copy") ? CKR_ACTION_PROHIBITED : PASS(COPY_OBJECT);
+}
+
+WRAPPER(set_attribute) {
+  if (has("ignores")) return 0;
+  return has("fixed") ? CKR_ACTION_PROHIBITED : PASS(SET_ATTRIBUTE);
+}
+
 word C_GetFunctionList(struct list **out) {
   void *library = dlopen(getenv("REAL_MODULE"), RTLD_NOW);
   word (*get_list)(struct list **) = library ? dlsym(library, "C_GetFunctionList") : NULL;
@@ -68,6 +83,8 @@ word C_GetFunctionList(struct list **out) {
   own.at[ENCRYPT] = encrypt_data;
   own.at[GENERATE_KEY] = generate_key;
   own.at[GENERATE_RANDOM] = generate_random;
+  own.at[COPY_OBJECT] = copy_object;
+  own.at[SET_ATTRIBUTE] = set_attribute;
   *out = &own;
   return 0;
 }

@@ -20,7 +20,7 @@ export function faultyModule(real: TokenSettings) {
   return {
     settings: { ...real, module, environment },
     /** The fault lasts until the result is disposed of. */
-    cause(fault: 'slow' | 'full' | 'forgets'): Disposable {
+    cause(fault: 'slow' | 'full' | 'forgets' | 'fixed' | 'no-copy' | 'bad-copy' | 'ignores'): Disposable {
       writeFileSync(join(folder, fault), '');
       return { [Symbol.dispose]: () => rmSync(join(folder, fault)) };
     },

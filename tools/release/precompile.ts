@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { hardened } from '../../src/base/processes/hardening.ts';
 import { FRONT_FLAGS } from '../../src/server/supervisor/supervisor.ts';
 import { COMPILE_CACHE } from '../bootstrap/program.mjs';
 
@@ -16,6 +17,6 @@ const front = pathToFileURL(join(folder, 'server/front/main.js'));
 const importer = `data:text/javascript,${encodeURIComponent(`import { missing } from "${front}";`)}`;
 const script = 'import(process.argv[1]).catch(() => {})';
 // V8 accepts compiled code only under the flags with which it was made.
-execFileSync(process.execPath, [...FRONT_FLAGS, '--eval', script, importer], {
+execFileSync(process.execPath, hardened([...FRONT_FLAGS, '--eval', script, importer]), {
   env: { NODE_COMPILE_CACHE: join(folder, COMPILE_CACHE) },
 });

@@ -50,6 +50,7 @@ await main(async () => {
     `Device: ${printable(`${data.manufacturer}, ${data.model}`)}`,
     `Serves a seal: ${data['serves-seal'] ? 'yes' : 'no'}`,
     `Serves a key store: ${data['serves-key-store'] ? 'yes' : 'no'}`,
+    `Enabling CKA_DERIVE: ${data.derivation}`,
     ...data.problems.map((problem: string) => `Problem: ${printable(problem)}`),
     `Calls a second: ${data['calls-per-second'] ?? 'not measured'}`,
   ]);

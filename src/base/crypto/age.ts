@@ -1,6 +1,20 @@
 /** Encrypts to age recipients (https://c2sp.org/age). The library is loaded on first use. */
 
-const library = () => import('age-encryption');
+import { fillRandom } from './random.ts';
+
+/**
+ * The library has no parameter for its random source: it takes file keys, ephemeral keys and nonces from the
+ * global `crypto.getRandomValues`. This replaces that function with one that reads from the kernel.
+ */
+function library() {
+  crypto.getRandomValues = getRandomValues;
+  return import('age-encryption');
+}
+
+function getRandomValues<T extends ArrayBufferView>(array: T): T {
+  fillRandom(new Uint8Array(array.buffer, array.byteOffset, array.byteLength));
+  return array;
+}
 
 async function encrypterFor(recipient: string) {
   const encrypter = new (await library()).Encrypter();

@@ -2,7 +2,7 @@
  * Builds X.509 certificates with an ASN.1 library, and signs them with ECDSA P-256 and SHA-256 (RFC 5758,
  * section 3.2).
  */
-import { type KeyObject, randomBytes, sign } from 'node:crypto';
+import { type KeyObject, sign } from 'node:crypto';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import {
   AlgorithmIdentifier,
@@ -18,6 +18,7 @@ import {
   Validity,
   Version,
 } from '@peculiar/asn1-x509';
+import { randomBytes } from './random.ts';
 
 export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
 const attributes = { CN: '2.5.4.3', O: '2.5.4.10', OU: '2.5.4.11', description: '2.5.4.13' } as const;

@@ -3,7 +3,7 @@
  * the tag.
  */
 import { type CipherGCM, type CipherKey, createCipheriv, createDecipheriv } from 'node:crypto';
-import { takeRandom } from './random-pool.ts';
+import { randomBytes } from './random.ts';
 
 export const GCM_NONCE_SIZE = 12;
 export const GCM_TAG_SIZE = 16;
@@ -67,15 +67,6 @@ export function gcmOpen(
   }
 }
 
-/**
- * Like `gcmOpen`, but ignores the tag, so an attacker can flip any bit of the result. GCM encrypts with a
- * counter that begins at 2 (SP 800-38D, section 7.1).
- */
-export function unsafeGcmOpenWithoutTag(key: CipherKey, nonce: Uint8Array, sealed: Uint8Array): Buffer {
-  const counter = Buffer.concat([nonce, Buffer.of(0, 0, 0, 2)]);
-  return createDecipheriv('aes-256-ctr', key, counter).update(sealed.subarray(0, -GCM_TAG_SIZE));
-}
-
 const GMAC_KEY_SIZE = 16;
 
 /**
@@ -91,7 +82,7 @@ export class Gmac {
   constructor(earlier?: string) {
     this.#key = earlier
       ? Buffer.from(earlier, 'base64').subarray(0, GMAC_KEY_SIZE)
-      : takeRandom(GMAC_KEY_SIZE);
+      : randomBytes(GMAC_KEY_SIZE);
     this.#cipher = createCipheriv('aes-128-gcm', this.#key, FIXED_NONCE, options);
   }
 

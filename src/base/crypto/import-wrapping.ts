@@ -1,5 +1,6 @@
 /** Encrypts key material for ImportKeyMaterial, on the client's side. */
-import { constants, createCipheriv, createPublicKey, publicEncrypt, randomBytes } from 'node:crypto';
+import { constants, createCipheriv, createPublicKey, publicEncrypt } from 'node:crypto';
+import { randomBytes } from './random.ts';
 
 /** AES key wrap with padding (RFC 5649), and its fixed initial value. */
 const KEY_WRAP = 'id-aes256-wrap-pad';

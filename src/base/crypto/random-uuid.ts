@@ -1,6 +1,7 @@
 /**
- * Generates the ids of requests and events. Node's `randomUUID` returns a tree of twenty joined strings,
- * which V8 copies at its first use, and an id is used at once.
+ * Generates the ids of requests and events, in batches, because every call needs two. These ids can repeat
+ * after a VM snapshot is reverted, so no key, nonce or resource id may depend on them alone: use `randomUUID`
+ * of random.ts for those. Node's `randomUUID` is slower, because it returns a tree of twenty joined strings.
  */
 import { randomFillSync } from 'node:crypto';
 

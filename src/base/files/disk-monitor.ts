@@ -1,7 +1,7 @@
 /** Monitors disks for the health checks. */
-import { randomUUID } from 'node:crypto';
 import { open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { randomUUID } from '../crypto/random.ts';
 import { repeat } from '../scheduling/repeat.ts';
 import { filler, freeSpace } from './disk-space.ts';
 

@@ -4,10 +4,10 @@
  * far cheaper than an index of random names.
  */
 
-import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { randomUUID } from '../crypto/random.ts';
 import { writeWhole } from './durable-file.ts';
 
 export const PARTITIONS = 256;

@@ -1,10 +1,11 @@
 /** Calls functions in a child process, for input and output that may hang. */
 
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { messageOf } from '../errors.ts';
 import { assertDefined } from '../ids.ts';
 import { repeat } from '../scheduling/repeat.ts';
 import { PendingCalls } from '../wire/pending-calls.ts';
+import { hardened } from './hardening.ts';
 
 type Question = readonly [id: number, method: string, args: readonly unknown[]];
 /** An unknown id only reports progress. */
@@ -32,9 +33,8 @@ export class CallProcess {
    */
   constructor(program: string, settings: object) {
     this.#start = () => {
-      const child = fork(program, [], {
+      const child = spawn(process.execPath, hardened([program]), {
         serialization: 'advanced',
-        execArgv: [],
         stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       });
       child.send(settings);

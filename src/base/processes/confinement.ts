@@ -6,6 +6,7 @@ import { type ChildProcess, type IOType, spawn, spawnSync } from 'node:child_pro
 import { writeFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { programFile } from '../program-file.ts';
+import { hardened } from './hardening.ts';
 
 /**
  * - `list`: see the names in a folder.
@@ -75,15 +76,15 @@ export function spawnConfined(
 ): ChildProcess {
   const stdio: (IOType | 'ipc')[] = ['ignore', stdout, 'inherit', 'ipc'];
   if (plan === undefined || process.platform !== 'linux')
-    return spawn(process.execPath, [...flags, ...argv], { env, stdio });
+    return spawn(process.execPath, hardened([...flags, ...argv]), { env, stdio });
   if (isLandlockFatal) {
     const unconfined = { ...env, [RESULT_VARIABLE]: JSON.stringify(UNCONFINED) };
-    return spawn(process.execPath, [...flags, ...argv], { env: unconfined, stdio });
+    return spawn(process.execPath, hardened([...flags, ...argv]), { env: unconfined, stdio });
   }
   // If the launcher opened the channel, it would consume the program's first messages. Node appends its own
   // NODE_CHANNEL_FD to the environment, and getenv(3) returns the first, so this empty one hides the channel.
   const launcherEnv = { ...env, NODE_CHANNEL_FD: '', [PLAN_VARIABLE]: JSON.stringify(plan) };
-  const child = spawn(process.execPath, [...flags, launcher, ...argv], {
+  const child = spawn(process.execPath, hardened([...flags, launcher, ...argv]), {
     env: launcherEnv,
     // With a descriptor of the terminal, the program could read what is typed, and type into the shell.
     stdio: stdio.map((each, fd) => (each === 'inherit' && isatty(fd) ? 'pipe' : each)),
@@ -112,6 +113,6 @@ export const TRIAL = { before: 'asking\n', after: 'survived\n' } as const;
  * plan, which catches the signal, and believes only a death between its two lines.
  */
 function isKilledByFilter(args: readonly string[], env: NodeProgram['env']): boolean {
-  const { signal, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' });
+  const { signal, stdout } = spawnSync(process.execPath, hardened(args), { env, encoding: 'utf8' });
   return signal === 'SIGSYS' && stdout === TRIAL.before;
 }

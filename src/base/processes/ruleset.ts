@@ -14,6 +14,7 @@ import { openSync, readFileSync } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { RANDOM_DEVICE } from '../crypto/random.ts';
 import { isWithin } from '../files/disks.ts';
 import { isMissingFile } from '../files/missing-files.ts';
 import { programFolder } from '../program-file.ts';
@@ -31,7 +32,7 @@ function commonPlaces(): readonly Place[] {
   const cache = process.env.NODE_COMPILE_CACHE;
   return [
     ...places('run', '/usr', '/lib', '/lib64', '/nix/store', ...mappedFiles()),
-    ...places('read', '/etc', '/proc', '/sys', '/dev/urandom', ...(cache ? [resolve(cache)] : [])),
+    ...places('read', '/etc', '/proc', '/sys', RANDOM_DEVICE, ...(cache ? [resolve(cache)] : [])),
     ...places('read', programFolder, ...PACKAGE_PARTS.map((name) => join(programFolder, '..', name))),
     ...places('write', '/dev/null'),
     // The C library asks these services for the names of hosts and users.

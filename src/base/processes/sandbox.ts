@@ -1,14 +1,17 @@
 /**
  * The sandbox of engines and HSMs: Node's permission model ("Permissions" in its documentation). It allows
- * only reading their own source while it loads. `--no-experimental-sqlite` is necessary because `node:sqlite`
- * opens any path under `--permission`. Never allow workers: a worker can drop the restrictions.
+ * only reading their own source and opening the kernel's random device, while the program loads.
+ * `--no-experimental-sqlite` is necessary because `node:sqlite` opens any path under `--permission`. Never
+ * allow workers: a worker can drop the restrictions.
  */
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { findPackageJSON } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { RANDOM_DEVICE } from '../crypto/random.ts';
 import { programFile, programFolder } from '../program-file.ts';
+import { hardened } from './hardening.ts';
 
 /** In a build, each sandboxed program is one file that contains its libraries. */
 const isBundled = !programFile('main').endsWith('.ts');
@@ -20,7 +23,7 @@ export function startSandboxed(
   stdio: StdioOptions,
 ): ChildProcess {
   const cache = compileCache();
-  return spawn(process.execPath, [...flags, ...cache.flags, ...program], {
+  return spawn(process.execPath, hardened([...flags, ...cache.flags, ...program]), {
     cwd: '/',
     env: cache.environment,
     stdio,
@@ -45,6 +48,7 @@ function compileCache(): { readonly flags: readonly string[]; readonly environme
 /** Returns Node's flags for a program with source in these folders of `src/`, and with these packages. */
 function sandboxFlags(folders: readonly string[], packages: readonly string[] = []): readonly string[] {
   const readable = [
+    RANDOM_DEVICE,
     ...folders.map((folder) => join(programFolder, folder)),
     join(programFolder, '..', 'package.json'),
     ...(isBundled ? [] : packageFolders(packages)),

@@ -77,7 +77,7 @@ const defineCommand = (custody: Command) =>
         .option('--strong <secret>', 'a PIN or passphrase that cannot be guessed', repeated)
         .option(
           '--hardware <device=names>',
-          'a device is hardware whose PIN cannot make a backup, and who holds or can make its backups; or no',
+          'a device is hardware whose PIN cannot extract a key or make a backup, and who holds or can make its backups; or no',
           repeated,
         )
         .option('--database-days <days>', 'how long PostgreSQL and its backups keep a deleted row')

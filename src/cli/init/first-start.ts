@@ -1,6 +1,7 @@
 /** Runs Lockholm as the service will: as its user, and without settings from the environment. */
 import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
 import { Failure } from '../failure.ts';
 import type { Site } from './plan.ts';
@@ -18,8 +19,8 @@ function launch(site: Site, words: readonly string[]) {
   );
   // A server stops when this channel closes, so an interrupted run leaves none behind.
   const stdio: StdioOptions = ['ignore', 'pipe', 'pipe', 'ipc'];
-  const args = ['--disable-sigusr1', MAIN, ...words];
-  const child = spawn(process.execPath, args, { ...findServiceUser(site), env, stdio, cwd: '/' });
+  const args = [MAIN, ...words];
+  const child = spawn(process.execPath, hardened(args), { ...findServiceUser(site), env, stdio, cwd: '/' });
   let log = '';
   child.stderr?.setEncoding('utf8').on('data', (chunk) => {
     log = `${log}${chunk}`.slice(-4000);

@@ -3,12 +3,12 @@
  * its data.
  */
 
-import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { choicePath, pendingRestorePath, replacedPath, storePath } from '../../base/files/data-files.ts';
 import { openDataFolder } from '../../base/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';

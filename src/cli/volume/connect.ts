@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { open, readFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { type Command, InvalidArgumentError } from 'commander';
+import { hardened } from '../../base/processes/hardening.ts';
 import { relay } from '../../keys/volume-host/nbd/relay.ts';
 import { Failure } from '../failure.ts';
 import { chooseSocketPath, listenPrivately } from '../local-socket.ts';
@@ -82,7 +83,7 @@ async function startInBackground(id: string) {
   await using file = await open(log, 'a', 0o600);
   const { size } = await file.stat();
   const args = process.argv.slice(1).filter((each) => each !== '--background');
-  const child = spawn(process.execPath, ['--disable-sigusr1', ...args], {
+  const child = spawn(process.execPath, hardened(args), {
     detached: true,
     stdio: ['ignore', 'ignore', file.fd, 'ipc'],
   });

@@ -3,6 +3,7 @@ import type { KeyObject } from 'node:crypto';
 import type { ECDSA } from '@noble/curves/abstract/weierstrass.js';
 import { p256, p384, p521 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { randomBytes } from '../../base/crypto/random.ts';
 
 const curves: Readonly<Record<string, ECDSA>> = {
   prime256v1: p256,
@@ -20,7 +21,8 @@ type SignatureFormat = 'der' | 'compact';
 export function signEcdsa(key: KeyObject, digest: Uint8Array, format: SignatureFormat): Buffer {
   const secret = key.export({ format: 'raw-private' });
   try {
-    return Buffer.from(curveOf(key).sign(digest, secret, { ...options, format, extraEntropy: true }));
+    const extraEntropy = randomBytes(secret.length);
+    return Buffer.from(curveOf(key).sign(digest, secret, { ...options, format, extraEntropy }));
   } finally {
     secret.fill(0);
   }

@@ -11,9 +11,9 @@ import {
   type KeyObject,
   privateDecrypt,
   publicEncrypt,
-  randomBytes,
   timingSafeEqual,
 } from 'node:crypto';
+import { randomBytes } from '../../base/crypto/random.ts';
 import { modulusSize } from './rsa-signatures.ts';
 
 /** MGF1 uses the same hash. */

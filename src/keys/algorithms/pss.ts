@@ -2,7 +2,8 @@
  * EMSA-PSS encoding of a digest (RFC 8017, section 9.1). Every modulus length is a multiple of 8 bits, so an
  * encoded message is as long as the modulus and its first bit is 0.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
+import { randomBytes } from '../../base/crypto/random.ts';
 
 /** Hashes are named as in node:crypto. Digest and salt MUST leave two bytes of the modulus free. */
 export interface PssParameters {

@@ -1,6 +1,7 @@
 /** Holds the engine's root key and its current domain state. */
-import { createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
+import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../base/crypto/gcm.ts';
+import { randomBytes } from '../../base/crypto/random.ts';
 import {
   type DomainState,
   newDomainState,

@@ -1,5 +1,6 @@
 /** Keeps secret keys in KeyObjects, and erases their raw bytes. */
-import { createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
+import { createSecretKey, type KeyObject } from 'node:crypto';
+import { randomBytes } from '../../base/crypto/random.ts';
 
 /** The size in bytes of a domain, row, session or root key. */
 export const KEY_SIZE = 32;

@@ -8,12 +8,13 @@
  * shell's history is worthless.
  */
 
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { existsSync, readFileSync, unlinkSync } from 'node:fs';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TLSSocket } from 'node:tls';
 import { deriveBlocks } from '../../base/crypto/kdf.ts';
+import { randomBytes } from '../../base/crypto/random.ts';
 import { replaceFileDurably, syncFolder, syncFolderNow } from '../../base/files/durable-file.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { readLine } from './last-commit.ts';

@@ -4,9 +4,10 @@
  * send. That of a host of HSMs opens no HSM (docs/internals/formats/hsm-host.md).
  */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { randomBytes } from '../../base/crypto/random.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 
 /**

@@ -8,6 +8,7 @@ import type { Socket } from 'node:net';
 import type { BackoffOptions } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';
 import { childEnvironment } from '../../base/processes/environment.ts';
+import { hardened } from '../../base/processes/hardening.ts';
 import { killHung, type Liveness } from '../../base/processes/liveness.ts';
 import { makePair } from '../../base/processes/socket-pair.ts';
 import { programFile } from '../../base/program-file.ts';
@@ -169,7 +170,7 @@ export class HostProcess {
 }
 
 function startHost({ data, home, machine, devices }: HostProcessOptions) {
-  return spawn(process.execPath, ['--disable-sigusr1', MAIN, data], {
+  return spawn(process.execPath, hardened([MAIN, data]), {
     env: { ...childEnvironment(), SETTINGS: JSON.stringify({ home, machine, devices }) },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });

@@ -1,8 +1,9 @@
 /** The acceptance test of a token. `hsm device check` reports it, and a new slot of the seal must pass it. */
-import { randomUUID } from 'node:crypto';
+
+import { randomUUID } from '../../base/crypto/random.ts';
 import type { Cipher } from './construction.ts';
 import { Pkcs11Error } from './errors.ts';
-import { CANNOT_GENERATE, type TokenSession } from './session.ts';
+import { CANNOT_GENERATE, type Derivation, type TokenSession } from './session.ts';
 
 export interface TokenCheck {
   /** Why the token cannot serve a seal. It is empty if it can. */
@@ -13,6 +14,8 @@ export interface TokenCheck {
   readonly generationMs: number;
   /** The mean time of one encryption, or 0 if it was not measured. */
   readonly callMicroseconds: number;
+  /** Some tokens let a key with CKA_DERIVE be extracted. It is `unknown` if it was not tested. */
+  readonly derivation: Derivation;
 }
 
 export interface CheckOptions {
@@ -20,6 +23,8 @@ export interface CheckOptions {
   readonly sealLabel: string;
   /** How long to measure encryptions. */
   readonly measureMs: number;
+  /** Whether to try to enable CKA_DERIVE on the temporary key. */
+  readonly testsDerivation?: boolean;
 }
 
 /** The most that `GenerateRandom` and `GenerateDataKey` ask for. */
@@ -31,9 +36,11 @@ const DATA_KEY = Buffer.alloc(32);
  * Generates a temporary key, finds it again after a restart of the module, uses it and destroys it. Throws
  * Pkcs11Error if the token refuses the PIN meanwhile, or if the key may remain.
  */
-export function checkToken(session: TokenSession, { sealLabel, measureMs }: CheckOptions): TokenCheck {
+export function checkToken(session: TokenSession, options: CheckOptions): TokenCheck {
+  const { sealLabel, measureMs, testsDerivation } = options;
   const label = `lockholm-check-${randomUUID().slice(0, 8)}`;
   let callMicroseconds = 0;
+  let derivation: Derivation = 'unknown';
   const tryAll = (cipher: Cipher): void => {
     session.random(SLOT_KEY_SIZE);
     callMicroseconds = measure(cipher, measureMs);
@@ -48,15 +55,20 @@ export function checkToken(session: TokenSession, { sealLabel, measureMs }: Chec
     const generationMs = Math.ceil(performance.now() - began);
     const use = problemOf(() => tryAll(session.tryKey(label)));
     const random = problemOf(() => session.random(MAX_RANDOM));
+    if (testsDerivation)
+      problemOf(() => {
+        derivation = session.tryEnablingDerivation(label);
+      });
     destroy(session, label);
     const sealKey = problemOf(() => session.hasKey(sealLabel));
-    return { sealProblem: use || sealKey, keyStoreProblem: use || random, generationMs, callMicroseconds };
+    const problems = { sealProblem: use || sealKey, keyStoreProblem: use || random };
+    return { ...problems, generationMs, callMicroseconds, derivation };
   }
   const sealProblem = problemOf(() => {
     if (!session.hasKey(sealLabel)) throw new Pkcs11Error('key', withoutKey(generation, sealLabel));
     if (!session.isEarlierKey(sealLabel)) tryAll(session.tryKey(sealLabel));
   });
-  return { sealProblem, keyStoreProblem: generation, generationMs: 0, callMicroseconds };
+  return { sealProblem, keyStoreProblem: generation, generationMs: 0, callMicroseconds, derivation };
 }
 
 const withoutKey = (problem: string, label: string): string =>

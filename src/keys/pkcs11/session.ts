@@ -10,6 +10,9 @@ import { BLOCK_SIZE, type EncryptBlock, Xaes } from './xaes.ts';
 type KeyHandle = bigint;
 type Attributes = { readonly [N in keyof typeof CKA]?: boolean | number | Buffer };
 
+/** Whether a holder of the PIN can enable CKA_DERIVE. `unknown` means that the token failed in another way. */
+export type Derivation = 'possible' | 'refused' | 'unknown';
+
 /** The token of a session. */
 export interface SessionToken {
   readonly module: Module;
@@ -133,6 +136,40 @@ export class TokenSession {
     if (key !== undefined) this.#destroy(key);
   }
 
+  /**
+   * Tries to enable CKA_DERIVE on a key, and on copies of it, which are destroyed again. The key MUST be a
+   * temporary one, because it may stay changed.
+   */
+  tryEnablingDerivation(label: string): Derivation {
+    const key = this.#find(label);
+    if (key === undefined) return 'unknown';
+    const { C_CopyObject, C_SetAttributeValue } = this.#token.module;
+    // Some tokens report success and ignore the change, so the attribute is read back.
+    const canDerive = (object: KeyHandle): boolean => this.#read(object, 'DERIVE')?.[0] !== 0;
+    const enable = (object: KeyHandle): boolean => {
+      C_SetAttributeValue(this.#session, object, ...template({ DERIVE: true }));
+      return canDerive(object);
+    };
+    const copies: KeyHandle[] = [];
+    const onCopy = (attributes: Attributes, test: (copy: KeyHandle) => boolean) => (): boolean => {
+      const copy = words(0);
+      C_CopyObject(this.#session, key, ...template(attributes), copy);
+      copies.push(wordAt(copy));
+      return test(wordAt(copy));
+    };
+    const found = findDerivation([
+      () => this.#read(key, 'DERIVE')?.some((byte) => byte !== 0) === true,
+      () => enable(key),
+      // A token may allow only session objects as copies, or only stored objects.
+      ...[false, true].flatMap((TOKEN) => [
+        onCopy({ TOKEN, DERIVE: true }, canDerive),
+        onCopy({ TOKEN }, enable),
+      ]),
+    ]);
+    for (const copy of copies) this.#destroy(copy);
+    return found;
+  }
+
   /** Forgets all that the module has cached. Ciphers that were returned before MUST NOT be used again. */
   restart(): void {
     this.#ciphers.clear();
@@ -240,6 +277,29 @@ const absentAttribute: readonly (Result | undefined)[] = [
   'CKR_ATTRIBUTE_SENSITIVE',
   'CKR_BUFFER_TOO_SMALL',
 ];
+
+const refusedChange: readonly (Result | undefined)[] = [
+  'CKR_ACTION_PROHIBITED',
+  'CKR_ATTRIBUTE_READ_ONLY',
+  'CKR_ATTRIBUTE_TYPE_INVALID',
+  'CKR_ATTRIBUTE_VALUE_INVALID',
+  'CKR_FUNCTION_NOT_SUPPORTED',
+  'CKR_TEMPLATE_INCONSISTENT',
+];
+
+/** Runs the attempts until one returns true. The result is `refused` only if the token clearly refused all. */
+function findDerivation(attempts: readonly (() => boolean)[]): Derivation {
+  let found: Derivation = 'refused';
+  for (const attempt of attempts) {
+    try {
+      if (attempt()) return 'possible';
+    } catch (error) {
+      if (!(error instanceof Pkcs11Error)) throw error;
+      if (!refusedChange.includes(error.result)) found = 'unknown';
+    }
+  }
+  return found;
+}
 
 export const lacksMechanism = (name: keyof typeof CKM): Pkcs11Error =>
   new Pkcs11Error('key', `the token lacks CKM_${name}: enable it with the tools of its maker, or update it`);

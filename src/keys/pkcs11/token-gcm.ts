@@ -1,6 +1,6 @@
 /** AES-GCM inside a token, for the keys of 0.4.0 and earlier. A key never changes its construction. */
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE } from '../../base/crypto/gcm.ts';
-import { takeRandom } from '../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../base/crypto/random.ts';
 import { CKM, type Result } from './constants.ts';
 import type { Cipher } from './construction.ts';
 import { Pkcs11Error } from './errors.ts';
@@ -14,7 +14,6 @@ export type RunCipher = (
   size: number,
 ) => Buffer;
 
-const IV_VALUES = 1n << BigInt(8 * GCM_NONCE_SIZE);
 const PROBE = Buffer.from('lockholm/probe');
 const notAuthentic: readonly (Result | undefined)[] = [
   'CKR_ENCRYPTED_DATA_INVALID',
@@ -26,7 +25,6 @@ const notAuthentic: readonly (Result | undefined)[] = [
 export class TokenGcm implements Cipher {
   readonly #run: RunCipher;
   readonly #generatesIv: boolean;
-  #lastIv = BigInt(`0x${takeRandom(GCM_NONCE_SIZE).toString('hex')}`);
 
   constructor(run: RunCipher, generatesIv: boolean) {
     this.#run = run;
@@ -34,7 +32,7 @@ export class TokenGcm implements Cipher {
   }
 
   encrypt(plaintext: Uint8Array, aad: Uint8Array): Buffer {
-    const iv = this.#generatesIv ? Buffer.alloc(GCM_NONCE_SIZE) : this.#nextIv();
+    const iv = this.#generatesIv ? Buffer.alloc(GCM_NONCE_SIZE) : randomBytes(GCM_NONCE_SIZE);
     const size = plaintext.length + GCM_TAG_SIZE;
     const sealed = this.#run('Encrypt', mechanismOf(iv, aad), plaintext, size);
     if (sealed.length !== size)
@@ -66,15 +64,6 @@ export class TokenGcm implements Cipher {
     const sealed = message.subarray(GCM_NONCE_SIZE);
     // Some modules need space for the tag when they decrypt too.
     return this.#run('Decrypt', mechanismOf(message.subarray(0, GCM_NONCE_SIZE), aad), sealed, sealed.length);
-  }
-
-  /**
-   * IVs count up from a random start (SP 800-38D, section 8.2.2). Two sessions collide only if their ranges
-   * overlap, which is far less likely than a collision among as many independent random IVs.
-   */
-  #nextIv(): Buffer {
-    this.#lastIv = (this.#lastIv + 1n) % IV_VALUES;
-    return Buffer.from(this.#lastIv.toString(16).padStart(2 * GCM_NONCE_SIZE, '0'), 'hex');
   }
 }
 

@@ -5,7 +5,7 @@
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypto/gcm.ts';
-import { takeRandom } from '../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../base/crypto/random.ts';
 import type { Cipher } from './construction.ts';
 import { Pkcs11Error } from './errors.ts';
 
@@ -31,7 +31,7 @@ export class Xaes implements Cipher {
   }
 
   encrypt(plaintext: Uint8Array, aad: Uint8Array): Buffer {
-    const stored = takeRandom(STORED_SIZE);
+    const stored = randomBytes(STORED_SIZE);
     return Buffer.concat([stored, this.seal(nonceOf(stored), plaintext, aad)]);
   }
 

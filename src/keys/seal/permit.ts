@@ -8,10 +8,10 @@
  *
  * A key host distrusts the whole machine of its server. There, the command with `--permit` writes the file.
  */
-import { randomUUID } from 'node:crypto';
 import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { randomUUID } from '../../base/crypto/random.ts';
 import type { SealPlace } from './changes.ts';
 import { SealError } from './file/error.ts';
 import type { SealChange } from './state.ts';

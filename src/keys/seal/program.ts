@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { isWithin } from '../../base/files/disks.ts';
+import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { GcmSample, ProgramSlot } from './file/document.ts';
@@ -53,13 +54,7 @@ function commandOf(
     const { salt, deviceWrapped, construction } = (isNew && replaces) || own;
     const slot = JSON.stringify({ salt, deviceWrapped, construction, gcmSamples });
     const args = [sealPkcs11, join(data, 'seal-pin-refused'), isNew ? 'create' : 'unwrap', slot];
-    return [
-      process.execPath,
-      '--disable-sigusr1',
-      '--no-warnings',
-      programFile('keys/seal/device-main'),
-      ...args,
-    ];
+    return [process.execPath, ...hardened(['--no-warnings', programFile('keys/seal/device-main'), ...args])];
   }
   throw new SealError('unavailable', `the setting seal-${kind} is missing`);
 }

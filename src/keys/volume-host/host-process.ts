@@ -109,7 +109,7 @@ export class VolumeProcess {
 
 function spawnHost({ data, listen, sandbox }: VolumeProcessOptions, lastExit: number | null) {
   return spawnConfined(sandbox?.(), {
-    flags: ['--disable-sigusr1', '--expose-gc'],
+    flags: ['--expose-gc'],
     argv: [programFile('keys/volume-host/main'), data, listen.host, `${listen.port}`, `${lastExit}`],
     // Each pool that is being synced occupies a thread.
     env: { ...childEnvironment(), UV_THREADPOOL_SIZE: '32' },

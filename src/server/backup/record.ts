@@ -1,6 +1,6 @@
 /** The record of which backups exist and which times they cover. The custody report relies on it. */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';
 import type { Rows, Stored } from '../platform/database/rows-contract.ts';

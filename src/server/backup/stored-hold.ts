@@ -3,10 +3,10 @@
  * name a new repository, or none, and revoked rights would work again. Only a restore ends the hold, and that
  * needs the custodians.
  */
-import { randomUUID } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { holdPath, pendingRestorePath } from '../../base/files/data-files.ts';
 import { replaceFileDurably, syncFolderNow } from '../../base/files/durable-file.ts';
 import { canonicalJson } from '../../base/text/canonical-json.ts';

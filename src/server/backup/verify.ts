@@ -47,10 +47,10 @@ export function withProgress(repository: Repository, progress?: (bytes: number) 
   let bytes = 0;
   return {
     ...repository,
-    read(name, at, size, isUnverified) {
+    read(name, at, size) {
       bytes += size;
       progress?.(bytes);
-      return repository.read(name, at, size, isUnverified);
+      return repository.read(name, at, size);
     },
   };
 }

@@ -1,7 +1,7 @@
 /** The custody operations, which the operator's socket and the service `lockholm` share. */
 
-import { randomUUID } from 'node:crypto';
 import type { Path } from '../../base/aws/shapes/lockholm.ts';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { ServiceError, validationError } from '../../base/errors.ts';
 import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';

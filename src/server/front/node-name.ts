@@ -1,7 +1,7 @@
 /** A front's name in the journal. */
 
-import { randomUUID } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { journalPath, nodePath } from '../../base/files/data-files.ts';
 import { DataFolderError } from '../../base/files/data-folder.ts';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';

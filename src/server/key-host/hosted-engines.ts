@@ -2,8 +2,8 @@
  * A pair of engines on a key host, for one supervisor. Each lane has at most one socket pair: a request for
  * another closes the last, so that a client cannot accumulate connections or tickets.
  */
-import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { randomUUID } from '../../base/crypto/random.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import { type Lane, lanes } from '../../keys/engine/protocol/ipc.ts';
 import { splice } from '../../keys/hosts/splice.ts';

@@ -2,7 +2,7 @@
  * The ids of the server and of its log. Approvals name both, so they are void elsewhere and after a restore.
  */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { RefusedRowError } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { TREE_ROW, treeTable } from '../platform/audit/tree-rows.ts';
 import { retryConflicts } from '../platform/database/conflict.ts';

@@ -1,6 +1,6 @@
 /** Lets commands read a journal that is not in the data folder. */
-import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
+import { randomBytes } from '../../base/crypto/random.ts';
 import { journalTokenPath } from '../../base/files/data-files.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import type { BlockJournal } from '../platform/audit/journal/journal.ts';

@@ -6,7 +6,8 @@
  * state of the newest point, unless the database has changes that they lack. That is checked while they are
  * applied. Every point is authenticated, and chained to the next by its hash.
  */
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { TILES_FOLDER } from '../../base/files/data-files.ts';
 import { entryTime } from '../../verify/log/entry.ts';
 import { BackupError, ignoreDamage } from '../backup/errors.ts';

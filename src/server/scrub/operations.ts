@@ -1,6 +1,5 @@
 /** The operations behind `lockholm admin scrub`. Any node answers them, and the leader does the work. */
 
-import { randomUUID } from 'node:crypto';
 import {
   count,
   flag,
@@ -11,6 +10,7 @@ import {
   text,
   type ValueOf,
 } from '../../base/aws/operator-shapes.ts';
+import { randomUUID } from '../../base/crypto/random.ts';
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import { operatorOperation } from '../platform/service/operator/operation.ts';
 import {

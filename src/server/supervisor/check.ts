@@ -7,6 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { messageOf } from '../../base/errors.ts';
 import { storePath } from '../../base/files/data-files.ts';
+import { hardened } from '../../base/processes/hardening.ts';
 import { quoteForShell } from '../../base/text/printable.ts';
 import { checkServerFiles } from '../operator/tls/tls.ts';
 import { StoreError } from '../platform/database/contract.ts';
@@ -68,8 +69,8 @@ export function requireReadable(path: string, data: string): void {
   const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;
   if (owner === undefined || owner.uid === 0) return;
   const { uid, gid } = owner;
-  const args = ['--disable-sigusr1', '--eval', READ_AS_USER, `${uid}`, `${gid}`, path];
-  if (spawnSync(process.execPath, args).status === 0) return;
+  const args = ['--eval', READ_AS_USER, `${uid}`, `${gid}`, path];
+  if (spawnSync(process.execPath, hardened(args)).status === 0) return;
   throw new Error(
     `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
   );

@@ -5,14 +5,15 @@
  */
 
 import { spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { lstat, mkdir, readlink, rm, symlink } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { DataFolderError } from '../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../base/files/data-lock.ts';
 import { syncFolder } from '../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { hardened } from '../../base/processes/hardening.ts';
 
 const PREFIX = 'lockholm-drill-';
 const linkPath = (data: string): string => join(data, 'drill');
@@ -38,7 +39,7 @@ export async function createScratch(data: string, parent: string, closing: Async
   closing.defer(unlock);
   await removeScratch(data);
   const folder = join(parent, PREFIX + randomUUID());
-  const cleaner = spawn(process.execPath, ['--disable-sigusr1', '--eval', CLEANER, folder], {
+  const cleaner = spawn(process.execPath, hardened(['--eval', CLEANER, folder]), {
     detached: true,
     env: {},
     stdio: ['pipe', 'ignore', 'ignore'],

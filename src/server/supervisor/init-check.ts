@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { childEnvironment } from '../../base/processes/environment.ts';
+import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
 import { InitError } from '../operator/init/error.ts';
 
@@ -15,7 +16,7 @@ import { InitError } from '../operator/init/error.ts';
  */
 export async function checkInit(path: string): Promise<readonly string[]> {
   const program = programFile('server/operator/init/check-main');
-  const child = spawn(process.execPath, ['--disable-sigusr1', program, path], {
+  const child = spawn(process.execPath, hardened([program, path]), {
     env: childEnvironment(),
     stdio: ['inherit', 'pipe', 'inherit'],
   });

@@ -1,4 +1,4 @@
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../base/crypto/random.ts';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 
 /**

@@ -35,8 +35,6 @@ const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
 export const FRONT_FLAGS = [
-  // This signal opens a debugger, whose port is open to every user of the machine.
-  '--disable-sigusr1',
   // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two
   // seconds.
   '--initial-old-space-size=128',

@@ -1,4 +1,8 @@
 import assert from 'node:assert/strict';
+import type { ChildProcess } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { readFileSync } from 'node:fs';
+import { constants } from 'node:os';
 import { test } from 'node:test';
 import { repositoryProcess } from '../../../src/server/backup/repository/access.ts';
 import { temporaryFolder } from '../../server/platform/audit/sample.ts';
@@ -17,4 +21,21 @@ test('a process is not silent while it loads its program, unless that takes very
   };
   assert.equal(await silentAfter(26_000), 6000);
   assert.equal(await silentAfter(6000), 6000);
+});
+
+test('the backup process opens no debugger when it is sent SIGUSR1', {
+  skip: process.platform !== 'linux' && 'needs /proc',
+}, async (t) => {
+  let pid: number | undefined;
+  const onSpawn = (message: unknown): void => {
+    const started = (message as { process: ChildProcess }).process;
+    started.once('spawn', () => ({ pid } = started));
+  };
+  subscribe('child_process', onSpawn);
+  t.after(() => unsubscribe('child_process', onSpawn));
+  const child = repositoryProcess({ path: await temporaryFolder(t) });
+  t.after(() => child.kill());
+  await child.call('list', ['points']).catch(() => undefined);
+  const caught = /SigCgt:\s*([0-9a-f]+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1];
+  assert.equal((BigInt(`0x${caught}`) >> BigInt(constants.signals.SIGUSR1 - 1)) & 1n, 0n);
 });

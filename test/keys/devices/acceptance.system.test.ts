@@ -32,6 +32,8 @@ async function verdictOf(token: Token): Promise<readonly boolean[]> {
   assert.ok(!(stdout + stderr).includes(token.pin));
   const found = JSON.parse(stdout).data;
   assert.ok(found['calls-per-second'] > 0);
+  // The software tokens let the PIN change a key. A token that generates no test key gives no result.
+  assert.equal(found.derivation, found['serves-key-store'] ? 'possible' : 'unknown');
   return [found['serves-seal'], found['serves-key-store']];
 }
 

@@ -15,7 +15,6 @@ import {
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { RandomPool } from '../../../src/base/crypto/random-pool.ts';
 import { eccSigner } from '../../../src/keys/engine/algorithms/ecc/sign.ts';
 import { eccUses } from '../../../src/keys/engine/algorithms/ecc/use.ts';
 import { mlDsaSigner } from '../../../src/keys/engine/algorithms/ml-dsa/sign.ts';
@@ -107,7 +106,7 @@ test('RSAES-OAEP decrypts only valid ciphertexts, and always fails with the same
   for (const group of of('rsa_oaep_')) {
     const { algorithm, privateKey = '' } = group;
     const key = createPrivateKey({ key: hex(privateKey), format: 'der', type: 'pkcs8' });
-    const uses = rsaUses(holding('RSA_2048', 'ENCRYPT_DECRYPT', key), new SymmetricCipher(new RandomPool()));
+    const uses = rsaUses(holding('RSA_2048', 'ENCRYPT_DECRYPT', key), new SymmetricCipher());
     for (const each of group.tests) {
       const request = { ...bound, algorithm, ciphertext: bytes(each, 'ct'), check: false };
       const work = Promise.resolve(uses.rsaDecrypt(request));

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { hardened } from '../../../src/base/processes/hardening.ts';
 import { engineFlags, startSandboxed } from '../../../src/base/processes/sandbox.ts';
 import { lanes } from '../../../src/keys/engine/protocol/ipc.ts';
 import { startEngines } from '../../support/engines.ts';
@@ -17,13 +18,14 @@ test('a running engine cannot open a file, socket, process, worker or database',
   await assertAllRefused(startSandboxed(flags, [probe, 'fast'], [...stdio]));
 });
 
-test('the flags allow nothing but reading the source of an engine', () => {
+test('the flags allow nothing but reading the random device and the source of an engine', () => {
   const flags = engineFlags();
   assert.deepEqual(flags.slice(0, 3), ['--zero-fill-buffers', '--permission', '--no-experimental-sqlite']);
   const source = join(import.meta.dirname, '../../..');
   assert.deepEqual(
     flags.slice(3),
     [
+      '/dev/urandom',
       join(source, 'src/base'),
       join(source, 'src/keys/algorithms'),
       join(source, 'src/keys/engine'),
@@ -44,7 +46,7 @@ test('the supervisor starts its engines with these flags and an empty environmen
     for (const lane of lanes) {
       const process_ = join('/proc', String(engines.pid(lane)));
       const [program, ...rest] = readFileSync(join(process_, 'cmdline'), 'utf8').split('\0');
-      const flags = engineFlags();
+      const flags = hardened(engineFlags());
       assert.equal(program, process.execPath);
       assert.deepEqual(rest.slice(0, flags.length), flags);
       assert.match(rest[flags.length] ?? '', /src\/keys\/engine\/main\.ts$/);

@@ -29,10 +29,14 @@ test('a running HSM cannot open a file, socket, process, worker or database', as
   await assertAllRefused(new HostedHsm({ ...plan, program: probe }).spawn(probeFlags(probe)));
 });
 
-test('the flags allow only reading the source of an HSM and of its packages', () => {
+test('the flags allow only reading the random device, and the source of an HSM and of its packages', () => {
   const flags = hsmFlags();
-  assert.deepEqual(flags.slice(0, 2), ['--permission', '--no-experimental-sqlite']);
-  const readable = flags.slice(2).map((flag) => relative(root, flag.replace('--allow-fs-read=', '')));
+  assert.deepEqual(flags.slice(0, 3), [
+    '--permission',
+    '--no-experimental-sqlite',
+    '--allow-fs-read=/dev/urandom',
+  ]);
+  const readable = flags.slice(3).map((flag) => relative(root, flag.replace('--allow-fs-read=', '')));
   for (const path of readable) {
     assert.match(
       path,

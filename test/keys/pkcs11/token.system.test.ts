@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { checkToken } from '../../../src/keys/pkcs11/check.ts';
 import type { TokenSession } from '../../../src/keys/pkcs11/session.ts';
 import { Pkcs11Token, type TokenSettings } from '../../../src/keys/pkcs11/token.ts';
 import { Xaes } from '../../../src/keys/pkcs11/xaes.ts';
@@ -39,6 +40,25 @@ test('a key has no id, and its ciphertext opens with the blocks that pkcs11-tool
     return readFileSync(`${file}.out`);
   });
   assert.deepEqual(other.decrypt(sealed, aad), text);
+});
+
+test('the check reports whether CKA_DERIVE can be enabled on a key or its copy, and leaves no key', () => {
+  using device = createToken('softhsm');
+  using faulty = faultyModule(device.settings);
+  const options = { sealLabel: 'seal', measureMs: 0, testsDerivation: true };
+  for (const [faults, expected] of [
+    [['no-copy'], 'possible'],
+    [['fixed'], 'possible'],
+    [['fixed', 'no-copy'], 'refused'],
+    [['ignores', 'no-copy'], 'refused'],
+    [['fixed', 'bad-copy'], 'unknown'],
+  ] as const) {
+    using caused = new DisposableStack();
+    for (const fault of faults) caused.use(faulty.cause(fault));
+    const found = loggedIn(device, (session) => checkToken(session, options), faulty.settings);
+    assert.deepEqual([found.derivation, found.keyStoreProblem], [expected, ''], faults.join());
+    assert.equal(listKeys(device), '');
+  }
 });
 
 test('a full token, a key that a restart loses, and a label that is taken leave no new key', () => {

@@ -160,7 +160,9 @@ for (const place of ['folder', 'bucket']) {
       70,
     );
     const { losses, pendingRestore } = await restore();
-    assert.equal(losses.filter((loss) => loss.startsWith('the content of note')).length, 1);
+    // In a bucket, all 20 small objects are in the encrypted chunk that fails its tag.
+    const lost = place === 'bucket' ? 20 : 1;
+    assert.equal(losses.filter((loss) => loss.startsWith('the content of note')).length, lost);
     assert.match(losses.join(), /repository.json is damaged.*audit log lacks.*ranges\S+ is damaged/);
     assert.notEqual(pendingRestore.newestPoint, null);
     const log = await Array.fromAsync(readRestoredLog(join(server.restored, 'journal')));
@@ -169,7 +171,7 @@ for (const place of ['folder', 'bucket']) {
       [...Array(21).keys()],
     );
     assert.ok(log.some(isLostEntry));
-    assert.equal((await copies.readRanges(small)).filter(Boolean).length, 19);
+    assert.equal((await copies.readRanges(small)).filter(Boolean).length, 20 - lost);
     assert.deepEqual(
       (await server.scrub()).map(({ outcome }) => outcome),
       ['mended', 'superseded', 'mended'],

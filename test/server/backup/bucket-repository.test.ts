@@ -8,7 +8,7 @@ import {
   initBucketRepository,
   listKeys,
 } from '../../../src/server/backup/repository/bucket.ts';
-import { HEADER_SIZE, RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
+import { CHUNK_SIZE, HEADER_SIZE, RepositoryCipher } from '../../../src/server/backup/repository/cipher.ts';
 import { readIdentity } from '../../../src/server/backup/repository/identity.ts';
 import {
   copyName,
@@ -16,6 +16,7 @@ import {
   newUpload,
   putFile,
 } from '../../../src/server/backup/repository/repository.ts';
+import { salvageRecords } from '../../../src/server/backup/repository/salvage.ts';
 import type { BucketClient } from '../../../src/server/platform/bucket/client.ts';
 import { BucketError } from '../../../src/server/platform/bucket/errors.ts';
 import { failWith, ignore } from './in-memory.ts';
@@ -47,9 +48,9 @@ function setUp() {
     objects,
     client,
     open: (generation = 1) => bucketRepository(client, cipherOf(generation)),
-    flipBit(key: string) {
+    flipBit(key: string, at = HEADER_SIZE) {
       const bytes = objects.get(key) ?? assert.fail();
-      bytes.writeUInt8(bytes.readUInt8(HEADER_SIZE) ^ 1, HEADER_SIZE);
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
     },
   };
 }
@@ -95,6 +96,27 @@ test('a file that cannot be read is named with the reason', async () => {
   await fails('missing', reading);
   objects.set(POINT, Buffer.alloc(3));
   await fails('damaged');
+});
+
+test('salvage skips a chunk that fails its tag, and finds the records of all other chunks', async () => {
+  const { open, flipBit } = setUp();
+  // Each record fills one chunk, and the last ones are beyond the first read of the file.
+  const numbers = [...Array(20).keys()];
+  const records = numbers.map((number) => {
+    const head = JSON.stringify(['range', 'pack', number]);
+    const record = Buffer.alloc(CHUNK_SIZE);
+    record.writeUInt32BE(head.length, 0);
+    record.writeUInt32BE(CHUNK_SIZE - 8 - head.length, 4);
+    record.write(head, 8);
+    return record;
+  });
+  const repository = open();
+  const upload = newUpload('ranges/1');
+  await repository.append(upload, 0, Buffer.concat(records));
+  await repository.publish(upload);
+  flipBit('ranges/1', HEADER_SIZE + CHUNK_SIZE + 1000);
+  const found = await Array.fromAsync(salvageRecords(open(), 'ranges/1', 'range'), ([head]) => head[2]);
+  assert.deepEqual(found, numbers.toSpliced(1, 1));
 });
 
 test('a small file is read with one request, and a missing one has no size', async (t) => {

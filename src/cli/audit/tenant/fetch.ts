@@ -2,10 +2,10 @@
  * Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and
  * verifies nothing.
  */
-import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { InputOf, NameIn } from '../../../base/aws/shapes/operation-model.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/error.ts';

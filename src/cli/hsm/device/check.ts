@@ -7,6 +7,7 @@ import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { HsmLink } from '../../../keys/hsm/protocol/link.ts';
 import { BrokerProcess } from '../../../keys/hsm-host/broker/process.ts';
 import { readDevices } from '../../../keys/hsm-host/devices.ts';
+import type { Derivation } from '../../../keys/pkcs11/session.ts';
 import type { TokenSettings } from '../../../keys/pkcs11/token.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { parsePath } from '../../path-argument.ts';
@@ -18,6 +19,13 @@ const MEASURE_MS = 500;
 const DEADLINE_MS = 120_000;
 const PATIENCE = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
 const TOO_SLOW = `it takes more than ${CALL_MS / 1000} seconds to generate a key and find it again`;
+const BEFORE_DECLARING =
+  'Before you declare the device with --hardware, ask its maker whether the PIN can extract a key that way.';
+const DERIVATION_TEXTS: Readonly<Record<Derivation, string>> = {
+  possible: `the PIN can enable CKA_DERIVE on a key or its copy. ${BEFORE_DECLARING}`,
+  refused: 'the token refused to enable CKA_DERIVE on the test key and on its copies',
+  unknown: `the check could not tell whether the PIN can enable CKA_DERIVE. ${BEFORE_DECLARING}`,
+};
 
 interface Target {
   /** It is printed, so it never contains a path or a parameter. */
@@ -116,6 +124,8 @@ async function check(
   const keyStoreProblem = found.keyStoreProblem || (generationMs > CALL_MS ? TOO_SLOW : '');
   if (sealProblem !== '' && keyStoreProblem !== '') throw new HsmError('device', sealProblem);
   const callsPerSecond = callMicroseconds === 0 ? null : Number((1e6 / callMicroseconds).toPrecision(2));
+  const derivation =
+    (['possible', 'refused'] as const).find((each) => each === found.derivation) ?? 'unknown';
   const verdict = (problem: string): string => (problem === '' ? 'yes' : `no, because ${problem}`);
   return {
     data: {
@@ -123,12 +133,14 @@ async function check(
       'serves-seal': sealProblem === '',
       'serves-key-store': keyStoreProblem === '',
       problems: [sealProblem, keyStoreProblem].filter((problem) => problem !== ''),
+      derivation,
       'calls-per-second': callsPerSecond,
     },
     text: [
       `Token:      ${printable(`${token.label} (${token.manufacturer}, ${token.model}, serial ${token.serial})`)}`,
       `Seal:       ${verdict(sealProblem)}`,
       `Key store:  ${verdict(keyStoreProblem)}`,
+      `Derivation: ${DERIVATION_TEXTS[derivation]}`,
       ...(callsPerSecond === null
         ? []
         : [`Speed:      ${callsPerSecond} calls of Encrypt or Decrypt a second`]),

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
 import { namesOf, type OptionsOf, optionGroup } from '../../options.ts';
@@ -58,7 +58,7 @@ function generate(options: Options, mechanism: number, parameters: AttributeValu
   const { publicAttributes, privateAttributes } = options;
   // OpenSSH and Java find the private key by the id of the public one. Among keys without an id they take
   // any.
-  const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? takeRandom(ID_SIZE);
+  const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? randomBytes(ID_SIZE);
   const publicTemplate = storedTemplate(options.publicLabel, { ID, ...publicAttributes, ...parameters });
   const templates = safeTemplates(options, privateAttributes ?? {}, mechanism === CKM.EC_KEY_PAIR_GEN);
   const privateTemplate = storedTemplate(options.privateLabel, { ID, ...privateAttributes, ...templates });

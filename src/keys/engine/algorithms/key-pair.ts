@@ -1,6 +1,7 @@
 /** Key pairs: kept as PKCS #8 (RFC 5958) in DER, from which the public key is derived. */
-import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
+import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
+import { isValidPrivateKey } from '../../algorithms/private-key.ts';
 import type { OpenedToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';
 import { keySpecOf, type SupportedRow } from './key-material.ts';
@@ -43,12 +44,9 @@ export const privateBytes = (key: KeyObject): Buffer => key.export({ format: 'de
 /** Exports a public key as SubjectPublicKeyInfo in DER. */
 export const publicBytes = (key: KeyObject): Buffer => key.export({ format: 'der', type: 'spki' });
 
-const PROBE = Buffer.from('lockholm/key-pair/1');
-
 /**
  * Validates and re-encodes an imported key pair, because PKCS #8 has optional members and equal keys must get
- * the same material id. Returns undefined if the key does not parse, `fits` rejects it, or its two halves do
- * not match.
+ * the same material id. Returns undefined if the key does not parse, `fits` rejects it, or it is invalid.
  */
 export function importKeyPair(
   der: Buffer,
@@ -56,11 +54,8 @@ export function importKeyPair(
   fits: (key: KeyObject, spec: SupportedRow) => boolean,
 ): Buffer | undefined {
   try {
-    const { privateKey, publicKey } = parseKeyPair(der);
-    if (!fits(privateKey, spec)) return undefined;
-    const hash = privateKey.asymmetricKeyType === 'ed25519' ? null : 'sha256';
-    const works = verify(hash, PROBE, publicKey, sign(hash, PROBE, privateKey));
-    return works ? privateBytes(privateKey) : undefined;
+    const { privateKey } = parseKeyPair(der);
+    return fits(privateKey, spec) && isValidPrivateKey(privateKey) ? privateBytes(privateKey) : undefined;
   } catch {
     return undefined;
   }

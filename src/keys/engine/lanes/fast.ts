@@ -1,5 +1,6 @@
 /** The fast lane: use of keys, authentication of rows. Every handler is synchronous. */
-import { createSecretKey, randomBytes } from 'node:crypto';
+import { createSecretKey } from 'node:crypto';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';
 import { sessionSecret } from '../algorithms/access-key/session.ts';
 import { isSignatureV2Valid } from '../algorithms/access-key/signature-v2.ts';

@@ -2,9 +2,9 @@
  * The slow lane: uses key pairs, generates keys and secrets, and is the only lane that changes the domain
  * state.
  */
-import { createPrivateKey, randomBytes } from 'node:crypto';
+import { createPrivateKey } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
-import { RandomPool } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { generateAccessKeySecret } from '../algorithms/access-key/generate.ts';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';
 import { fitChosenMaterial } from '../algorithms/chosen-material.ts';
@@ -41,7 +41,7 @@ export function slowLane(
   opened: OpenedTokens = new OpenedTokens(),
 ): Handlers<MessagesOf<'slow'>> {
   const open: OpenToken = ({ token, binding }) => opened.open(domain.state, token, binding);
-  const cipher = new SymmetricCipher(new RandomPool());
+  const cipher = new SymmetricCipher();
   const seal = (kind: TokenKind, binding: Uint8Array, secret: Buffer): Buffer =>
     sealToken(domain.state.current, kind, binding, secret, randomBytes(GCM_NONCE_SIZE));
   /** Throws `sealed` early, before the request is validated. */

@@ -75,7 +75,7 @@ export class Broker {
           session.random(1);
           return {};
         }),
-      check: (options) => run(({ session }) => checkToken(session, options)),
+      check: (options) => run(({ session }) => checkToken(session, { ...options, testsDerivation: true })),
     });
   }
 

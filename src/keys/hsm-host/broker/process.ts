@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { defaultBackoff } from '../../../base/processes/backoff.ts';
 import { Child } from '../../../base/processes/child.ts';
+import { hardened } from '../../../base/processes/hardening.ts';
 import { killHung, type LivenessTimes } from '../../../base/processes/liveness.ts';
 import { makePair } from '../../../base/processes/socket-pair.ts';
 import { programFile } from '../../../base/program-file.ts';
@@ -14,7 +15,7 @@ export type ToBroker =
   | { readonly type: 'connect'; readonly settings: TokenSettings }
   | { readonly type: 'ping' };
 
-const FLAGS = ['--disable-sigusr1', '--disable-warning=ExperimentalWarning'];
+const FLAGS = ['--disable-warning=ExperimentalWarning'];
 /** A module that blocks for 8 s, or spins for 30 s, counts as hung. */
 const LIVENESS: LivenessTimes = { everyMs: 2_000, silentTurns: 4, busyTurns: 15 };
 
@@ -50,7 +51,7 @@ export class BrokerProcess {
         name: this.#name,
         // Node's sandbox does not apply to native code, so none is pretended.
         spawn: () =>
-          spawn(process.execPath, [...FLAGS, programFile('keys/hsm-host/broker/main')], {
+          spawn(process.execPath, hardened([...FLAGS, programFile('keys/hsm-host/broker/main')]), {
             cwd: '/',
             env: environment,
             stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

@@ -3,8 +3,9 @@
  * key that is wrapped like the storage key. Removed objects are not included, because a restored cluster has
  * no members with older changes.
  */
-import { type KeyObject, randomBytes } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { bytes, FrameError, struct, Writer } from '../../../base/wire/codec.ts';
 import { kinds } from '../files/objects.ts';
 import { type Change, decodeChanges, encodeChanges } from '../files/vault.ts';

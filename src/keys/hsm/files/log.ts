@@ -2,9 +2,10 @@
  * The log: a chain of encrypted records (docs/internals/formats/hsm-store.md, "Log"). Records are only
  * appended. The one exception: the record of a deleted key is overwritten.
  */
-import { createSecretKey, type KeyObject, randomFillSync } from 'node:crypto';
+import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { fillRandom } from '../../../base/crypto/random.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { StoreFile } from './file.ts';
 
@@ -108,7 +109,7 @@ export class Log {
     const out = Buffer.allocUnsafe(OVERHEAD + content.length);
     out.writeUInt32BE(content.length, 0);
     out.writeBigUInt64BE(BigInt(this.#records + 1), 4);
-    const nonce = randomFillSync(out.subarray(HEADER_SIZE, SEALED_AT));
+    const nonce = fillRandom(out.subarray(HEADER_SIZE, SEALED_AT));
     gcmSeal(this.#key, nonce, associated(out, this.#tag), content, out, SEALED_AT);
     this.#file.write(this.#end, out);
     const ref = { offset: this.#end, size: content.length };

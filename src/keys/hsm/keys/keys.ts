@@ -1,5 +1,6 @@
 /** Keys and other objects: who may use them, and what the HSM reports about them. */
-import { createCipheriv, createHash, type KeyObject, randomBytes } from 'node:crypto';
+import { createCipheriv, createHash, type KeyObject } from 'node:crypto';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { CKA, CKK, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material, ValueOf } from '../files/objects.ts';
 import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';

@@ -6,11 +6,10 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
-import { RandomPool } from '../../../base/crypto/random-pool.ts';
+import { fillRandom, randomBytes } from '../../../base/crypto/random.ts';
 
 const NONCE_SIZE = 16;
 const label = kdfLabel('lockholm/hsm-message/1', NONCE_SIZE);
-const random = new RandomPool();
 
 /** Node takes buffers up to this size from a pool. */
 const SMALL = 4096;
@@ -28,7 +27,7 @@ function outputOf(size: number): Buffer {
 /** Returns nonce || ciphertext || tag, which is valid until the next call. */
 export function sealMessage(material: KeyObject, plaintext: Uint8Array, aad: Uint8Array): Buffer {
   const out = outputOf(NONCE_SIZE + plaintext.length + GCM_TAG_SIZE);
-  random.copy(out, 0, NONCE_SIZE);
+  fillRandom(out, 0, NONCE_SIZE);
   const key = derive(material, label, out.subarray(0, NONCE_SIZE));
   gcmSeal(key, FIXED_NONCE, aad, plaintext, out, NONCE_SIZE);
   key.fill(0);
@@ -51,7 +50,7 @@ export interface Sealed {
 
 /** Encrypts with AES-GCM and a random IV. The result is valid until the next call. */
 export function sealData(material: KeyObject, plaintext: Uint8Array, aad: Uint8Array): Sealed {
-  const iv = random.take(GCM_NONCE_SIZE);
+  const iv = randomBytes(GCM_NONCE_SIZE);
   const sealed = outputOf(plaintext.length + GCM_TAG_SIZE);
   gcmSeal(material, iv, aad, plaintext, sealed, 0);
   return { iv, sealed };
@@ -67,14 +66,11 @@ export function openData(
   return iv.length === GCM_NONCE_SIZE ? gcmOpen(material, iv, aad, sealed) : undefined;
 }
 
-/** Returns `size` cryptographically secure random bytes. */
-export const randomBytesOf = (size: number): Buffer => random.take(size);
-
 export const AES_KEY_SIZE = 32;
 
 /** Generates a key of `size` bytes, and erases the temporary copy of its bytes. */
 export function newAesKey(size: number): KeyObject {
-  const raw = random.take(size);
+  const raw = randomBytes(size);
   const key = createSecretKey(raw);
   raw.fill(0);
   return key;

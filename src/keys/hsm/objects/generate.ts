@@ -2,12 +2,13 @@
 import { generateKeyPair, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { MAX_EXPONENT } from '../../algorithms/private-key.ts';
 import { CKK } from '../../pkcs11/constants.ts';
 import { newAesKey } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { keySizes } from '../protocol/mechanisms.ts';
 import { type Attributes, numberOf, required } from './attributes.ts';
-import { integerOf, isSecretSize, MAX_EXPONENT, parseCurve } from './material.ts';
+import { integerOf, isSecretSize, parseCurve } from './material.ts';
 
 /** A shorter key could be found by trying all values, whatever its attributes say. */
 export const MIN_SECRET_SIZE = 16;

@@ -2,15 +2,8 @@
  * Converts between key material and the attributes that describe it (PKCS #11 v3.1, sections 6.1, 6.3, 6.8
  * and 6.10).
  */
-import {
-  createPrivateKey,
-  createPublicKey,
-  createSecretKey,
-  type KeyObject,
-  sign,
-  verify,
-} from 'node:crypto';
-import { isScalar } from '../../algorithms/ecdsa.ts';
+import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
+import { isValidPrivateKey, isValidRsaPublicKey } from '../../algorithms/private-key.ts';
 import { CKK } from '../../pkcs11/constants.ts';
 import type { AttributeName, AttributeValues } from '../protocol/attributes.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -35,9 +28,6 @@ const OCTET_STRING = 0x04;
 const LONG_LENGTH = 0x81;
 /** PKCS #11 also allows the name "edwards25519" as a PrintableString. */
 const EDWARDS_NAME = '130c656477617264733235353139';
-/** A larger exponent would make encryption slow. */
-export const MAX_EXPONENT = 2n ** 32n;
-const PROBE = Buffer.from('lockholm/key-pair/1');
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 export const integerOf = (bytes: Uint8Array): bigint => BigInt(`0x0${hex(bytes)}`);
@@ -143,6 +133,8 @@ export function importPkcs8(keyType: number, der: Buffer): KeyObject | undefined
     if (key.asymmetricKeyType === 'rsa')
       return keyType === CKK.RSA ? importRsa('private', attributesOf(rsaValues(key, rsaPrivate))) : undefined;
     const curve = parseCurve(keyType, Buffer.from(curves[curveOf(key)].parameters, 'hex'));
+    // The key is rebuilt from its scalar, so a wrong public key in the encoding has to be detected here.
+    if (!isValidPrivateKey(key)) return undefined;
     const scalar = key.export({ format: 'raw-private' });
     const imported = importScalar(curve, scalar);
     scalar.fill(0);
@@ -195,11 +187,21 @@ function importScalar(curve: Curve, value: Uint8Array): KeyObject {
   const scalar = Buffer.alloc(size);
   scalar.set(digits, size - digits.length);
   try {
-    if (!isSeed && !isScalar(curve, scalar)) throw invalid('private key');
-    return createPrivateKey({ key: scalar, format: 'raw-private', ...curveOptions(curve) });
+    return importPrivate('private key', { key: scalar, format: 'raw-private', ...curveOptions(curve) });
   } finally {
     scalar.fill(0);
   }
+}
+
+/** Throws `attribute-value` unless the input is a valid private key. */
+function importPrivate(what: string, input: Parameters<typeof createPrivateKey>[0]): KeyObject {
+  try {
+    const key = createPrivateKey(input);
+    if (isValidPrivateKey(key)) return key;
+  } catch {
+    // OpenSSL refuses some inconsistent keys itself.
+  }
+  throw invalid(what);
 }
 
 const withoutLeadingZeros = (value: Uint8Array): Uint8Array =>
@@ -214,7 +216,7 @@ function importRsa(type: 'public' | 'private', given: Attributes): KeyObject {
   const integer = (name: string): bigint => integerOf(required(given, name as AttributeName));
   const members = Object.entries(type === 'public' ? rsaPublic : rsaPrivate);
   const modulus = integer('MODULUS');
-  // Larger components would make the check below slow.
+  // Larger components would make the import slow.
   const isBounded = members.every(([name]) => integer(name) <= modulus);
   if (!isBounded || !isRsaPublicKey(modulus, integer('PUBLIC_EXPONENT')))
     throw invalid('RSA key of 2,048 to 4,096 bits');
@@ -223,25 +225,13 @@ function importRsa(type: 'public' | 'private', given: Attributes): KeyObject {
     Buffer.from(withoutLeadingZeros(required(given, name as AttributeName))).toString('base64url'),
   ]);
   const jwk = { key: { kty: 'RSA', ...Object.fromEntries(encoded) }, format: 'jwk' } as const;
-  if (type === 'public') return createPublicKey(jwk);
-  try {
-    const key = createPrivateKey(jwk);
-    if (
-      integer('PRIME_1') * integer('PRIME_2') === modulus &&
-      verify('sha256', PROBE, key, sign('sha256', PROBE, key))
-    )
-      return key;
-  } catch {
-    // OpenSSL refuses some inconsistent keys itself.
-  }
-  throw invalid('RSA private key');
+  return type === 'public' ? createPublicKey(jwk) : importPrivate('RSA private key', jwk);
 }
 
 function isRsaPublicKey(modulus: bigint, exponent: bigint): boolean {
   const [min, max] = keySizes[CKK.RSA];
   const bits = modulus.toString(2).length;
-  const isOdd = (modulus * exponent) % 2n === 1n;
-  return bits >= min && bits <= max && bits % 8 === 0 && isOdd && exponent > 1n && exponent < MAX_EXPONENT;
+  return bits >= min && bits <= max && bits % 8 === 0 && isValidRsaPublicKey(modulus, exponent);
 }
 
 /** The attributes from which the functions above build a key. They are not stored beside it. */

@@ -1,5 +1,6 @@
-import { createPublicKey, randomBytes } from 'node:crypto';
+import { createPublicKey } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { checkRenewal, keyFingerprint } from '../certificates.ts';
 import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';

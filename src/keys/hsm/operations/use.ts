@@ -3,17 +3,11 @@
  * individually.
  */
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { andThen, type MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import { CKM } from '../../pkcs11/constants.ts';
 import { inSoftware } from '../keys/keys.ts';
-import {
-  AES_KEY_SIZE,
-  openData,
-  openMessage,
-  randomBytesOf,
-  sealData,
-  sealMessage,
-} from '../keys/message-cipher.ts';
+import { AES_KEY_SIZE, openData, openMessage, sealData, sealMessage } from '../keys/message-cipher.ts';
 import type { HsmObject } from '../objects/object.ts';
 import { requireFunction } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -54,7 +48,7 @@ export function useOperations({ hsm, keys, device }: Hsm): Operations<Names> {
   const random = (length: number): MaybePromise<Uint8Array> => {
     if (length < 1 || length > MAX_RANDOM)
       throw new HsmError('refused', `the length must be 1 to 1,024 bytes, but is ${length}`);
-    return device.name === undefined ? randomBytesOf(length) : device.random(length);
+    return device.name === undefined ? randomBytes(length) : device.random(length);
   };
   const dataKey = (handle: string, session: Session, use: 'ENCRYPT' | 'DECRYPT') => {
     const key = keys.forUse(handle, session, 'data');

@@ -45,6 +45,12 @@ export const toBroker = {
   check: define(
     9,
     struct({ sealLabel: text, measureMs: u32 }),
-    struct({ sealProblem: text, keyStoreProblem: text, generationMs: u32, callMicroseconds: u32 }),
+    struct({
+      sealProblem: text,
+      keyStoreProblem: text,
+      generationMs: u32,
+      callMicroseconds: u32,
+      derivation: text,
+    }),
   ),
 } as const;

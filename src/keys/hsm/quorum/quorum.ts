@@ -7,7 +7,8 @@
  * again, it runs, and the request is spent. Requests exist only in the memory of one HSM, so an approval
  * cannot be used a second time on another member, after a restart, or in a restored cluster.
  */
-import { createHash, randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {

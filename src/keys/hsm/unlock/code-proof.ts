@@ -3,9 +3,10 @@
  * of the code, and the client returns a key that is derived from the secret. An attacker who sends the wrap
  * of another key instead learns nothing about that key.
  */
-import { generateKeySync, type KeyObject, timingSafeEqual } from 'node:crypto';
+import { type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
 import type { ValueOf } from '../files/objects.ts';
+import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { wrapToUnlockKey } from './wraps.ts';
 
@@ -30,7 +31,7 @@ export class CodeProof {
   begin({ unlockKey, formerUnlockKey }: ValueOf<'cluster'>): Uint8Array[] {
     if (this.#secret !== undefined)
       throw new HsmError('state', 'a proof was already requested: connect again');
-    const secret = generateKeySync('hmac', { length: 256 });
+    const secret = newAesKey(AES_KEY_SIZE);
     this.#secret = secret;
     const unlockKeys = [unlockKey, formerUnlockKey].filter(({ length }) => length > 0);
     return unlockKeys.map((each) => wrapToUnlockKey(each, secret).data);

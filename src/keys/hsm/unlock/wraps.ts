@@ -7,13 +7,12 @@ import {
   createPublicKey,
   createSecretKey,
   diffieHellman,
-  generateKeyPairSync,
   hkdfSync,
   type KeyObject,
-  randomBytes,
 } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
 import { derive, type KdfLabel, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 
 export const wrapKinds = ['unlock-code', 'host-secret'] as const;
 export interface Wrap {
@@ -33,9 +32,12 @@ const hostLabel = kdfLabel('lockholm/hsm-host/1', 0);
  * Derives an X25519 key from the 16 bytes of an unlock code. They are random, so no password hash is needed.
  */
 export function unlockKeyOf(code: Buffer): KeyObject {
-  const scalar = Buffer.from(
-    hkdfSync('sha256', code, NOTHING, 'lockholm/hsm-unlock-code/1' satisfies KdfLabel, X25519_SIZE),
-  );
+  const label = 'lockholm/hsm-unlock-code/1' satisfies KdfLabel;
+  return x25519KeyOf(Buffer.from(hkdfSync('sha256', code, NOTHING, label, X25519_SIZE)));
+}
+
+/** Returns the private key with this scalar, and erases the scalar. */
+function x25519KeyOf(scalar: Buffer): KeyObject {
   const der = Buffer.concat([PKCS8_PREFIX, scalar]);
   const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
   scalar.fill(0);
@@ -48,14 +50,14 @@ export const publicUnlockKey = (key: KeyObject): Buffer => rawPublic(createPubli
 
 /** Encrypts a key so that only the unlock code opens it: X25519 with an ephemeral key, then AES-GCM. */
 export function wrapToUnlockKey(unlockKey: Uint8Array, secret: KeyObject): Wrap {
-  const ephemeral = generateKeyPairSync('x25519');
+  const ephemeral = x25519KeyOf(randomBytes(X25519_SIZE));
   const theirs = createPublicKey({
     key: Buffer.concat([SPKI_PREFIX, unlockKey]),
     format: 'der',
     type: 'spki',
   });
-  const shared = diffieHellman({ privateKey: ephemeral.privateKey, publicKey: theirs });
-  const ours = rawPublic(ephemeral.publicKey);
+  const shared = diffieHellman({ privateKey: ephemeral, publicKey: theirs });
+  const ours = rawPublic(createPublicKey(ephemeral));
   return {
     kind: wrapKinds.indexOf('unlock-code'),
     data: Buffer.concat([ours, sealAndErase(wrapKey(shared, ours, unlockKey), FIXED_NONCE, secret.export())]),

@@ -3,7 +3,8 @@
  * password of the maximum length is assumed to be random and is hashed only once. Attackers who keep scrypt
  * busy therefore cannot delay programs that use such a password.
  */
-import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { createHmac, scrypt, timingSafeEqual } from 'node:crypto';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { HsmError } from '../protocol/errors.ts';
 
 const COST = { N: 16_384, r: 8, p: 1, maxmem: 32 * 1024 * 1024 };

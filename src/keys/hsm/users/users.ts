@@ -1,5 +1,6 @@
 /** Users, and the check of their passwords. */
-import { randomBytes } from 'node:crypto';
+
+import { randomBytes } from '../../../base/crypto/random.ts';
 import type { ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { MAX_USERS, PASSWORD, USER_NAME, type UserRole, userRoles } from '../protocol/values.ts';

@@ -1,7 +1,8 @@
 /** A seal with slots, each of which wraps the root key: docs/internals/formats/seal-file.md, "Version 2". */
-import { createHash, createSecretKey, type KeyObject, randomBytes } from 'node:crypto';
+import { createHash, createSecretKey, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
 import type { Construction } from '../../pkcs11/construction.ts';

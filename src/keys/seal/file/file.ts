@@ -1,6 +1,6 @@
 /** Creates, reads and replaces the seal file. */
 
-import { hash, randomBytes } from 'node:crypto';
+import { hash } from 'node:crypto';
 import {
   accessSync,
   closeSync,
@@ -18,6 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
 import {
   closeSeal,

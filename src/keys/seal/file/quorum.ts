@@ -1,6 +1,7 @@
 /** Splits the key of a quorum slot into Shamir shares, each of which is encrypted to one share holder. */
-import { hash, type KeyObject, randomFillSync } from 'node:crypto';
+import { hash, type KeyObject } from 'node:crypto';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
+import { fillRandom } from '../../../base/crypto/random.ts';
 import { NOT_A_SHARE, SHARE_LINE } from '../../../base/crypto/share-line.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { newSalt, type QuorumSlot, type ShareHolder, type Slot, wrapRoot } from './document.ts';
@@ -13,7 +14,7 @@ export async function newQuorumSlot(
   holders: readonly ShareHolder[],
   root: KeyObject,
 ): Promise<QuorumSlot> {
-  const key = randomFillSync(new Uint8Array(32));
+  const key = fillRandom(new Uint8Array(32));
   const parts = await (await library()).split(key, holders.length, threshold);
   const shares = await Promise.all(
     holders.map(async ({ name, recipient }, i) => {

@@ -2,8 +2,8 @@
  * The map from the blocks of an image to slots. It is kept in memory in the format of its file
  * (docs/internals/formats/volume.md).
  */
-import { randomInt } from 'node:crypto';
 import { crc32 } from 'node:zlib';
+import { randomBelow } from '../../../base/crypto/random.ts';
 import { ATOMIC_SIZE, BLOCK_SIZE, MAX_IMAGE_SIZE } from '../layout.ts';
 import { isZero } from './cipher.ts';
 
@@ -31,7 +31,7 @@ export interface Entry {
 }
 
 /** Versions are random, so that a restored server does not repeat those in its backups. */
-export const newVersion = (): number => randomInt(1, 2 ** 21) * 2 ** 32 + randomInt(2 ** 32);
+export const newVersion = (): number => (1 + randomBelow(2 ** 21 - 1)) * 2 ** 32 + randomBelow(2 ** 32);
 
 export const isImageSize = (size: number): boolean =>
   size > 0 && size <= MAX_IMAGE_SIZE && size % BLOCK_SIZE === 0;

@@ -1,6 +1,6 @@
 /** The backlog of a store that nodes share. It lists new keys in rows, so that every node sees them. */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import type { CommitResult, Row, Store, StoreChange } from '../../platform/database/contract.ts';

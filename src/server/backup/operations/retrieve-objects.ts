@@ -8,7 +8,7 @@ import {
   type ValueOf,
 } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS, parseIsoDate } from '../../../base/clock.ts';
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { validationError } from '../../../base/errors.ts';
 import { rootArn } from '../../../base/ids.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
@@ -60,7 +60,7 @@ export const retrieveObjects = ({ rows }: Pick<BackupParts, 'rows'>) =>
     async run(given, call) {
       const { Bucket: bucket, Path: path, ToBucket: toBucket } = given;
       const { account } = await checkInput(given, rows);
-      const Token = takeRandom(32).toString('hex');
+      const Token = randomBytes(32).toString('hex');
       const id = retrievalRowId(account.id);
       const expires = call.time + TOKEN_DAYS * DAY_MS;
       const retrieval = { bucket, expires, path, toBucket, tokenHash: hash('sha256', Token) };

@@ -3,8 +3,8 @@
  * docs/internals/formats/backup-bucket.md.
  */
 
-import { randomUUID } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { LruCache } from '../../../base/lru-cache.ts';
 import type { BucketClient } from '../../platform/bucket/client.ts';
@@ -121,17 +121,6 @@ class StoredFile {
     return window.bytes.subarray(at - window.at, end - window.at);
   }
 
-  /** See `Repository.read`. The result is not cached, because a verified read must never return it. */
-  async readUnverified(at: number, size: number): Promise<Buffer> {
-    const header = await this.#header();
-    if (!this.#cipher.mayBeOwn(header)) throw this.#damaged('damaged, or encrypted for another seal');
-    const first = Math.floor(at / CHUNK_SIZE);
-    const after = Math.ceil((at + size) / CHUNK_SIZE);
-    const stored = await this.#fetch(this.layout.chunkAt(first), this.layout.chunkAt(after));
-    const bytes = this.#cipher.unsafeDecryptWithoutTags(header, this.layout, first, stored);
-    return bytes.subarray(at % CHUNK_SIZE).subarray(0, size);
-  }
-
   async outline(): Promise<{ seal: number; text: string } | undefined> {
     const header = await this.#header();
     if (this.#cipher.isOwn(header)) return undefined;
@@ -245,11 +234,11 @@ export function bucketRepository(
       const file = await open(name);
       return file && Math.max(0, file.layout.size);
     },
-    async read(name, at, size, isUnverified) {
+    async read(name, at, size) {
       const file = await (name === IDENTITY_FILE ? client.get(name, 1024) : (files.get(name) ?? open(name)));
       if (file === undefined) throw missingFile(name);
       if (!(file instanceof StoredFile)) return file.subarray(at, at + size);
-      return isUnverified ? file.readUnverified(at, size) : file.read(at, size);
+      return file.read(at, size);
     },
     outline: async (name) => (await open(name))?.outline(),
     async append({ id, name, replaces }, at, bytes) {

@@ -1,16 +1,9 @@
 /** Encrypts the files and names of a repository for a bucket: docs/internals/formats/backup-bucket.md. */
 
 import { createHash, createSecretKey, hash, type KeyObject } from 'node:crypto';
-import {
-  FIXED_NONCE,
-  GCM_NONCE_SIZE,
-  GCM_TAG_SIZE,
-  gcmEncrypt,
-  gcmOpen,
-  unsafeGcmOpenWithoutTag,
-} from '../../../base/crypto/gcm.ts';
+import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import type { BackupKey } from '../../../keys/seal/state.ts';
 
 export const MAGIC = Buffer.from('LHB\x01');
@@ -118,7 +111,7 @@ export class RepositoryCipher {
     objectKey: string,
     file: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
     outline: () => string,
-    salt = takeRandom(SALT_SIZE),
+    salt = randomBytes(SALT_SIZE),
   ): AsyncGenerator<Buffer> {
     const header = Buffer.concat([this.#start, salt]);
     const key = this.#derive(labels.file, salt);
@@ -164,24 +157,6 @@ export class RepositoryCipher {
       const chunk = gcmOpen(key, nonce, aad, stored.subarray(at, at + STORED_CHUNK_SIZE));
       if (chunk === undefined) return undefined;
       chunks.push(chunk);
-    }
-    return Buffer.concat(chunks);
-  }
-
-  /** Whether an object may be this seal's, with a damaged header: its generation or its key id is right. */
-  mayBeOwn(header: Buffer): boolean {
-    const matches = (from: number, to: number) =>
-      this.#start.subarray(from, to).equals(header.subarray(from, to));
-    return matches(MAGIC.length, SALT_AT - IV_SIZE) || matches(SALT_AT - IV_SIZE, SALT_AT);
-  }
-
-  /** Like `decrypt`, but checks no tag, so that a wrong bit spoils only itself. The store can flip any. */
-  unsafeDecryptWithoutTags(header: Buffer, layout: Layout, first: number, stored: Buffer): Buffer {
-    const key = this.#derive(labels.file, header.subarray(SALT_AT));
-    const chunks: Buffer[] = [];
-    for (let at = 0, index = first; at < stored.length; at += STORED_CHUNK_SIZE, index++) {
-      const nonce = nonceOf(index, index === layout.chunks - 1);
-      chunks.push(unsafeGcmOpenWithoutTag(key, nonce, stored.subarray(at, at + STORED_CHUNK_SIZE)));
     }
     return Buffer.concat(chunks);
   }

@@ -11,7 +11,8 @@
  * instead.
  */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { BackupError, damagedFile, ignoreDamage } from '../errors.ts';
 import { type CopySource, type ReadChunk, readCopy, storedCopies, writeCopy } from './copies.ts';
 import type { Point } from './point.ts';

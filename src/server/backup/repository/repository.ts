@@ -1,7 +1,8 @@
 /** All access to the files of a repository, and their names (docs/internals/formats/backup-repository.md). */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { basename } from 'node:path';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { damagedFile, missingFile } from '../errors.ts';
 import { IDENTITY_FILE, identityText, noRepository } from './identity.ts';
 import type { Point } from './point.ts';
@@ -15,11 +16,8 @@ export interface Repository {
   list(folder: string): Promise<readonly string[]>;
   /** Returns the size in bytes, or undefined if there is no such file. */
   size(name: string): Promise<number | undefined>;
-  /**
-   * Returns fewer bytes only at the end of the file. With `isUnverified`, a store that authenticates its
-   * files returns damaged bytes too, as a folder does. The caller MUST then check what it uses.
-   */
-  read(name: string, at: number, size: number, isUnverified?: boolean): Promise<Buffer>;
+  /** Returns fewer bytes only at the end of the file. */
+  read(name: string, at: number, size: number): Promise<Buffer>;
   /**
    * If a point is encrypted for another seal, returns that seal's generation and the outline given to
    * `publish`.

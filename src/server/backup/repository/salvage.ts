@@ -8,6 +8,7 @@
 
 import { ignoreDamage } from '../errors.ts';
 import { LENGTHS_SIZE, MAX_SIZE } from './archive.ts';
+import { CHUNK_SIZE } from './cipher.ts';
 import { COPY_CHUNK } from './copies.ts';
 import type { RecordHead } from './point.ts';
 import type { Repository } from './repository.ts';
@@ -63,14 +64,23 @@ function parseHead<Kind extends keyof typeof MEMBERS>(bytes: Buffer, kind: Kind)
   }
 }
 
+/**
+ * Yields a file's bytes. A bucket refuses a whole read if one of its encrypted chunks fails authentication, so
+ * a failed read is repeated chunk by chunk. Zeros take the place of each chunk that still fails.
+ */
 async function* readDespiteDamage(repository: Repository, name: string): AsyncGenerator<Buffer> {
   const size = (await repository.size(name).catch(ignoreDamage)) ?? 0;
-  for (let at = 0; at < size; at += COPY_CHUNK) {
-    const length = Math.min(COPY_CHUNK, size - at);
-    const chunk =
-      (await repository.read(name, at, length).catch(ignoreDamage)) ??
-      (await repository.read(name, at, length, true).catch(ignoreDamage));
-    if (chunk === undefined) return;
-    yield chunk;
+  const read = (at: number, length: number) => repository.read(name, at, length).catch(ignoreDamage);
+  for (let start = 0; start < size; start += COPY_CHUNK) {
+    const end = Math.min(start + COPY_CHUNK, size);
+    const whole = await read(start, end - start);
+    if (whole !== undefined) {
+      yield whole;
+      continue;
+    }
+    for (let at = start; at < end; at += CHUNK_SIZE) {
+      const length = Math.min(CHUNK_SIZE, end - at);
+      yield (await read(at, length)) ?? Buffer.alloc(length);
+    }
   }
 }

@@ -15,10 +15,10 @@
  * the first start, which verifies them before it serves any request.
  */
 
-import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { nodePath, pendingRestorePath, storePath } from '../../../base/files/data-files.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';

@@ -2,9 +2,9 @@
  * The data folder of a new volume host. It is filled in place, because it is often a mount point.
  */
 
-import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { openDataFolder } from '../../../base/files/data-folder.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';

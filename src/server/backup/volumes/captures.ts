@@ -10,8 +10,9 @@
  * a row, and the next `drop` removes those.
  */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { type Clock, DAY_MS } from '../../../base/clock.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { accountRegionPrefix } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';

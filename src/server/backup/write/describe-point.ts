@@ -1,6 +1,6 @@
 /** Describes an instant as a point, and compares it with the point before. */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Point } from '../repository/point.ts';
 import { type BackupSource, findTable, type Instant } from './source.ts';

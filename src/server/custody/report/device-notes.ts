@@ -37,7 +37,7 @@ export function declareHardware({ facts }: Collected, name: string, host: string
 }
 
 const howToDeclare = (collected: Collected, name: string, host: string | undefined): string =>
-  `If it is hardware whose PIN cannot make a backup, declare who holds its backups: ${declareHardware(collected, name, host)}`;
+  `If it is hardware whose PIN cannot extract a key or make a backup, declare who holds its backups: ${declareHardware(collected, name, host)}`;
 
 /** Returns the notes of a report on the devices that have the subject's keys. */
 export const deviceNotes = (collected: Collected): readonly Note[] => [

@@ -48,7 +48,7 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   strong: (secret) => `${secret} withstands guessing`,
   remote: (secret) => `${secret} needs another machine, which refuses a stolen one`,
   hardware: (place, host, party) =>
-    `${place} on ${host} is hardware whose PIN cannot make a backup, and ${party} holds its backups`,
+    `${place} on ${host} is hardware whose PIN cannot extract a key or make a backup, and ${party} holds its backups`,
   tls: (process) => `calls to ${process} are encrypted`,
 };
 

@@ -1,6 +1,6 @@
 /** The commits that change the tree. Each replaces the head that it read, so any node may make them. */
-import { randomUUID } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
 import { HASH_SIZE } from '../../../base/tlog/merkle.ts';
 import { type TileTree, TreeEdge } from '../../../base/tlog/tiles.ts';

@@ -7,11 +7,12 @@
  * be used twice. The wrapper also copies the call's event to the logs of the tenants that it affects.
  */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { Operation } from '../../../base/aws/call.ts';
 import { accountId, isoTime, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { ServiceError, validationError } from '../../../base/errors.ts';
 import { accountInArn, assertDefined } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';

@@ -2,10 +2,10 @@
  * Keeps a copy of the local certificate authority in a row, so that clients still trust a restored server.
  */
 
-import { randomUUID } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { AUTHORITY_ROW, authorityTable } from '../../platform/auth/stored-authority-row.ts';

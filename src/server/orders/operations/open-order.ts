@@ -1,8 +1,8 @@
-import { randomUUID } from 'node:crypto';
 import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { accountId, displayName, listOf, oneOf, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { isAgeRecipient } from '../../../base/crypto/age.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { validationError } from '../../../base/errors.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';

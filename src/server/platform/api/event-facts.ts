@@ -1,5 +1,5 @@
-import { randomUUID } from 'node:crypto';
 import type { CallRecord } from '../../../base/aws/call.ts';
+import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { ServiceError } from '../../../base/errors.ts';
 import { accountInArn } from '../../../base/ids.ts';
 import type { EventFacts } from '../audit/contract.ts';
@@ -12,7 +12,7 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
   const { record } = call;
   const facts = {
     // The commit of the success event may have succeeded, so the failure needs another id.
-    id: error !== undefined && call.commitBegun ? randomUUID() : call.eventId,
+    id: error !== undefined && call.commitBegun ? newUuid() : call.eventId,
     requestId: call.requestId,
     time: call.time,
     type: service.name === OPERATOR_SERVICE ? ('LockholmEvent' as const) : ('AwsApiCall' as const),

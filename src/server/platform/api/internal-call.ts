@@ -1,6 +1,6 @@
 /** The calls that one service makes to another, on behalf of its caller. */
 
-import { randomUUID } from 'node:crypto';
+import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import { PipelineCall } from './call.ts';
 import { toServiceError } from './errors.ts';
@@ -10,7 +10,7 @@ import type { InternalRequest } from './pipeline-parts.ts';
 export function internalFacts({ input: _, ...request }: InternalRequest, time: number) {
   // CloudTrail shows the calling service instead of an address and a user agent.
   const from = request.caller.invokedBy ?? request.bound.service.eventSource;
-  return { sourceIp: from, userAgent: from, ...request, requestId: randomUUID(), time, isInternal: true };
+  return { sourceIp: from, userAgent: from, ...request, requestId: newUuid(), time, isInternal: true };
 }
 
 /**

@@ -10,8 +10,9 @@
  * no personal data: only words from fixed sets, and ARNs that end in an id that Lockholm generated.
  */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { KeyUse } from '../../../base/aws/call.ts';
+import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import { MIB, memoize } from '../../../base/lru-cache.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent, EventFacts } from './contract.ts';
@@ -84,7 +85,7 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
     if (owners.length === 0) return encode(facts);
     const own = { ...facts, shared: id };
     const forOwner = { ...withoutNames(own), ...decisionForOwner(facts) };
-    const copies = owners.map((account) => encode({ ...forOwner, account, id: randomUUID() }));
+    const copies = owners.map((account) => encode({ ...forOwner, account, id: newUuid() }));
     return { ...encode(own), copies };
   };
   return (facts) => {
@@ -94,7 +95,7 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
     const event = encodeWithCopies({ ...facts, additionalEventData: first });
     const further = rest
       .map((additionalEventData) =>
-        encodeWithCopies({ ...facts, id: randomUUID(), uses: [], additionalEventData }),
+        encodeWithCopies({ ...facts, id: newUuid(), uses: [], additionalEventData }),
       )
       .flatMap(({ copies = [], ...part }) => [part, ...copies]);
     return { ...event, copies: [...(event.copies ?? []), ...further] };

@@ -1,6 +1,6 @@
 /** Events about Lockholm itself. They have type LockholmEvent, and their details in additionalEventData. */
-import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { assertDefined, parseAccountId } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EventFacts } from './contract.ts';

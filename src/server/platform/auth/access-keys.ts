@@ -3,9 +3,9 @@
  * that only an engine can open. It appears in plaintext only once, in the response that creates the key.
  */
 
-import { randomInt } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { randomBelow } from '../../../base/crypto/random.ts';
 import { type AccountId, FIRST_ACCOUNT, PARTITION, rootArn } from '../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../keys/engine/protocol/binding.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
@@ -57,7 +57,7 @@ const RANDOM_CHARACTERS = 16;
  */
 export function newAccessKeyId(prefix: 'AKIA' | 'ASIA' | 'XKSA' = 'AKIA'): string {
   let id: string = prefix;
-  for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomInt(BASE32.length)];
+  for (let i = 0; i < RANDOM_CHARACTERS; i++) id += BASE32[randomBelow(BASE32.length)];
   return id;
 }
 

@@ -1,7 +1,7 @@
 /** Accounts are rows of the table `account`, keyed by id. Each is created with one root access key. */
 
-import { randomInt } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
+import { randomBelow } from '../../../base/crypto/random.ts';
 import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../../base/ids.ts';
 import type { Law } from '../../../custody/laws.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
@@ -51,7 +51,7 @@ const IDS = 10 ** 12;
 
 /** Returns a random id other than `FIRST_ACCOUNT`. It does not check whether the id is taken. */
 export const newAccountId = (): AccountId =>
-  assertDefined(parseAccountId(String(randomInt(1, IDS)).padStart(12, '0')), 'account');
+  assertDefined(parseAccountId(String(1 + randomBelow(IDS - 1)).padStart(12, '0')), 'account');
 
 export interface NewAccount {
   readonly account: Account;

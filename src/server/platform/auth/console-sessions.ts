@@ -5,10 +5,10 @@
  * leave the rows out.
  */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes, randomUUID } from '../../../base/crypto/random.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { toAccountOfId } from '../database/charges.ts';
 import { retryConflicts } from '../database/conflict.ts';
@@ -91,7 +91,7 @@ export class ConsoleSessions {
   /** The caller MUST have been authorised. */
   create(kind: Kind, { consoleKey: _key, consoleKeyRow: _row, ...caller }: Caller): Promise<ConsoleKey> {
     const { rows, clock, sessionKeys } = this.#parts;
-    const id = `ASIA${caller.account}${takeRandom(16).toString('hex').toUpperCase()}`;
+    const id = `ASIA${caller.account}${randomBytes(16).toString('hex').toUpperCase()}`;
     return retryConflicts(async () => {
       const now = clock.now();
       const all = await Array.fromAsync(scanSkippingDamage(rows, consoleKeyTable, `${caller.account}/`));

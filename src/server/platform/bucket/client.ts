@@ -2,8 +2,8 @@
  * The client for a bucket of another S3 store. It encrypts nothing, so callers MUST pass only ciphertext and
  * opaque keys.
  */
-import { randomUUID } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { parseLongXml, type XmlNode } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import type { BucketSettings } from './settings.ts';

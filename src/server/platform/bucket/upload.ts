@@ -1,6 +1,6 @@
 /** Writes of objects: one request up to a part's size, and S3's multipart upload above it. */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { accountOfParty, currentParty } from '../../../base/scheduling/party.ts';
 import { parseXml, writeXml } from '../api/rest-xml/xml.ts';

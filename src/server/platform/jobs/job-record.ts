@@ -3,7 +3,7 @@
  * first in a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
  */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Json, JsonObject } from '../../../base/text/json.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';

@@ -3,10 +3,10 @@
  * events of CloudTrail.
  */
 
-import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import { INTERNAL_ADDRESS } from '../../../base/aws/source-address.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import type { AccountId, AccountRegion } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { Ledger } from '../api/ledger.ts';

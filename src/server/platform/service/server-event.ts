@@ -2,9 +2,9 @@
  * Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that
  * changed.
  */
-import { randomUUID } from 'node:crypto';
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { OPERATOR_ACCOUNT, type Region } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { EncodedEvent, EventFacts, Journal } from '../audit/contract.ts';

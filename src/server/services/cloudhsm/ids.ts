@@ -1,7 +1,8 @@
 /**
  * CloudHSM v2 ids in the formats of its service model: `<kind>-[2-7a-zA-Z]{11,16}`, or `eni-` and hex digits.
  */
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { type AccountRegion, PARTITION } from '../../../base/ids.ts';
 
 const ALPHABET = 'abcdefghijklmnopqrstuvwxyz234567';

@@ -8,7 +8,7 @@
  * exports that have no row.
  */
 
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
@@ -134,7 +134,7 @@ export class Attachments {
     const free = Array.from({ length: MAX_ATTACHMENTS }, (_, index) => `${account}/${index}`).filter(
       (slot) => !used.has(slot),
     );
-    const slot = free[takeRandom(2).readUInt16BE() % free.length];
+    const slot = free[randomBytes(2).readUInt16BE() % free.length];
     if (slot === undefined)
       throw new ServiceError(
         'AttachmentLimitExceeded',

@@ -1,6 +1,6 @@
 /** Produces a volume or snapshot under a legal order, as a raw disk image. */
-import { randomUUID } from 'node:crypto';
 import { DAY_MS } from '../../../base/clock.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { validationError } from '../../../base/errors.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
 import { BLOCK_SIZE, DISCLOSURE_PREFIX } from '../../../keys/volume-host/layout.ts';

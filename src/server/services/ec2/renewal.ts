@@ -4,7 +4,7 @@
  * rotation changes nothing here, because the change cuts off every mounted volume.
  */
 
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { joinChanges, type Renewer } from '../../platform/database/table.ts';
 import { SALT_SIZE } from './attachments.ts';
@@ -19,7 +19,7 @@ export const connectionKeyRenewer: Renewer<VolumeRecord, Ec2> = {
     const { value: volume } = stored;
     if (!isStolen || volume.attachment?.state !== 'attached') return;
     if (volume.attachment.sealGeneration === sealGeneration) return;
-    const salt = takeRandom(SALT_SIZE).toString('base64');
+    const salt = randomBytes(SALT_SIZE).toString('base64');
     const attachment = { ...withAllKeysRevoked(volume.attachment), salt, sealGeneration };
     const event = events.begin();
     const change = joinChanges(

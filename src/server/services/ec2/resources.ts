@@ -1,4 +1,4 @@
-import { takeRandom } from '../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../base/crypto/random.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
@@ -7,7 +7,7 @@ import { type ResourceType, regionalResource } from '../../platform/service/reso
 import { disclosure } from './disclosure.ts';
 import { type ImageRecord, type SnapshotRecord, shareTable, snapshotTable, volumeTable } from './tables.ts';
 
-export const newId = (prefix: string): string => `${prefix}-0${takeRandom(8).toString('hex')}`;
+export const newId = (prefix: string): string => `${prefix}-0${randomBytes(8).toString('hex')}`;
 /** Returns whether the id has the prefix and then 8 or 17 hexadecimal digits. */
 export const isWellFormed = (prefix: string, id: string): boolean =>
   /^([a-z]+)-[0-9a-f]{8}(?:[0-9a-f]{9})?$/.exec(id)?.[1] === prefix;

@@ -4,8 +4,9 @@
  * engine opens.
  */
 
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { ConnectionErrorCodeType, ConnectionStateType } from '../../../base/aws/shapes/kms.ts';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../keys/engine/protocol/binding.ts';
 import { toAccountOfId } from '../../platform/database/charges.ts';

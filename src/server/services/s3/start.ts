@@ -1,8 +1,8 @@
 /** Connects S3 with engine, database, journal, KMS and the content of objects. */
 
-import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { join } from 'node:path';
+import { randomUUID } from '../../../base/crypto/random.ts';
 import { freeSpace } from '../../../base/files/disk-space.ts';
 import { HOME_REGION } from '../../../base/ids.ts';
 import { LruCache, MIB } from '../../../base/lru-cache.ts';

@@ -27,7 +27,7 @@ const edits: readonly Edit[] = [
     '#deviceOf({ device }: RunRequest): Device {',
     '$& return JSON.parse(device.digest);',
   ],
-  ['keys/hsm-host/host-process.ts', "['--disable-sigusr1',", `$& '--import=${import.meta.url}',`],
+  ['keys/hsm-host/host-process.ts', 'hardened([', `$&'--import=${import.meta.url}',`],
   ['keys/hsm-host/host.ts', '{ ...asked, peers: [] }', 'asked'],
   [
     'keys/hsm-host/hosted-hsm.ts',

@@ -1,5 +1,5 @@
 /** The secret of an access key: 40 characters of the base64 alphabet, 240 random bits, as on AWS. */
-import { randomBytes } from 'node:crypto';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 
 const SECRET_BYTES = 30;
 /** AWS KMS requires 43 to 64 characters of an XKS proxy's secret. This gives 48. */

@@ -3,6 +3,7 @@
  * an external `mu` (the hash of public key and message), so @noble/post-quantum signs those.
  */
 import { type DSAInternal, ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quantum/ml-dsa.js';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import { type Signer, signOnPool, verifyOnPool } from '../signer.ts';
 
 const withMu: Readonly<Record<string, DSAInternal>> = {
@@ -11,6 +12,8 @@ const withMu: Readonly<Record<string, DSAInternal>> = {
   'ml-dsa-87': ml_dsa87.internal,
 };
 const options = { externalMu: true } as const;
+/** The size of `rnd` in FIPS 204. */
+const ENTROPY_SIZE = 32;
 
 export const mlDsaSigner: Signer = {
   sign({ privateKey: key }, { type, message }) {
@@ -18,7 +21,8 @@ export const mlDsaSigner: Signer = {
     const seed = key.export({ format: 'raw-seed' });
     const { secretKey } = internalOf(key.asymmetricKeyType).keygen(seed);
     try {
-      return Buffer.from(internalOf(key.asymmetricKeyType).sign(message, secretKey, options));
+      const hedged = { ...options, extraEntropy: randomBytes(ENTROPY_SIZE) };
+      return Buffer.from(internalOf(key.asymmetricKeyType).sign(message, secretKey, hedged));
     } finally {
       seed.fill(0);
       secretKey.fill(0);

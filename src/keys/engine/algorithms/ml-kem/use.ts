@@ -1,17 +1,26 @@
 /** Encapsulate and Decapsulate: ML-KEM (FIPS 203, sections 7.2 and 7.3). */
-import { decapsulate, encapsulate, type KeyObject } from 'node:crypto';
+import { decapsulate, type KeyObject } from 'node:crypto';
+import { ml_kem512, ml_kem768, ml_kem1024 } from '@noble/post-quantum/ml-kem.js';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { openKeyPair } from '../key-pair.ts';
+
+const parameterSets: Readonly<Record<string, typeof ml_kem512>> = {
+  'ml-kem-512': ml_kem512,
+  'ml-kem-768': ml_kem768,
+  'ml-kem-1024': ml_kem1024,
+};
+/** The size of `m` in FIPS 203. */
+const SEED_SIZE = 32;
 
 /** Returns the ML-KEM handlers. They refuse keys of any other usage. */
 export const mlKemUses = (open: OpenToken): Handlers<'encapsulate' | 'decapsulate'> => ({
   encapsulate(request) {
     const token = open(request);
     const { publicKey } = openKeyPair(token, 'ENCAPSULATE_DECAPSULATE', 'ML_KEM');
-    const { sharedKey: sharedSecret, ciphertext } = encapsulate(publicKey);
-    return { sharedSecret, ciphertext };
+    return encapsulateSecret(publicKey);
   },
   decapsulate(request) {
     const token = open(request);
@@ -19,6 +28,19 @@ export const mlKemUses = (open: OpenToken): Handlers<'encapsulate' | 'decapsulat
     return { sharedSecret: decapsulateSecret(privateKey, request.ciphertext) };
   },
 });
+
+/**
+ * Node takes the seed from OpenSSL's generator, so two callers could get the same secret after a VM snapshot
+ * is reverted. @noble/post-quantum accepts a seed from the kernel, and needs only the public key.
+ */
+function encapsulateSecret(key: KeyObject): { sharedSecret: Uint8Array; ciphertext: Uint8Array } {
+  const parameterSet = parameterSets[key.asymmetricKeyType ?? ''];
+  if (parameterSet === undefined) throw new TypeError('the key is not an ML-KEM key');
+  const seed = randomBytes(SEED_SIZE);
+  const { sharedSecret, cipherText } = parameterSet.encapsulate(key.export({ format: 'raw-public' }), seed);
+  seed.fill(0);
+  return { sharedSecret, ciphertext: cipherText };
+}
 
 /**
  * Fails only if the size is wrong. Other invalid ciphertexts yield a pseudorandom secret (implicit

@@ -3,8 +3,9 @@
  * SHA-256 and AES-256-CBC, as AWS KMS does. AWS's SDK for enclaves reads exactly these BER encodings:
  * structures of indefinite length around parts of definite length.
  */
-import { constants, createCipheriv, createHash, publicEncrypt, randomBytes } from 'node:crypto';
+import { constants, createCipheriv, createHash, publicEncrypt } from 'node:crypto';
 import { recipientKey } from '../../../../base/crypto/public-key.ts';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import { EngineError } from '../../protocol/messages.ts';
 
 const KEY_SIZE = 32;

@@ -1,5 +1,5 @@
 /** A password for `kmsuser`: letters and digits, as in AWS KMS, 190 random bits in 32 characters. */
-import { randomInt } from 'node:crypto';
+import { randomBelow } from '../../../../base/crypto/random.ts';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 const LENGTH = 32;
@@ -7,6 +7,6 @@ const LENGTH = 32;
 /** Returns a new password as ASCII bytes, which the caller erases. */
 export function generatePassword(): Buffer {
   const password = Buffer.alloc(LENGTH);
-  for (let i = 0; i < LENGTH; i++) password[i] = ALPHABET.charCodeAt(randomInt(ALPHABET.length));
+  for (let i = 0; i < LENGTH; i++) password[i] = ALPHABET.charCodeAt(randomBelow(ALPHABET.length));
   return password;
 }

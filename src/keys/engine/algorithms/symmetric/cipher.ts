@@ -4,7 +4,7 @@
  */
 
 import { GCM_TAG_SIZE } from '../../../../base/crypto/gcm.ts';
-import type { RandomPool } from '../../../../base/crypto/random-pool.ts';
+import { fillRandom } from '../../../../base/crypto/random.ts';
 import type { OpenedToken } from '../../opened-tokens.ts';
 import { encodeHeader, HEADER_SIZE, XKS_CONTEXT } from '../../protocol/ciphertext.ts';
 import { EngineError } from '../../protocol/messages.ts';
@@ -19,22 +19,17 @@ const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
 
 /** Encrypts and decrypts under symmetric key material. Throws `refused` for any other token. */
 export class SymmetricCipher {
-  readonly #random: RandomPool;
   /**
    * Caches the ciphertext header of each token that passed the checks. The nonce is filled in per message.
    */
   readonly #headers = new WeakMap<OpenedToken, Buffer>();
-
-  constructor(random: RandomPool) {
-    this.#random = random;
-  }
 
   encrypt(token: OpenedToken, plaintext: Uint8Array, context: Uint8Array): Buffer {
     const header = this.#header(token);
     const max = context[0] === XKS_CONTEXT[0] ? MAX_XKS_PLAINTEXT : MAX_PLAINTEXT;
     if (plaintext.length < 1 || plaintext.length > max)
       throw new EngineError('refused', `a plaintext has 1 to ${max.toLocaleString('en')} bytes`);
-    this.#random.copy(header, MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE);
+    fillRandom(header, MESSAGE_NONCE_AT, MESSAGE_NONCE_AT + MESSAGE_NONCE_SIZE);
     return sealMessage(token.secret, header, plaintext, context);
   }
 

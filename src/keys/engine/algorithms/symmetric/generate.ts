@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { SupportedRow } from '../key-material.ts';
 
 /** Returns random bytes of the spec's size, which the caller erases. */

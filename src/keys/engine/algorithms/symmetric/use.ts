@@ -1,5 +1,4 @@
 /** The uses of symmetric encryption keys. */
-import { RandomPool } from '../../../../base/crypto/random-pool.ts';
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { generateRandom } from '../../random.ts';
@@ -12,7 +11,7 @@ const NOTHING = Buffer.alloc(0);
 export function symmetricUses(
   open: OpenToken,
 ): Handlers<'encrypt' | 'decrypt' | 'reEncrypt' | 'generateDataKey'> {
-  const cipher = new SymmetricCipher(new RandomPool());
+  const cipher = new SymmetricCipher();
   return {
     encrypt(request) {
       const key = open(request);

@@ -22,7 +22,7 @@ import type { HsmCluster } from './hsm-facts.ts';
 type ClusterDevice = NonNullable<HsmCluster['device']>;
 
 export const HARDWARE_ASSUMPTION =
-  'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot make a backup';
+  'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot extract a key or make a backup';
 
 export const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
 

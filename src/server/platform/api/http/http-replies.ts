@@ -1,7 +1,7 @@
 /** HTTP responses that do not belong to any AWS protocol. */
-import { randomUUID } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { newUuid } from '../../../../base/crypto/random-uuid.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { Reply } from '../protocol.ts';
 import { refuseUnknownService } from '../unknown-service.ts';
@@ -91,7 +91,7 @@ export function answerConnect(socket: Duplex): void {
 
 /** `status` may have header lines after it. */
 function answerBare(status: string, socket: Duplex): void {
-  const headers = `x-amzn-RequestId: ${randomUUID()}\r\nContent-Length: 0\r\nConnection: close`;
+  const headers = `x-amzn-RequestId: ${newUuid()}\r\nContent-Length: 0\r\nConnection: close`;
   socket.end(`HTTP/1.1 ${status}\r\n${headers}\r\n\r\n`);
 }
 

@@ -1,8 +1,9 @@
 /** Reads and replaces the head, which is the only way in which the numbered journal changes. */
 
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../../../base/clock.ts';
+import { randomUUID } from '../../../../base/crypto/random.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
 import { entryAccount, entryTime, isOwnEvent } from '../../../../verify/log/entry.ts';

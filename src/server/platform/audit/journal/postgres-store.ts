@@ -2,7 +2,8 @@
  * The journal's store in PostgreSQL, which all nodes of a database share:
  * docs/internals/formats/journal-postgres.md.
  */
-import { randomInt } from 'node:crypto';
+
+import { randomBelow } from '../../../../base/crypto/random.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
 import { prepare, type Queryable } from '../../database/postgres/database.ts';
@@ -182,7 +183,7 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   readonly isSegmentFull = false;
   readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
   readonly #sent = new SentBatches();
-  readonly #lock = randomInt(2 ** 32, 2 ** 48);
+  readonly #lock = 2 ** 32 + randomBelow(2 ** 48 - 2 ** 32);
 
   /** With `transaction`, it reads and extends the journal there. */
   constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {

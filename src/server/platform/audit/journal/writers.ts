@@ -2,8 +2,9 @@
  * Links each batch to the earlier batches of its writer, so that numbering detects removed and repeated
  * batches. A hash chain would not do, because commits run concurrently and may fail.
  */
-import { type KeyObject, randomBytes } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
 import { DAY_MS } from '../../../../base/clock.ts';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { BatchHeader, Head, WriterState } from './format.ts';
 
 const HOUR_MS = 3_600_000;

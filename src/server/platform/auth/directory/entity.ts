@@ -5,8 +5,8 @@
  * scans.
  */
 
-import { randomInt } from 'node:crypto';
 import type { Tag } from '../../../../base/aws/shapes/iam.ts';
+import { randomBelow } from '../../../../base/crypto/random.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { toAccountOfRow } from '../../database/charges.ts';
 import type { Stored } from '../../database/rows-contract.ts';
@@ -139,7 +139,7 @@ const ID_CHARACTERS = 17;
 
 /** Returns a random unique id of 21 characters, whose prefix identifies the kind. */
 export const newEntityId = (kind: EntityKind): string =>
-  idPrefixes[kind] + Array.from({ length: ID_CHARACTERS }, () => BASE32[randomInt(BASE32.length)]).join('');
+  idPrefixes[kind] + Array.from({ length: ID_CHARACTERS }, () => BASE32[randomBelow(BASE32.length)]).join('');
 
 /** Returns the entity's ARN, including its path. Unlike the id, it changes when the entity is renamed. */
 export const entityArn = (

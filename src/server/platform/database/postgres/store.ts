@@ -1,5 +1,6 @@
 /** A store in PostgreSQL, for several nodes. Format: docs/internals/formats/store-postgres.md. */
-import { randomUUID } from 'node:crypto';
+
+import { randomUUID } from '../../../../base/crypto/random.ts';
 import { EventLoopBatch } from '../../../../base/scheduling/event-loop-batch.ts';
 import { checkChange, checkId, checkLimit, checkPosition, checkPrefix, checkTable } from '../check.ts';
 import {

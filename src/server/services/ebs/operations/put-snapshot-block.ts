@@ -1,4 +1,5 @@
-import { hash, randomUUID } from 'node:crypto';
+import { hash } from 'node:crypto';
+import { randomUUID } from '../../../../base/crypto/random.ts';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import { BLOCK_SIZE } from '../../../../keys/volume-host/layout.ts';
 import { joinChanges } from '../../../platform/database/table.ts';

@@ -1,4 +1,4 @@
-import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { SALT_SIZE } from '../attachments.ts';
@@ -34,7 +34,7 @@ export const attachVolume = operation('AttachVolume', {
     await using undo = new Undo(ec2, call);
     const grants = await undo.createGrants(call.caller, dataKey);
     using key = await openKey(ec2, dataKey, arnOf(found.value));
-    const salt = takeRandom(SALT_SIZE).toString('base64');
+    const salt = randomBytes(SALT_SIZE).toString('base64');
     const attachment: Attachment = {
       id: newId('attach'),
       instanceId,

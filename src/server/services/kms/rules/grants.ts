@@ -108,10 +108,11 @@ export async function requirePrincipal(arn: string, { principals }: Kms): Promis
 
 /**
  * Derives a grant's id. A named grant's id depends only on its content, so it stays the same after a
- * revocation. An unnamed grant gets a unique id from the call's event id.
+ * revocation. An unnamed grant's id also depends on the call's event id. If that repeats after a VM snapshot
+ * is reverted, different grants still get different ids.
  */
 export function grantId(key: KeyRecord, grant: Omit<GrantRecord, 'id' | 'created'>, eventId: string): string {
-  const content = grant.name === '' ? { eventId } : { arn: arnOf(key), ...grant };
+  const content = { arn: arnOf(key), ...grant, ...(grant.name === '' && { eventId }) };
   return createHash('sha256').update(canonicalJson(content)).digest('hex');
 }
 

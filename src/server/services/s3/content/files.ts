@@ -3,10 +3,9 @@
  * row refers to it, and its name is never reused.
  */
 
-import { randomInt } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import { randomBelow, randomBytes } from '../../../../base/crypto/random.ts';
 import { checkNotReplaced, syncFolder } from '../../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../../base/files/missing-files.ts';
 import { PARTITIONS } from '../../../../base/files/spill-file.ts';
@@ -48,7 +47,7 @@ export class ObjectFiles {
   #removing = 0;
   #hasLeftovers = false;
   #onUpload: ((name: string) => void) | undefined;
-  #named = randomInt(SHARDS * NAMES_PER_SHARD);
+  #named = randomBelow(SHARDS * NAMES_PER_SHARD);
 
   private constructor(folder: string, failed: (error: unknown) => void, mayRemove: BackupView['mayRemove']) {
     this.#folder = folder;
@@ -75,7 +74,7 @@ export class ObjectFiles {
    */
   newName(): string {
     this.#named = (this.#named + 1) % (SHARDS * NAMES_PER_SHARD);
-    const name = takeRandom(GENERATION_SIZE);
+    const name = randomBytes(GENERATION_SIZE);
     name[0] = Math.floor(this.#named / NAMES_PER_SHARD);
     return name.toString('hex');
   }

@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import {
   checkNotReplaced,
   syncFolder,
@@ -26,7 +26,7 @@ function newBatch() {
  * Appends with group commit: all objects added during a write are made durable together by the next write.
  */
 export class PackWriter {
-  readonly name = takeRandom(16).toString('hex');
+  readonly name = randomBytes(16).toString('hex');
   readonly #path: string;
   #file: FileHandle | undefined;
   /** Bytes that were added. */

@@ -2,7 +2,8 @@
  * The key of one stored object. It is separate from the data key that wraps it, so that the data key can
  * change without re-encrypting the content.
  */
-import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import { encodeObjectBinding, type ObjectBinding } from './binding.ts';
 import { derive, KEY_SIZE } from './derive.ts';
 import { FIXED_NONCE, open, seal } from './gcm.ts';
@@ -41,11 +42,11 @@ export class ObjectKey {
   }
 
   static generate(): ObjectKey {
-    return new ObjectKey(takeRandom(KEY_SIZE));
+    return new ObjectKey(randomBytes(KEY_SIZE));
   }
 
   static generateForTwoLayers(): ObjectKey {
-    return new ObjectKey(takeRandom(KEY_SIZE), ObjectKey.generate());
+    return new ObjectKey(randomBytes(KEY_SIZE), ObjectKey.generate());
   }
 
   /** Combines the keys of two layers, and takes ownership of both. */

@@ -1,7 +1,7 @@
 /** Wraps and unwraps object keys under an S3 root, a KMS key or a customer-provided key. */
 import type { Call } from '../../../../base/aws/call.ts';
 import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
-import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { LruCache, MIB } from '../../../../base/lru-cache.ts';
 import type { CurrentMaterial, DataKeys } from '../../../platform/service/data-keys.ts';
@@ -53,7 +53,7 @@ type CallFacts = Pick<Call, 'caller' | 'region'>;
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
 /** Returns a random ETag, which reveals nothing about the content. */
-export const opaqueEtag = (): string => takeRandom(16).toString('hex');
+export const opaqueEtag = (): string => randomBytes(16).toString('hex');
 
 /** Wraps an object key under a customer-provided key (SSE-C). */
 export const wrapByCustomer = (key: ObjectKey, binding: ObjectBinding, customerKey: Uint8Array): Wrap => ({

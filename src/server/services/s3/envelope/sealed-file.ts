@@ -4,7 +4,7 @@
  * pack.
  */
 import { Gmac } from '../../../../base/crypto/gcm.ts';
-import { takeRandom } from '../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { ObjectBinding } from './binding.ts';
 import { ChunkSealer } from './chunk-sealer.ts';
 import { CHUNK_SIZE, encodeHeader, SALT_SIZE } from './layout.ts';
@@ -26,7 +26,7 @@ export interface StreamStart {
 
 /** Starts a stream with its own key, derived from a random salt. */
 export function startStream(key: ObjectKey): StreamStart {
-  const salt = takeRandom(SALT_SIZE);
+  const salt = randomBytes(SALT_SIZE);
   const { key: streamKey, commitment } = key.streamKey(salt);
   return { header: encodeHeader(salt, commitment), streamKey };
 }

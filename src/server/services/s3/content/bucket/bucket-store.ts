@@ -2,9 +2,8 @@
  * Keeps content in a bucket. Content that no object names has a row from before its first byte is sent, and
  * only such a row causes a deletion (docs/internals/decisions/object-content.md#in-a-bucket).
  */
-import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../../../base/clock.ts';
-import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { randomBytes, randomUUID } from '../../../../../base/crypto/random.ts';
 import { coalesceRuns } from '../../../../../base/scheduling/coalesce-runs.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
 import { isConflict } from '../../../../platform/database/conflict.ts';
@@ -65,7 +64,7 @@ export function bucketStore(
   };
   return {
     packs: undefined,
-    newName: () => takeRandom(GENERATION_SIZE).toString('hex'),
+    newName: () => randomBytes(GENERATION_SIZE).toString('hex'),
     createWriter(generation, length, options) {
       const sink = bucket.sinkFor(generation, () => begin(generation));
       const writer = threads.writerFor(length, { ...options, ownFile: true }, sink);

@@ -1,5 +1,6 @@
 /** The object that says which server owns a prefix (docs/internals/formats/content-bucket.md, "Marker"). */
-import { randomUUID } from 'node:crypto';
+
+import { randomUUID } from '../../../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../../../base/text/canonical-json.ts';
 import type { BucketClient } from '../../../../platform/bucket/client.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';

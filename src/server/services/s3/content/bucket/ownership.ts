@@ -12,7 +12,7 @@
  * for weeks (bucket-store.ts).
  */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID } from '../../../../../base/crypto/random.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
 import { StoreError } from '../../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../../platform/database/rows-contract.ts';

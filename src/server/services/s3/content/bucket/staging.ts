@@ -2,9 +2,9 @@
  * Collects each part of an upload before the bucket's client sees it. The client has a budget of memory for
  * parts, and slow senders would otherwise hold all of it.
  */
-import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { randomUUID } from '../../../../../base/crypto/random.ts';
 import { freeSpace, spaceForContent } from '../../../../../base/files/disk-space.ts';
 import { writeWhole } from '../../../../../base/files/durable-file.ts';
 import { PART_BYTES } from '../../../../platform/bucket/upload.ts';

@@ -1,6 +1,6 @@
 /** The lifecycle configuration of a bucket (S3 user guide, "Lifecycle configuration elements"). */
 import { DAY_MS, parseIsoDate } from '../../../../../base/clock.ts';
-import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../../base/crypto/random.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument, invalidRequest } from '../../errors.ts';
 import { objectTagLimit, parseTagList, type Tags } from '../tags.ts';
@@ -74,7 +74,7 @@ function parseRule(node: XmlNode): LifecycleRule {
   const filter = node.one('Filter');
   const prefix = node.one('Prefix')?.text;
   if ((filter === undefined) === (prefix === undefined)) throw malformedXml();
-  const id = node.one('ID')?.token || takeRandom(16).toString('hex');
+  const id = node.one('ID')?.token || randomBytes(16).toString('hex');
   if (id.length > ID_MAX)
     throw invalidArgument(`ID length should not exceed allowed limit of ${ID_MAX}`, 'ID', id);
   const [expires, noncurrent, abandoned] = actions.map((name) => node.one(name));

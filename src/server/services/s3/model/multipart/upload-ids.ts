@@ -1,11 +1,11 @@
-import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../../base/crypto/random.ts';
 
 const TIME_DIGITS = 12;
 const RANDOM_SIZE = 10;
 
 /** The id starts with the time, because S3 lists the uploads of a key in the order in which they began. */
 export const newUploadId = (time: number): string =>
-  time.toString(16).padStart(TIME_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
+  time.toString(16).padStart(TIME_DIGITS, '0') + randomBytes(RANDOM_SIZE).toString('hex');
 
 /** Returns when the upload began, in milliseconds since the epoch. */
 export const timeOfUploadId = (id: string): number => Number.parseInt(id.slice(0, TIME_DIGITS), 16);

@@ -1,4 +1,4 @@
-import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../../base/crypto/random.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { ObjectName } from '../names.ts';
 import { bindingOf, type ObjectRow, type StoredBucket, type StoredObject } from '../rows.ts';
@@ -15,7 +15,7 @@ export async function sealChangedHead(
   head: ObjectHead,
   s3: S3,
 ): Promise<Required<Pick<ObjectRow, 'head' | 'headId'>>> {
-  const headId = takeRandom(ID_SIZE).toString('hex');
+  const headId = randomBytes(ID_SIZE).toString('hex');
   const bucketKey = await bucketKeyOf(bucket, s3);
   return { head: bucketKey.sealHead(bindingOf(bucket.id, key, headId), head).toString('base64'), headId };
 }

@@ -3,7 +3,7 @@
  * sort newest first. The version `null` has a fixed place before them, so that it is found without an index.
  */
 
-import { takeRandom } from '../../../../../base/crypto/random-pool.ts';
+import { randomBytes } from '../../../../../base/crypto/random.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import { defineTable, type Table } from '../../../../platform/database/table.ts';
 import { contentFile, type ObjectRow, objectTable, type StatedVersion } from '../rows.ts';
@@ -54,7 +54,7 @@ const RANDOM_SIZE = 10;
  * `order`.
  */
 export const newVersionId = (order: number): string =>
-  order.toString(16).padStart(ORDER_DIGITS, '0') + takeRandom(RANDOM_SIZE).toString('hex');
+  order.toString(16).padStart(ORDER_DIGITS, '0') + randomBytes(RANDOM_SIZE).toString('hex');
 /** Returns an id of this order that no version has. */
 export const versionIdAt = (order: number): string =>
   order.toString(16).padStart(ORDER_DIGITS, '0') + '00'.repeat(RANDOM_SIZE);
