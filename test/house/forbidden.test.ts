@@ -65,7 +65,7 @@ const rules: readonly Rule[] = [
   {
     name: "key pairs are the only keys from OpenSSL's generator, and only where docs/reference/cryptographic-design.md says so",
     pattern:
-      /\b(?:generateKeyPair(?:Sync)?\b(?!\(\{|:)|generateKeySync|generatePrime(?:Sync)?|createECDH|createDiffieHellman|webcrypto|subtle\.(?:generateKey|encapsulate))/,
+      /\b(?:generateKeyPair(?:Sync)?\b(?!\(\{|:)|generateKeySync|generatePrime(?:Sync)?|createECDH|createDiffieHellman|subtle\.(?:generateKey|encapsulate))/,
     allowed: [
       'keys/engine/algorithms/ecc/generate.ts',
       'keys/engine/algorithms/ml-dsa/generate.ts',
@@ -79,8 +79,7 @@ const rules: readonly Rule[] = [
   },
   {
     name: 'random values do not come from the Web Crypto API, or from the default source of a library',
-    pattern:
-      /\bgetRandomValues\b|\bcrypto\s*\.\s*random|\bextraEntropy: true|\.(?:keygen|randomSecretKey)\(\)/,
+    pattern: /\bgetRandomValues\b|crypto\s*\.\s*random|\bextraEntropy: true|\.(?:keygen|randomSecretKey)\(\)/,
     allowed: ['base/crypto/age.ts'],
     catches: ['crypto.getRandomValues(b)', 'crypto.randomUUID()', '{ extraEntropy: true }', 'p256.keygen()'],
   },
@@ -222,11 +221,14 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
 
 /** Returns what a module can use of OpenSSL's generator through its imports of `node:crypto`. */
 const generatorImportsOf = (text: string): readonly string[] =>
-  [...withoutComments(text).matchAll(/(import [^;]*? from |\w+\()'(?:node:)?crypto'/g)].flatMap(
-    ([, clause = '']) =>
-      /^import (?:type )?\{/.test(clause)
-        ? (clause.match(/\b(?:random\w*|getRandomValues|generateKey|encapsulate)\b/g) ?? [])
-        : 'the whole module',
+  [
+    ...withoutComments(text).matchAll(
+      /(import [^;]*? from |(?:import|require|getBuiltinModule)\()'(?:node:)?crypto'/g,
+    ),
+  ].flatMap(([, clause = '']) =>
+    /^import (?:type )?\{/.test(clause)
+      ? (clause.match(/\b(?:random\w*|getRandomValues|generateKey|encapsulate)\b/g) ?? [])
+      : 'the whole module',
   );
 
 test('random values come from the kernel through base/crypto/random.ts, unless they may repeat', () => {

@@ -10,7 +10,7 @@ import { BLOCK_SIZE, type EncryptBlock, Xaes } from './xaes.ts';
 type KeyHandle = bigint;
 type Attributes = { readonly [N in keyof typeof CKA]?: boolean | number | Buffer };
 
-/** Whether a holder of the PIN can enable CKA_DERIVE. `unknown` means that the token failed in another way. */
+/** Whether a holder of the PIN can enable CKA_DERIVE. It is `unknown` after an unexpected error. */
 export type Derivation = 'possible' | 'refused' | 'unknown';
 
 /** The token of a session. */
@@ -287,7 +287,7 @@ const refusedChange: readonly (Result | undefined)[] = [
   'CKR_TEMPLATE_INCONSISTENT',
 ];
 
-/** Runs the attempts until one returns true. The result is `refused` only if the token clearly refused all. */
+/** Runs the attempts until one returns true. Returns `refused` only if the token refused them all. */
 function findDerivation(attempts: readonly (() => boolean)[]): Derivation {
   let found: Derivation = 'refused';
   for (const attempt of attempts) {

@@ -42,7 +42,7 @@ test('on Windows, random bytes need no device', () => {
   const script = `
     const fs = require('node:fs');
     const { openSync } = fs;
-    fs.openSync = (path, ...rest) => openSync(String(path).replace('/dev/', '/missing/'), ...rest);
+    fs.openSync = (path, ...rest) => openSync(path === '/dev/urandom' ? '/missing' : path, ...rest);
     Object.defineProperty(process, 'platform', { value: 'win32' });
     import('${module}').then(({ fillRandom }) => console.log(fillRandom(Buffer.alloc(20), 2, 18).toString('hex')));`;
   const printed = execFileSync(process.execPath, ['--eval', script], { encoding: 'utf8' });

@@ -65,7 +65,10 @@ const brokerOf = (module: string): number =>
 const [check = '', create = '', login = '', declaration = ''] = shellBlocks('docs/operate/devices.md');
 
 test('the check tries a key and leaves none, and names what is wrong', async () => {
-  assert.match(await run(check), /SoftHSM.*\nSeal: +yes\nKey store: +yes\nSpeed: /);
+  assert.match(
+    await run(check),
+    /SoftHSM.*\nSeal: +yes\nKey store: +yes\nSpeed: .*\nDerivation: the PIN can enable/,
+  );
   assert.deepEqual(keysIn(soft), []);
   assert.match(
     await run('lockholm hsm device check nope --devices devices.yaml', 2),

@@ -155,13 +155,10 @@ for (const place of ['folder', 'bucket']) {
     await server.save();
     await flip(IDENTITY_FILE, 10);
     await flip((await files.list('ranges'))[0] ?? '', 10_000);
-    await flip(
-      (await Array.fromAsync(listCopies(files))).find((name) => name.includes('journal+')) ?? '',
-      70,
-    );
+    const names = await Array.fromAsync(listCopies(files));
+    await flip(names.find((name) => name.includes('journal+')) ?? '', 70);
     const { losses, pendingRestore } = await restore();
-    // In a bucket, all 20 small objects are in the encrypted chunk that fails its tag.
-    const lost = place === 'bucket' ? 20 : 1;
+    const lost = place === 'bucket' ? 20 : 1; // In a bucket, all are in the chunk that fails its tag.
     assert.equal(losses.filter((loss) => loss.startsWith('the content of note')).length, lost);
     assert.match(losses.join(), /repository.json is damaged.*audit log lacks.*ranges\S+ is damaged/);
     assert.notEqual(pendingRestore.newestPoint, null);

@@ -140,10 +140,10 @@ async function check(
       `Token:      ${printable(`${token.label} (${token.manufacturer}, ${token.model}, serial ${token.serial})`)}`,
       `Seal:       ${verdict(sealProblem)}`,
       `Key store:  ${verdict(keyStoreProblem)}`,
-      `Derivation: ${DERIVATION_TEXTS[derivation]}`,
       ...(callsPerSecond === null
         ? []
         : [`Speed:      ${callsPerSecond} calls of Encrypt or Decrypt a second`]),
+      `Derivation: ${DERIVATION_TEXTS[derivation]}`,
       'No key of this test remains in the token.',
     ].join('\n'),
   };

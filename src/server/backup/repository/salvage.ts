@@ -8,12 +8,14 @@
 
 import { ignoreDamage } from '../errors.ts';
 import { LENGTHS_SIZE, MAX_SIZE } from './archive.ts';
-import { CHUNK_SIZE } from './cipher.ts';
 import { COPY_CHUNK } from './copies.ts';
 import type { RecordHead } from './point.ts';
 import type { Repository } from './repository.ts';
 
 type HeadOf<Kind> = Extract<RecordHead, { 0: Kind }>;
+
+/** The size of an encrypted chunk, as in cipher.ts, which the front must not load. */
+const CHUNK_SIZE = 64 * 1024;
 
 /** The types of the members that follow the kind. */
 const MEMBERS = {
@@ -65,8 +67,8 @@ function parseHead<Kind extends keyof typeof MEMBERS>(bytes: Buffer, kind: Kind)
 }
 
 /**
- * Yields a file's bytes. A bucket refuses a whole read if one of its encrypted chunks fails authentication, so
- * a failed read is repeated chunk by chunk. Zeros take the place of each chunk that still fails.
+ * Yields a file's bytes. A bucket refuses a whole read if one of its encrypted chunks fails authentication,
+ * so a failed read is repeated chunk by chunk. Zeros take the place of each chunk that still fails.
  */
 async function* readDespiteDamage(repository: Repository, name: string): AsyncGenerator<Buffer> {
   const size = (await repository.size(name).catch(ignoreDamage)) ?? 0;

@@ -78,10 +78,9 @@ export async function restoreContent(
     }
     for (const name of damaged) {
       if (wanted.entries(kind).next().done) return;
-      for await (const [head, body] of salvageRecords(repository, name, kind)) {
-        damage.add(damagedFile(name).message);
+      damage.add(damagedFile(name).message);
+      for await (const [head, body] of salvageRecords(repository, name, kind))
         yield { head, body, isIntact: false };
-      }
     }
   }
   for await (const { head, isIntact } of recordsWhileWanted('content', 'list')) {
