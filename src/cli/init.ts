@@ -40,7 +40,7 @@ import { type Answers, questions, unaskedSettings } from './init/questions.ts';
 import { findSettingsCopy } from './init/recovery-folder.ts';
 import { enableChecksLine } from './init/routine-checks.ts';
 import { sealOrKey } from './init/service.ts';
-import { showLoginLine } from './init/sign-in.ts';
+import { showAdministrators, showLoginLine } from './init/sign-in.ts';
 import { nodeSteps, routineCheckSteps, runSteps, type Step, serverSteps } from './init/steps.ts';
 import {
   showCostOfSeal,
@@ -190,6 +190,7 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   if (existsSync(settings)) requireSameAnswers(plan);
   await checkPlan(plan, isDryRun);
   if (!admitsKeyHost(admissions)) await checkKeyHost(plan);
+  if (plan.signIn !== undefined) showAdministrators(plan.signIn);
   await runSteps(serverSteps(plan, keySteps(plan, admissions)), isDryRun);
   if (isDryRun) print(`\n${plan.settingsText.trimEnd()}`);
   else showNextSteps(plan);

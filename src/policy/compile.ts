@@ -201,12 +201,16 @@ export function compileCondition(
       evaluation.budget.spend(VALUE_STEPS + name.length);
       return compare(name, evaluation);
     });
-  const matchesOne = (value: string, { otherNames }: Found, evaluation: Evaluation): boolean => {
+  const matchesOne = (
+    value: string,
+    { otherNames, ignoresAsciiCase }: Found,
+    evaluation: Evaluation,
+  ): boolean => {
     if (otherNames?.some((name) => matchesName(name, evaluation))) return !negated;
     let unresolved = false;
     for (const compare of comparisons) {
       evaluation.budget.spend(VALUE_STEPS + value.length);
-      const matched = compare(value, evaluation);
+      const matched = compare(value, evaluation, ignoresAsciiCase);
       if (matched) return !negated;
       unresolved ||= matched === undefined;
     }

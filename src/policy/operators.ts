@@ -8,15 +8,20 @@ import {
   compilePattern,
   type Evaluation,
   fillIn,
+  lowerCase,
   matches,
   matchesArn,
 } from './pattern.ts';
 
 /**
  * Compares a request value with a policy value. Returns undefined if a variable is unresolved or the request
- * value has the wrong type for the operator.
+ * value has the wrong type for the operator. For `ignoresAsciiCase`, see `ConditionValues`.
  */
-export type Comparison = (value: string, evaluation: Evaluation) => boolean | undefined;
+export type Comparison = (
+  value: string,
+  evaluation: Evaluation,
+  ignoresAsciiCase?: boolean,
+) => boolean | undefined;
 
 interface OperatorRow {
   /** Whether the value is valid for this operator in a policy. */
@@ -42,10 +47,13 @@ const text = (wildcards: boolean): OperatorRow => ({
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards, variables });
-    return (value, evaluation) => {
+    return (value, evaluation, ignoresAsciiCase) => {
       const filled = fillIn(pattern, evaluation);
       if (filled === undefined) return undefined;
-      return matches(filled, value, evaluation.budget);
+      if (!ignoresAsciiCase) return matches(filled, value, evaluation.budget);
+      evaluation.budget.spend(filled.plain.length + filled.rest.length + value.length);
+      const lowered = { plain: lowerCase(filled.plain), rest: lowerCase(filled.rest) };
+      return matches(lowered, lowerCase(value), evaluation.budget);
     };
   },
 });
@@ -54,10 +62,11 @@ const ignoringCase: OperatorRow = {
   accepts: always,
   compile: (expected, variables) => {
     const pattern = compilePattern(expected, { wildcards: false, variables });
-    return (value, evaluation) => {
+    return (value, evaluation, ignoresAsciiCase) => {
       const filled = fillIn(pattern, evaluation);
       if (filled === undefined) return undefined;
       evaluation.budget.spend(filled.plain.length + value.length);
+      if (ignoresAsciiCase) return lowerCase(filled.plain) === lowerCase(value);
       return filled.plain.toLowerCase() === value.toLowerCase();
     };
   },

@@ -91,10 +91,11 @@ test('a running server gets sign-in without a restart, and no role is overwritte
   const safe = dirname(server.credentialsFile);
   const init = (flags: string, env = {}) =>
     lockholm(`init --folder ${dirname(server.config)} ${later} ${flags}`.split(' '), { env });
-  const people = '--administrators admins,ben@example.com';
+  const people = '--administrators admins,Ben@Example.com';
 
   const added = await init(people);
   assert.equal(added.code, 0, added.stderr);
+  assert.match(added.stdout, /group admins .*user Ben@Example\.com /s);
   assert.equal(readFileSync(join(safe, 'lockholm.yaml'), 'utf8'), readFileSync(server.config, 'utf8'));
   const ben = { sub: 'ben', email: 'ben@example.com' };
   assert.match(await signIn(url, server, '000000000000', ben), /administrators\/ben@example\.com$/);

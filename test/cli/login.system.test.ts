@@ -33,7 +33,7 @@ const person = (name: string, groups: readonly string[]) => ({
   email_verified: true,
   groups,
 });
-provider.people.set('ana', person('ana', ['admins'])).set('ben', person('ben', []));
+provider.people.set('ana', person('ana', ['admins'])).set('ben', person('ben', ['/admins', 'sales']));
 const url = `https://localhost:${port}`;
 const [server, browser] = await Promise.all([
   startProductionServer(
@@ -84,11 +84,11 @@ test('a private CA is trusted only by its fingerprint, and the provider only aft
   assert.ok(server.summary.includes(`http://localhost:4568/localhost:${port}/callback`));
 });
 
-test('a person without a group is told whom to ask, and nothing is saved', async () => {
+test('a person without a role sees the groups in the token and whom to ask, and nothing is saved', async () => {
   const ben = createColleague(join(folder.path, 'ben'), browser);
   assert.match(
     await outputOf(ben.login(firstLogin, signInAs('ben')), 1),
-    /admits ben@example.com: ask an admin/,
+    /admits ben@example.com\..*groups: "\/admins", "sales".*Ask an admin/s,
   );
   assert.deepEqual(globSync(['.aws/*', '.local/**/*.json'], { cwd: ben.home }), []);
 });

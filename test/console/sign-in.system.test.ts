@@ -113,7 +113,7 @@ test('a group gets a role, a member chooses it, and her removal ends her session
   await goTo(page, '/access/groups');
   await page.getByRole('dialog', { name: 'Your sign-in has expired' }).waitFor();
   await admin.getByRole('link', { name: 'ann@example.com' }).click();
-  await sees(row(admin, 'CreateAccessKey'), 'person: ann@example.com');
+  await sees(row(admin, 'CreateAccessKey'), 'signed in as ann@example.com');
 });
 
 test('an HTML object in a bucket can neither frame nor read the console', async (t) => {

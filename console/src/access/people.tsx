@@ -109,7 +109,9 @@ function RemovePerson({ person, onClose }: PersonProps & DialogProps) {
       command={commandFor(person, ...(kept.length > 0 ? [`--keep ${kept.join()}`] : []))}
       onSubmit={() =>
         removeCompletely(Id, kept).then(() =>
-          notify(`${Name} was removed. Disable this person at your identity provider too.`),
+          notify(
+            `${Name} was removed. Disable this person at your identity provider too. To see again what was not revoked, choose Remove.`,
+          ),
         )
       }
       onClose={onClose}
@@ -171,7 +173,10 @@ function Effects({ Keys, Rights, OtherAccounts, kept, onKeep }: EffectsProps) {
         </Alert>
       )}
       {Rights.length > 0 && (
-        <Alert type="warning" header="Removal does not change the following. Check each.">
+        <Alert
+          type="warning"
+          header="Removal does not revoke the following. Check each that this person may know or control."
+        >
           {Rights.map(({ Name, Why, Steps }) => (
             <div key={`${Name} ${Why}`}>
               <Box variant="p">

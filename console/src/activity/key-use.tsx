@@ -41,8 +41,11 @@ const idOf = ({
   OperatorCredential,
   Person,
   PersonSubject,
+  PersonVia,
 }: EventCount): string =>
-  [Principal, Name, SourceIPAddress, ErrorCode, OperatorCredential, Person, PersonSubject].join(' ');
+  [Principal, Name, SourceIPAddress, ErrorCode, OperatorCredential, Person, PersonSubject, PersonVia].join(
+    ' ',
+  );
 
 const byCaller = (counts: readonly EventCount[]): readonly EventCount[] =>
   [...Map.groupBy(counts, idOf).values()]

@@ -4,6 +4,7 @@ import ExpandableSection from '@cloudscape-design/components/expandable-section'
 import Modal from '@cloudscape-design/components/modal';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type ReactNode, useState } from 'react';
+import { personLabel } from '../../../src/base/aws/person-label.ts';
 import { addressInWords, INTERNAL_ADDRESS } from '../../../src/base/aws/source-address.ts';
 import { type EventCount, type LogEvent, lockholm } from '../api/lockholm.ts';
 import { useList } from '../api/queries.ts';
@@ -33,13 +34,14 @@ export function Caller({
   Principal = '',
   OperatorCredential,
   Person,
-}: Pick<EventCount, 'Principal' | 'OperatorCredential' | 'Person'>) {
+  PersonVia,
+}: Pick<EventCount, 'Principal' | 'OperatorCredential' | 'Person' | 'PersonVia'>) {
   return (
     <>
       <Text>{originInWords(Principal).replace(/^arn:aws:(?:iam|sts)::[0-9]+:/, '')}</Text>
       {Person && (
         <Box variant="small" display="block">
-          person: {Person}
+          {personLabel(PersonVia)} {Person}
         </Box>
       )}
       {OperatorCredential && <Box variant="small">via a key from the operator</Box>}

@@ -2,6 +2,7 @@
  * OpenID Connect's authorization code flow with PKCE (RFC 7636), as a public client. It runs in a second
  * window, so that the page keeps its state. The server verifies the ID token when it is exchanged for a role.
  */
+import { noRoleMessage } from '../../../src/base/aws/no-role-message.ts';
 import type { OidcConfig } from '../../../src/server/console/config.ts';
 import { fromBase64, toBase64 } from '../api/codecs.ts';
 import { sts } from '../api/sts.ts';
@@ -54,9 +55,7 @@ export async function requestOffer(config: OidcConfig, account: string): Promise
   const answer: Roles | { readonly message: string } = await response.json();
   if ('message' in answer) throw new Error(answer.message);
   if (answer.roles.length === 0)
-    throw new Error(
-      `No role of account ${account} admits ${answer.person.name}: ask an administrator to add you to a group that has one.`,
-    );
+    throw new Error(noRoleMessage(account, answer.person.name, claimsOf(token)).join('\n'));
   return { token, roles: answer.roles };
 }
 

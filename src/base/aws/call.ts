@@ -17,6 +17,12 @@ export interface SignedInPerson {
 }
 
 /**
+ * How credentials derive from a person: from a sign-in through sessions alone, or through an access key or
+ * XKS credential. An application may hold such a key, so its calls are not the person's own.
+ */
+export type PersonVia = 'sign-in' | 'access-key';
+
+/**
  * The principal that makes a call. `Operator` calls come over the operator's socket; `AWSService` is Lockholm
  * itself (timers, rotation). `XksProxy` is the provider that calls a proxy: it is logged in the proxy's
  * account, but is not a member of it.
@@ -74,7 +80,7 @@ export interface WebIdentity {
   readonly audience: string;
   readonly subject: string;
   /** The claims that policies can test, keyed by lower-case name. */
-  readonly claims: ReadonlyMap<string, readonly string[]>;
+  readonly claims: ReadonlyMap<string, NonNullable<ConditionValues>>;
   /** Present if the token is a person's sign-in. See `SessionClaims.signInEnds`. */
   readonly signInEnds?: number;
 }
@@ -105,6 +111,11 @@ export interface SessionClaims {
   /** Inherited from the caller that created the session. */
   readonly operatorCredential?: string;
   readonly person?: SignedInPerson;
+  /**
+   * Read it with `personViaOf`, because tokens of version 0.5.0 lack it. It is not a member of `person`,
+   * which a node of that version would copy into access keys unchanged.
+   */
+  readonly personVia?: PersonVia;
   /** Present with `person`, whose removal ends the session by it: server/platform/auth/people.ts. */
   readonly generation?: number;
   /**
@@ -233,10 +244,15 @@ export interface Call<Change = unknown> {
  * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted`
  * are the default of a parameter that the request left out: `Null` finds the key absent, and other operators
  * compare them. A single value can have `otherNames`, such as the alias by which the request named a key: a
- * value in a policy then matches if it matches any of the names.
+ * value in a policy then matches if it matches any of the names. Values with `ignoresAsciiCase` are email
+ * addresses: every string operator then ignores the case of ASCII letters, and of no others.
  */
 export type ConditionValues =
-  | (readonly string[] & { readonly isOmitted?: true; readonly otherNames?: readonly string[] })
+  | (readonly string[] & {
+      readonly isOmitted?: true;
+      readonly otherNames?: readonly string[];
+      readonly ignoresAsciiCase?: true;
+    })
   | undefined;
 
 /**

@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { asWord, printable, unpadded } from '../../base/text/printable.ts';
+import { isSameName } from '../../server/platform/audit/person-search.ts';
 import { ApiClient } from '../api-client.ts';
 import { loadProfile } from '../api-profile.ts';
 import { withTarget } from '../command-line.ts';
@@ -63,7 +64,7 @@ async function findPerson(api: ApiClient, name: string, subject?: string): Promi
   });
   // A person may have changed the name since the log showed it, so the subject alone decides.
   const found = people.filter((each) =>
-    subject === undefined ? each.Name.toLowerCase() === name.toLowerCase() : each.Subject === subject,
+    subject === undefined ? isSameName(each.Name, name) : each.Subject === subject,
   );
   const [person] = found;
   if (person === undefined)
@@ -137,9 +138,25 @@ const effectsOf = (preview: Removal): readonly string[] => [
     : []),
 ];
 
+function itemLines(
+  items: Removal['Rights'] | undefined,
+  heading: string,
+  options: Options,
+): readonly string[] {
+  if (items === undefined) return [];
+  const lines = items.flatMap(({ Name, Why, Steps }) => [
+    `  - ${unpadded(`${Name}: ${Why}`)}`,
+    ...Steps.map((step) => `      ${withTarget(step, options)}`),
+  ]);
+  return [heading, ...lines];
+}
+
 function resultLines(result: Removal, options: Options): readonly string[] {
   const { Person, Keys, Rights, OtherAccounts } = result;
   const count = Keys.filter(({ Outcome }) => Outcome === 'deactivated').length;
+  const { keys, others, sessions } = Object.groupBy(Rights, ({ Kind }) =>
+    Kind === 'access-key' ? 'keys' : Kind === 'account' ? 'sessions' : 'others',
+  );
   return [
     Person.Removed === undefined
       ? `${Person.Name} can still sign in. To stop that, repeat this command in the account that people sign in to.`
@@ -147,11 +164,17 @@ function resultLines(result: Removal, options: Options): readonly string[] {
     `Keys deactivated: ${count}.`,
     ...keyLines(result, 'kept', 'These keys still work. Replace them, since the person may have a copy:'),
     ...OtherAccounts.map((id) => `Account ${id} still has active keys of theirs. Repeat this command there.`),
-    ...(Rights.length === 0 ? [] : ['These let others into the account. Check that each is meant to:']),
-    ...Rights.flatMap(({ Name, Why, Steps }) => [
-      `  - ${unpadded(`${Name}: ${Why}`)}`,
-      ...Steps.map((step) => `      ${withTarget(step, options)}`),
-    ]),
+    ...itemLines(
+      keys,
+      'Not revoked: the other keys of this account. Replace each that the person may know:',
+      options,
+    ),
+    ...itemLines(
+      others,
+      'Not revoked: trust relationships, policies and grants. Check that each is intended:',
+      options,
+    ),
+    ...itemLines(sessions, 'Not revoked: sessions that the person may have started with those:', options),
     'Replace other secrets that they saw, such as the passwords of HSMs and the keys of volume connections.',
   ];
 }

@@ -2,26 +2,55 @@
 
 import { asWord } from '../../base/text/printable.ts';
 import { isPerson, parsePerson } from '../../server/custody/subjects/person-name.ts';
-import { type EventSummary, isOfPerson } from '../../server/platform/audit/event-summary.ts';
+import { type EventSummary, personIn, summarize } from '../../server/platform/audit/event-summary.ts';
+import { isEventOfPerson, isSameName } from '../../server/platform/audit/person-search.ts';
+import { personId } from '../../server/platform/auth/people.ts';
+import { type ParsedEvent, parseBody } from '../../verify/log/entry.ts';
+import { Failure } from '../failure.ts';
+import { callOperator } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
+import { readJournal } from './journal.ts';
 
-export type EventCaller = Pick<EventSummary, 'Principal' | 'Person' | 'PersonSubject'>;
+type EventCaller = Pick<EventSummary, 'PersonSubject'>;
 
 /** Whether `who` is the name of a person who signs in, because it names no account, user or role. */
 export const isPersonName = (who: string): boolean => parsePerson(who) === undefined;
 
-/** The name of a session is not evidence, so a person is found only by the member that the server sets. */
-export function isCallOf(who: string, event: EventCaller): boolean {
+/**
+ * Returns a test for the events of `who` in the journal of the folder `data`. The name of a session is not
+ * evidence, so a person is found only by the member that the server sets.
+ */
+export async function callerMatcher(data: string, who: string): Promise<(event: ParsedEvent) => boolean> {
   const principal = parsePerson(who);
-  return principal === undefined ? isOfPerson(event, who) : isPerson(principal, event.Principal);
+  if (principal !== undefined) return (event) => isPerson(principal, summarize(event).Principal);
+  const search = { name: who, ids: await findPeople(data, who) };
+  return ({ body }) => isEventOfPerson(body, search);
 }
 
-/** Returns a function that takes each shown event, and warns if the name stands for several people. */
+/**
+ * Returns the ids of the people who have or had a name. If the server is stopped or sealed, it reads the whole
+ * journal instead, because a rename can be of any age.
+ */
+async function findPeople(data: string, name: string): Promise<ReadonlySet<string>> {
+  try {
+    return new Set((await callOperator(data, 'FindPeople', { Name: name })).Ids);
+  } catch (error) {
+    if (!(error instanceof Failure)) throw error;
+  }
+  const ids = new Set<string>();
+  for await (const entry of readJournal(data)) {
+    const person = personIn(parseBody(entry));
+    if (person !== undefined && isSameName(person.name, name)) ids.add(personId(person));
+  }
+  return ids;
+}
+
+/** Returns a function that takes each event that matched `who`, and warns if they are of several people. */
 export function watchSubjects(who: string | undefined): (event: EventCaller) => void {
+  if (who === undefined || !isPersonName(who)) return () => {};
   const subjects = new Set<string>();
-  return (event) => {
-    const { PersonSubject } = event;
-    if (!isOfPerson(event, who) || PersonSubject === undefined || subjects.has(PersonSubject)) return;
+  return ({ PersonSubject }) => {
+    if (PersonSubject === undefined || subjects.has(PersonSubject)) return;
     if (subjects.add(PersonSubject).size > 1)
       printNotice(
         `Several people have had this name, with the subjects ${[...subjects].map(asWord).join(', ')}. ` +

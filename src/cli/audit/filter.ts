@@ -4,10 +4,9 @@ import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
 import { accountInArn, parseKeyId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { isOwnerCopy, type JournalEntry } from '../../server/platform/audit/contract.ts';
-import { summarize } from '../../server/platform/audit/event-summary.ts';
 import { type Body, type Envelope, parseBody, parseEnvelope, parseEvent } from '../../verify/log/entry.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { isCallOf } from './callers.ts';
+import { callerMatcher } from './callers.ts';
 import { readJournal } from './journal.ts';
 import { type NamedKeys, namedKeys } from './named-keys.ts';
 
@@ -43,6 +42,7 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
   const { account, key, event, operatorCredential, who } = options;
   const { since, until } = timesOf(options, now);
   const keys = key === undefined ? undefined : await namedKeys(data, key);
+  const isOfCaller = who === undefined ? undefined : await callerMatcher(data, who);
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
     // A cross-account call has two events. Unless an account is selected, show only the caller's.
@@ -57,7 +57,7 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
       parseBody(entry)?.userIdentity.operatorCredential !== operatorCredential
     )
       return false;
-    if (who !== undefined && !isCallOf(who, summarize(parseEvent(entry)))) return false;
+    if (isOfCaller !== undefined && !isOfCaller(parseEvent(entry))) return false;
     if (account === undefined && event === undefined) return true;
     const body = bodyOf(envelope, entry);
     if (event !== undefined && (body?.eventName ?? envelope.name) !== event) return false;

@@ -1,5 +1,6 @@
 /** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
 
+import { personLabel } from '../../base/aws/person-label.ts';
 import { addressInWords } from '../../base/aws/source-address.ts';
 import { asWord, printable } from '../../base/text/printable.ts';
 import type { EventSummary } from '../../server/platform/audit/event-summary.ts';
@@ -19,9 +20,13 @@ export function eventLine(event: EventSummary): string {
   return parts.map(printable).join('  ');
 }
 
-/** Describes whom a caller's credentials go back to: a person who signed in, or else the operator. */
-export const originLabel = (event: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential' | 'Person'>) =>
-  event.Person === undefined ? operatorLabel(event) : `person ${asWord(event.Person)}`;
+/** Describes whom a caller's credentials go back to: a person's sign-in or access key, or else the operator. */
+export const originLabel = (
+  event: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential' | 'Person' | 'PersonVia'>,
+) =>
+  event.Person === undefined
+    ? operatorLabel(event)
+    : `${personLabel(event.PersonVia)} ${asWord(event.Person)}`;
 
 /** Describes how a caller's credentials go back to the operator. */
 function operatorLabel({

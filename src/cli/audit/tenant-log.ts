@@ -5,11 +5,12 @@ import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { parseKeyId } from '../../base/ids.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
+import { isPerson, parsePerson } from '../../server/custody/subjects/person-name.ts';
 import { abbreviatedKeyId } from '../../server/custody/subjects/subject-name.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { isCallOf, isPersonName } from './callers.ts';
+import { isPersonName } from './callers.ts';
 import { type FilterOptions, timesOf } from './filter.ts';
 import { loggedSubject } from './named-keys.ts';
 
@@ -107,10 +108,10 @@ export class TenantLog {
       ...(NextToken && { NextToken }),
     });
     // The server's filter cannot select all sessions of a role, or all callers of an account.
-    const who = this.#who;
-    return who === undefined
+    const principal = this.#who === undefined ? undefined : parsePerson(this.#who);
+    return principal === undefined
       ? page
-      : { ...page, Events: page.Events.filter((event) => isCallOf(who, event)) };
+      : { ...page, Events: page.Events.filter((event) => isPerson(principal, event.Principal)) };
   }
 }
 

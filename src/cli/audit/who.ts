@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { EventCount } from '../../base/aws/shapes/lockholm.ts';
+import type { EventCount, PersonVia } from '../../base/aws/shapes/lockholm.ts';
 import { addressInWords } from '../../base/aws/source-address.ts';
 import { asWord, unpadded } from '../../base/text/printable.ts';
 import { PERSON_HELP } from '../../server/custody/subjects/person-name.ts';
@@ -14,7 +14,7 @@ import type { OptionsOf } from '../options.ts';
 import { print, printJson, printTable } from '../output.ts';
 import { entriesOfPerson } from '../person-filter.ts';
 import { addServerOptions } from '../program.ts';
-import { isCallOf, isPersonName, watchSubjects } from './callers.ts';
+import { isPersonName, watchSubjects } from './callers.ts';
 import { type FilterOptions, makeFilter } from './filter.ts';
 import { readJournal } from './journal.ts';
 import { originLabel } from './line.ts';
@@ -30,6 +30,7 @@ interface User {
   readonly OperatorCredential?: string;
   readonly Person?: string;
   readonly PersonSubject?: string;
+  readonly PersonVia?: PersonVia;
   readonly SourceIPAddress: string;
   Calls: number;
   /** Numbers of calls by operation; failed calls are counted by error. */
@@ -81,24 +82,36 @@ const cells = (user: User): readonly string[] => [
 ];
 
 /** Returns the callers of a subject, most frequent first. Rejects with a Failure for an unknown one. */
-export async function usersOf({ who, ...options }: WhoOptions): Promise<readonly User[]> {
-  const users = new Map<string, User>();
-  const isRemote = isTenant(options);
-  await addJournalAdvice(async () => {
-    const counts = isRemote ? (await TenantLog.open(options)).countByCaller() : callsInFolder(options);
-    for await (const each of counts) count(each, users);
-  });
-  const names = isRemote ? new Map<string, string>() : await keyNames(options.data);
-  const all = [...users.values()];
-  const ofPerson = all.filter((user) => who !== undefined && isPersonName(who) && isCallOf(who, user));
-  ofPerson.forEach(watchSubjects(who));
-  const isPerson = ofPerson.length > 0 || (who?.includes('@') && isPersonName(who));
-  return (isPerson ? ofPerson : await entriesOfPerson(options.data, who, all))
+export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
+  const users = await selectUsers(options);
+  const names = isTenant(options) ? new Map<string, string>() : await keyNames(options.data);
+  return users
     .toSorted((a, b) => b.Calls - a.Calls)
     .map((user) => {
       const name = names.get(user.AccessKeyId ?? '');
       return name === undefined ? user : { ...user, AccessKeyName: name };
     });
+}
+
+/** A name without an @ can be that of a person or of an account. The person takes precedence. */
+async function selectUsers({ who, ...options }: WhoOptions): Promise<readonly User[]> {
+  if (who !== undefined && isPersonName(who)) {
+    const ofPerson = await countUsers({ ...options, who });
+    ofPerson.forEach(watchSubjects(who));
+    if (ofPerson.length > 0 || who.includes('@')) return ofPerson;
+  }
+  return entriesOfPerson(options.data, who, await countUsers(options));
+}
+
+async function countUsers(options: WhoOptions): Promise<readonly User[]> {
+  const users = new Map<string, User>();
+  await addJournalAdvice(async () => {
+    const counts = isTenant(options)
+      ? (await TenantLog.open(options)).countByCaller()
+      : callsInFolder(options);
+    for await (const each of counts) count(each, users);
+  });
+  return [...users.values()];
 }
 
 async function* callsInFolder(options: WhoOptions): AsyncGenerator<EventCount> {
@@ -124,6 +137,7 @@ function count(calls: EventCount, users: Map<string, User>): void {
     OperatorCredential,
     Person,
     PersonSubject,
+    PersonVia,
     Name,
     ErrorCode,
     Count,
@@ -135,6 +149,7 @@ function count(calls: EventCount, users: Map<string, User>): void {
     ...(AccessKeyId !== undefined && { AccessKeyId }),
     ...(OperatorCredential !== undefined && { OperatorCredential }),
     ...(Person !== undefined && PersonSubject !== undefined && { Person, PersonSubject }),
+    ...(PersonVia !== undefined && { PersonVia }),
     SourceIPAddress,
   };
   const user = users.getOrInsert(JSON.stringify(caller), {

@@ -27,6 +27,7 @@ import {
   FIRST_ROLE,
   planSignIn,
   publicUrlOf,
+  showAdministrators,
   showLoginLine,
 } from './sign-in.ts';
 import { isRunning } from './start-service.ts';
@@ -72,6 +73,7 @@ export async function addSignIn(layout: Layout, given: Answers, isDryRun: boolea
     isCopyCurrent = await writeWithCopy(file, settings);
     needsApproval = !(await reload(settings));
   };
+  showAdministrators(plan);
   await runSteps(
     [
       ['role', `${FIRST_ROLE}, in account ${plan.account}`, () => createFirstRole(api, plan)],

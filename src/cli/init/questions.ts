@@ -176,7 +176,7 @@ export const signInQuestions: readonly Question[] = [
   {
     key: 'administrators',
     takes: '<names>',
-    text: 'the groups there, or the addresses of people, that administer the account, separated by commas',
+    text: 'the groups and users that administer the account, separated by commas; a name with @ is a user, unless written as group:NAME',
     parse: (answer) => listOf(answer).join(),
     applies: hasSignIn,
   },

@@ -18,7 +18,7 @@ import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { fetchWithCa } from '../../base/net/fetch-with-ca.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
-import { printable } from '../../base/text/printable.ts';
+import { asWord, printable } from '../../base/text/printable.ts';
 import { normalisePolicy } from '../../policy/normalise.ts';
 import { isIdentifying } from '../../policy/open-sign-in.ts';
 import { loginLine } from '../../server/operator/tls/login-line.ts';
@@ -38,30 +38,76 @@ export interface SignInPlan extends SignInProvider {
   readonly trust: string;
   /** Whether it replaces another one of that role. */
   readonly replacesTrust: boolean;
+  readonly administrators: readonly Administrator[];
 }
+
+/** An entry of `--administrators`, and the claim of the ID token that must have its name. */
+interface Administrator {
+  readonly kind: 'group' | 'user';
+  readonly name: string;
+  readonly claim: string;
+}
+
+/** The issuers of Entra ID, in the public and the national clouds. */
+const ENTRA_HOSTS = [
+  'login.microsoftonline.com',
+  'login.microsoftonline.us',
+  'login.partner.microsoftonline.cn',
+  'sts.windows.net',
+];
+const isEntra = (issuer: string): boolean => ENTRA_HOSTS.includes(new URL(issuer).hostname);
 
 /** Returns undefined if the settings have no sign-in. Throws Failure for administrators that are invalid. */
 export function planSignIn(settings: Settings, answers: Answers): SignInPlan | undefined {
   const { signIn: issuer, signInClient, signInAccount: account, signInClaim } = settings;
   if (issuer === null) return undefined;
   const provider = { account, issuer, clientId: assertDefined(signInClient ?? undefined, 'client') };
-  const names = listOf(answers.administrators);
-  const groups = { claim: answers['groups-claim'] ?? '', values: names.filter((name) => !isAddress(name)) };
-  // IAM would refuse the role too, but only after the server has been created.
-  if (!isIdentifying(groups.claim, signInClaim))
+  if (isEntra(issuer) && signInClaim === 'email' && answers['sign-in-claim'] === undefined)
     throw new Failure(
-      `A role that trusts the claim ${groups.claim} could admit everybody. Give --groups-claim a name that ends in groups or roles.`,
+      'Entra ID does not mark email addresses as verified, so no user could sign in. Add --sign-in-claim preferred_username.',
+      EXIT_USAGE,
+    );
+  const claims = { group: answers['groups-claim'] ?? '', user: signInClaim };
+  // IAM would refuse the role too, but only after the server has been created.
+  if (!isIdentifying(claims.group, signInClaim))
+    throw new Failure(
+      `A role that trusts the claim ${claims.group} could admit everybody. Give --groups-claim a name that ends in groups or roles.`,
       EXIT_USAGE,
     );
   try {
-    const trust = signInTrust(provider, groups, { claim: signInClaim, values: names.filter(isAddress) });
-    return { ...provider, trust, replacesTrust: answers['replace-trust'] === 'yes' };
+    const administrators = listOf(answers.administrators).map((entry) => parseAdministrator(entry, claims));
+    const matches = (['group', 'user'] as const).map((kind) => ({
+      claim: claims[kind],
+      values: administrators.filter((each) => each.kind === kind).map(({ name }) => name),
+    }));
+    const trust = signInTrust(provider, ...matches);
+    return { ...provider, trust, administrators, replacesTrust: answers['replace-trust'] === 'yes' };
   } catch (error) {
     throw new Failure(`${messageOf(error)} Check --administrators.`, EXIT_USAGE, error);
   }
 }
 
-const isAddress = (name: string): boolean => name.includes('@');
+/** Without the prefix `group:` or `user:`, an entry with an @ is a user. Throws Error for an empty name. */
+function parseAdministrator(entry: string, claims: Record<Administrator['kind'], string>): Administrator {
+  const given = (['group', 'user'] as const).find((kind) => entry.startsWith(`${kind}:`));
+  const kind = given ?? (entry.includes('@') ? 'user' : 'group');
+  const name = given === undefined ? entry : entry.slice(`${given}:`.length).trim();
+  if (name === '') throw new Error(`The entry ${entry} has no name.`);
+  return { kind, name, claim: claims[kind] };
+}
+
+/** Prints how each entry of `--administrators` was interpreted, and how to override that. */
+export function showAdministrators({ administrators, issuer }: SignInPlan): void {
+  print(`The role ${FIRST_ROLE} admits:`);
+  for (const { kind, name, claim } of administrators)
+    print(`  ${kind} ${asWord(name)} (matched against the ID token's claim ${printable(claim)})`);
+  print('If an entry of --administrators is of the other kind, write it as group:NAME or user:NAME.');
+  if (isEntra(issuer) && administrators.some(({ claim }) => claim === 'groups'))
+    print(
+      'Entra ID lists groups by object ID, not by name. To use app roles instead, add --groups-claim roles.',
+    );
+  print('');
+}
 
 /** Rejects with Failure unless the provider answers, and calls itself what the settings call it. */
 export async function checkIssuer({ signIn: issuer, signInCa }: Settings): Promise<void> {

@@ -1,5 +1,6 @@
 /** The steps of `lockholm login`. Nothing is saved unless the person can assume a role. */
 
+import { noRoleMessage } from '../../base/aws/no-role-message.ts';
 import { messageOf } from '../../base/errors.ts';
 import { certificatesIn } from '../../base/files/trust/validity.ts';
 import { caFileOf, warnOfOverrides } from '../account/join-profiles.ts';
@@ -50,10 +51,7 @@ export async function signIn({ origin, fingerprint, choices, yes }: SignInReques
   const { person, roles } = await listRoles(server, account, tokens.idToken);
   const [first] = roles;
   if (first === undefined)
-    throw new Failure(
-      `No role of account ${account} admits ${person.name}: ask an administrator to add you to a group that has one, ` +
-        'and to check that the provider puts groups into ID tokens.',
-    );
+    throw new Failure(noRoleMessage(account, person.name, claimsOf(tokens.idToken)).join('\n'));
   const keyOf = ({ name }: typeof first) => `${account}/${name}`;
   const sessions = { [keyOf(first)]: await openSession(server, first.arn, tokens) };
 
@@ -76,6 +74,10 @@ export async function signIn({ origin, fingerprint, choices, yes }: SignInReques
       `This login ends within an hour, until the administrator of ${provider.issuer} allows refresh tokens.`,
     );
 }
+
+/** Returns the payload of an ID token that has already been validated. */
+const claimsOf = (idToken: string): Record<string, unknown> =>
+  JSON.parse(Buffer.from(idToken.split('.')[1] ?? '', 'base64url').toString());
 
 /**
  * Revokes the refresh token that the new login replaces. This comes first, because providers also revoke the

@@ -196,6 +196,8 @@ export interface CountEventsRequest {
   readonly ByCaller?: boolean | undefined;
 }
 
+export type PersonVia = 'sign-in' | 'access-key' | 'unknown';
+
 export interface EventCount {
   readonly Name: string;
   readonly ErrorCode?: string | undefined;
@@ -206,6 +208,7 @@ export interface EventCount {
   readonly OperatorCredential?: string | undefined;
   readonly Person?: string | undefined;
   readonly PersonSubject?: string | undefined;
+  readonly PersonVia?: PersonVia | undefined;
   readonly Count: number;
   readonly First: number;
   readonly Last: number;
@@ -505,6 +508,7 @@ export interface LogEvent {
   readonly OperatorCredential?: string | undefined;
   readonly Person?: string | undefined;
   readonly PersonSubject?: string | undefined;
+  readonly PersonVia?: PersonVia | undefined;
   readonly Record: string;
 }
 
@@ -1124,6 +1128,9 @@ const countEventsRequest: StructureShape = {
   required: [],
 };
 
+export const personViaValues = ['sign-in', 'access-key', 'unknown'] as const;
+const personVia: Shape = { type: 'string', enum: personViaValues };
+
 const eventCount: StructureShape = {
   type: 'structure',
   members: {
@@ -1136,6 +1143,7 @@ const eventCount: StructureShape = {
     OperatorCredential: text,
     Person: text,
     PersonSubject: text,
+    PersonVia: personVia,
     Count: count,
     First: time,
     Last: time,
@@ -1541,6 +1549,7 @@ const logEvent: StructureShape = {
     OperatorCredential: text,
     Person: text,
     PersonSubject: text,
+    PersonVia: personVia,
     Record: text,
   },
   required: [

@@ -4,6 +4,7 @@ import type { OperatorParts } from '../parts.ts';
 import { announceRootRecipient } from './announce-root-recipient.ts';
 import { createAccessKey } from './create-access-key.ts';
 import { createAccount } from './create-account.ts';
+import { findPeople } from './find-people.ts';
 import { getJoinCode } from './get-join-code.ts';
 import { getStorageUsage, recountStorage } from './get-storage-usage.ts';
 import { listAccessKeys } from './list-access-keys.ts';
@@ -18,6 +19,7 @@ export const accountOperations = (parts: OperatorParts) =>
     createAccessKey,
     getJoinCode,
     listAccessKeys,
+    findPeople,
     updateAccessKey,
     announceRootRecipient,
     getStorageUsage,

@@ -54,7 +54,7 @@ export function recordOf({ envelope, body }: ParsedEvent): JsonObject {
 function identity(body: Body | undefined, isServiceEvent: boolean): JsonObject {
   if (body === undefined) return ERASED;
   const { type, principalId, arn, accountId, accessKeyId, sessionContext, invokedBy } = body.userIdentity;
-  const { operatorCredential, person } = body.userIdentity;
+  const { operatorCredential, person, personVia } = body.userIdentity;
   if (isServiceEvent) return withoutUndefined({ accountId, invokedBy });
   if (type === 'AWSService') return withoutUndefined({ type, invokedBy });
   return withoutUndefined({
@@ -67,6 +67,7 @@ function identity(body: Body | undefined, isServiceEvent: boolean): JsonObject {
     invokedBy,
     operatorCredential,
     person,
+    personVia,
   });
 }
 

@@ -3,6 +3,7 @@ import type { Caller } from '../../../base/aws/call.ts';
 import { PARTITION } from '../../../base/ids.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { type Json, type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
+import { personViaOf } from '../auth/people.ts';
 
 /** Encoded identities are cached, because one caller makes many requests. */
 const identities = new WeakMap<Caller, string>();
@@ -26,6 +27,7 @@ const ownIdentityText = (caller: Caller): string =>
     invokedBy,
     operatorCredential: caller.operatorCredential,
     person: caller.person && { ...caller.person },
+    personVia: personViaOf(caller),
     principalId,
     sessionContext: sessionContext(caller),
     type,

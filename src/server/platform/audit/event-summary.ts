@@ -1,19 +1,35 @@
 /** The members of an event by which it is listed, filtered and counted. */
 
-import type { LogEvent } from '../../../base/aws/shapes/lockholm.ts';
+import type { SignedInPerson } from '../../../base/aws/call.ts';
+import type { LogEvent, PersonVia } from '../../../base/aws/shapes/lockholm.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
 import { categoryOf } from './cloudtrail.ts';
 
 export type EventSummary = Omit<LogEvent, 'Record'>;
 
-/** Names are compared without case, because a provider may change it, or let the person do so. */
-export const isOfPerson = ({ Person }: Pick<EventSummary, 'Person'>, name: string | undefined): boolean =>
-  Person !== undefined && Person.toLowerCase() === name?.toLowerCase();
+/** Returns the person from whom the caller's credentials derive, if the event has one. */
+export function personIn(body: ParsedEvent['body']): SignedInPerson | undefined {
+  const { issuer, name, subject } = (body?.userIdentity.person ?? {}) as JsonObject;
+  const isComplete = typeof issuer === 'string' && typeof name === 'string' && typeof subject === 'string';
+  return isComplete ? { issuer, name, subject } : undefined;
+}
+
+/**
+ * Events of version 0.5.0 have no `personVia`, so it is inferred from the type of the caller. A role session
+ * from `AssumeRole` looks the same whether a sign-in or an access key began its chain.
+ */
+function personViaIn({ personVia, type, sessionContext }: JsonObject): PersonVia {
+  if (personVia === 'sign-in' || personVia === 'access-key') return personVia;
+  if (type === 'WebIdentityUser') return 'sign-in';
+  if (type !== 'AssumedRole') return 'access-key';
+  return 'webIdFederationData' in Object(sessionContext) ? 'sign-in' : 'unknown';
+}
 
 export function summarize({ envelope, body }: ParsedEvent): EventSummary {
-  const { accessKeyId, operatorCredential, person } = body?.userIdentity ?? {};
-  const { name, subject } = (person ?? {}) as JsonObject;
+  const identity = body?.userIdentity ?? {};
+  const { accessKeyId, operatorCredential } = identity;
+  const person = personIn(body);
   return {
     EventId: envelope.id,
     RequestId: envelope.requestId,
@@ -30,7 +46,7 @@ export function summarize({ envelope, body }: ParsedEvent): EventSummary {
     ...(envelope.errorCode !== undefined && { ErrorCode: envelope.errorCode }),
     ...(typeof accessKeyId === 'string' && { AccessKeyId: accessKeyId }),
     ...(typeof operatorCredential === 'string' && { OperatorCredential: operatorCredential }),
-    ...(typeof name === 'string' && typeof subject === 'string' && { Person: name, PersonSubject: subject }),
+    ...(person && { Person: person.name, PersonSubject: person.subject, PersonVia: personViaIn(identity) }),
   };
 }
 

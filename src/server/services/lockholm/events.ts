@@ -2,7 +2,9 @@
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
 import { recordOf } from '../../platform/audit/cloudtrail.ts';
-import { type EventSummary, isOfPerson, summarize } from '../../platform/audit/event-summary.ts';
+import { type EventSummary, summarize } from '../../platform/audit/event-summary.ts';
+import { findPeopleNamed, isEventOfPerson, type PersonSearch } from '../../platform/audit/person-search.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
@@ -14,11 +16,13 @@ export const listEvents = operation('ListEvents', {
   accepts: 'all',
   readOnly: true,
   audit: ['Filter', 'StartTime', 'EndTime'],
-  run: (input, { account }, _, { search }) =>
-    search.list(account, input, input.MaxResults ?? DEFAULT_RESULTS, (parsed) => {
-      const event = select(parsed, input.Filter);
+  async run(input, { account }, _, { search, rows }) {
+    const filter = await resolveFilter(rows, input.Filter);
+    return search.list(account, input, input.MaxResults ?? DEFAULT_RESULTS, (parsed) => {
+      const event = select(parsed, filter);
       return event && { ...event, Record: JSON.stringify(recordOf(parsed)) };
-    }),
+    });
+  },
 });
 
 export const countEvents = operation('CountEvents', {
@@ -26,11 +30,12 @@ export const countEvents = operation('CountEvents', {
   accepts: 'all',
   readOnly: true,
   audit: ['Filter', 'StartTime', 'EndTime'],
-  async run(input, { account }, _, { search }) {
+  async run(input, { account }, _, { search, rows }) {
+    const filter = await resolveFilter(rows, input.Filter);
     const counts = new Map<string, model.EventCount>();
     const tokens = await search.visit(account, input, (parsed) => {
       if (counts.size >= MAX_COUNTS) return 'full';
-      const event = select(parsed, input.Filter);
+      const event = select(parsed, filter);
       if (event === undefined) return undefined;
       const { Time } = event;
       const group = groupOf(event, input);
@@ -50,7 +55,7 @@ export const countEvents = operation('CountEvents', {
 
 function groupOf(event: EventSummary, { Period, ByCaller }: model.CountEventsRequest) {
   const { Time, Name, ErrorCode, Principal, SourceIPAddress, AccessKeyId, OperatorCredential } = event;
-  const { Person, PersonSubject } = event;
+  const { Person, PersonSubject, PersonVia } = event;
   return {
     Name,
     ...(ErrorCode !== undefined && { ErrorCode }),
@@ -60,13 +65,20 @@ function groupOf(event: EventSummary, { Period, ByCaller }: model.CountEventsReq
       SourceIPAddress,
       ...(AccessKeyId !== undefined && { AccessKeyId }),
       ...(OperatorCredential !== undefined && { OperatorCredential }),
-      ...(Person !== undefined && PersonSubject !== undefined && { Person, PersonSubject }),
+      ...(Person !== undefined && PersonSubject !== undefined && { Person, PersonSubject, PersonVia }),
     }),
   };
 }
 
+type ResolvedFilter = Omit<model.EventFilter, 'Person'> & { readonly Person: PersonSearch | undefined };
+
+const resolveFilter = async (rows: Rows, filter: model.EventFilter = {}): Promise<ResolvedFilter> => ({
+  ...filter,
+  Person: filter.Person === undefined ? undefined : await findPeopleNamed(rows, filter.Person),
+});
+
 /** Returns the summary of an event that matches every member of the filter. */
-function select(parsed: ParsedEvent, filter: model.EventFilter = {}): EventSummary | undefined {
+function select(parsed: ParsedEvent, filter: ResolvedFilter): EventSummary | undefined {
   const { Id, Resource, Failed, UsesKey, Person, ...exact } = filter;
   const event = summarize(parsed);
   const { uses } = parsed.envelope;
@@ -74,7 +86,7 @@ function select(parsed: ParsedEvent, filter: model.EventFilter = {}): EventSumma
     (Object.keys(exact) as (keyof typeof exact)[]).every(
       (name) => exact[name] === undefined || exact[name] === event[name],
     ) &&
-    (Person === undefined || isOfPerson(event, Person)) &&
+    (Person === undefined || isEventOfPerson(parsed.body, Person)) &&
     (Id === undefined || Id === event.EventId || Id === event.RequestId) &&
     (Failed === undefined || Failed === (event.ErrorCode !== undefined)) &&
     (UsesKey === undefined || UsesKey === uses.length > 0) &&

@@ -7,7 +7,13 @@ import type { ServiceError } from '../../../base/errors.ts';
 import { parsePolicy } from '../../../policy/document.ts';
 import { admitsEverybody, adviceOnOpenSignIn } from '../../../policy/open-sign-in.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
-import { findPersonRow, type PersonRow, personId, personTable } from '../../platform/auth/people.ts';
+import {
+  findPersonRow,
+  type PersonRow,
+  personId,
+  personTable,
+  personViaOf,
+} from '../../platform/auth/people.ts';
 import { unrecognized } from '../../platform/auth/signature-errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -16,6 +22,7 @@ import { SIGN_IN_SECONDS } from './sign-in-token.ts';
 
 const MAX_SESSION_NAME = 64;
 const HASH_DIGITS = 16;
+const MAX_FORMER_NAMES = 16;
 
 /** Returns the name as a session's. One that must be altered gets a hash, so that it equals no other. */
 export function sessionNameOf({ name }: SignedInPerson): string {
@@ -45,7 +52,7 @@ export function openRoleRefusal(
     : undefined;
 }
 
-type PersonClaims = Pick<SessionClaims, 'generation' | 'signInEnds'>;
+type PersonClaims = Pick<SessionClaims, 'generation' | 'signInEnds' | 'personVia'>;
 
 /** Returns the claims by which a new session of this caller is tied to its person. It MUST be authorised. */
 export async function personClaims(
@@ -58,7 +65,12 @@ export async function personClaims(
   if (parent === undefined) return claimsOfKey(rows, caller, person, time);
   const { signInEnds } = parent;
   const generation = session ? session.generation : await recordSignIn(rows, caller, person, time);
-  return { ...(generation !== undefined && { generation }), ...(signInEnds !== undefined && { signInEnds }) };
+  const personVia = personViaOf(caller);
+  return {
+    ...(generation !== undefined && { generation }),
+    ...(signInEnds !== undefined && { signInEnds }),
+    ...(personVia && { personVia }),
+  };
 }
 
 /** Writes the person's row if it is missing or out of date, and resolves with its generation. */
@@ -83,10 +95,16 @@ const recordSignIn = (
     const isRenamed = value.name !== person.name && issued > value.lastSignIn;
     const isStandIn = value.issuer !== person.issuer;
     // These members decide nothing, so a full disk must not stop the sign-in. The next one writes them.
-    if (isRenamed || isStandIn || now - value.lastSignIn >= DAY_MS)
-      await rows.commit(personTable.update(stored, { ...value, ...person, lastSignIn: now })).catch(() => {});
+    if (isRenamed || isStandIn || now - value.lastSignIn >= DAY_MS) {
+      const formerNames = isStandIn ? [] : formerNamesOf(value, person.name);
+      const row = { ...value, ...person, ...(formerNames.length > 0 && { formerNames }), lastSignIn: now };
+      await rows.commit(personTable.update(stored, row)).catch(() => {});
+    }
     return value.generation;
   });
+
+const formerNamesOf = ({ name, formerNames = [] }: PersonRow, newName: string): readonly string[] =>
+  [...formerNames, name].filter((each) => each !== newName).slice(-MAX_FORMER_NAMES);
 
 /**
  * A removal deactivates the key and raises the generation in one commit, which may follow the authentication
@@ -107,6 +125,7 @@ async function claimsOfKey(
   const { generation, removed } = row.value;
   return {
     generation,
+    personVia: 'access-key',
     ...(removed !== undefined && { signInEnds: Math.floor(now / 1000) + SIGN_IN_SECONDS }),
   };
 }

@@ -3,7 +3,7 @@
  * person reads, so it says who must do what.
  */
 import type { JWTPayload } from 'jose';
-import type { SignedInPerson } from '../../../base/aws/call.ts';
+import type { SignedInPerson, WebIdentity } from '../../../base/aws/call.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { invalidToken } from './errors.ts';
 
@@ -28,24 +28,51 @@ export function requireIdToken({ aud, azp, typ }: JWTPayload, client: string): v
 }
 
 /** Amazon Cognito writes the claim as a string. */
-export const hasVerifiedEmail = ({ email_verified: isVerified }: JWTPayload): boolean =>
+const hasVerifiedEmail = ({ email_verified: isVerified }: JWTPayload): boolean =>
   isVerified === true || isVerified === 'true';
+
+/** Entra ID's tokens have no `email_verified`, and often no `email`. Its users can do nothing about that. */
+const ENTRA_ADVICE = 'For Entra ID, that is: lockholm admin set sign-in-claim=preferred_username';
 
 /** Returns the name in a verified token. Throws IDPRejectedClaim if it has none that can be trusted. */
 export function nameIn(payload: JWTPayload, claim: string): SignedInPerson['name'] {
   const name = payload[claim];
+  const rejected = (message: string) => new ServiceError('IDPRejectedClaim', message);
   if (typeof name !== 'string' || !NAME.test(name))
-    throw new ServiceError(
-      'IDPRejectedClaim',
+    throw rejected(
       `The ID token has no name in the claim ${claim}. Ask the administrator of the identity provider to add it, ` +
-        "or the server's operator to change sign-in-claim.",
+        `or the server's operator to change sign-in-claim.${claim === 'email' ? ` ${ENTRA_ADVICE}` : ''}`,
     );
-  if (claim === 'email' && !hasVerifiedEmail(payload))
-    throw new ServiceError(
-      'IDPRejectedClaim',
-      `The identity provider has not verified the address ${name}. Verify it there, or ask its administrator to.`,
+  if (claim !== 'email' || hasVerifiedEmail(payload)) return name;
+  if (payload.email_verified === undefined)
+    throw rejected(
+      `The ID token has no claim email_verified, so the address ${name} cannot identify you. ` +
+        `Ask the server's operator to set sign-in-claim to a claim that users cannot edit. ${ENTRA_ADVICE}`,
     );
-  return name;
+  throw rejected(
+    `The identity provider has not verified the address ${name}. Verify it there, or ask its administrator to.`,
+  );
+}
+
+/**
+ * Returns the claims of a sign-in as trust policies see them. Users can often set an address that is not
+ * theirs, so `email` is left out unless it is verified. Policies ignore ASCII case in `email`, and in the name
+ * claim if that is an address, because providers keep the capitals that were typed when the user was created.
+ */
+export function claimsOfPerson(
+  all: WebIdentity['claims'],
+  payload: JWTPayload,
+  nameClaim: string,
+): WebIdentity['claims'] {
+  const claims = new Map(all);
+  if (!hasVerifiedEmail(payload)) claims.delete('email');
+  for (const key of ['email', nameClaim.toLowerCase()]) {
+    const values = claims.get(key);
+    // A subject is case-sensitive (OpenID Connect Core 1.0, section 2).
+    if (key !== 'sub' && values?.every((value) => value.includes('@')))
+      claims.set(key, Object.assign([...values], { ignoresAsciiCase: true as const }));
+  }
+  return claims;
 }
 
 /** Returns when the sign-in ends. Times are seconds since the epoch. Throws if it has ended. */

@@ -21,8 +21,8 @@ import { invalidToken } from './errors.ts';
 import { IssuerKeys, type IssuerSettings, isSignInIssuer } from './issuer-keys.ts';
 import { wasRemoved } from './people.ts';
 import {
+  claimsOfPerson,
   endOfSignIn,
-  hasVerifiedEmail,
   nameIn,
   namesClient,
   outOfTime,
@@ -123,9 +123,7 @@ export class WebIdentityVerifier {
     const identity = identityOf(payload, issuer, [client]);
     const person = { issuer, subject: identity.subject, name: nameIn(payload, signInClaim) };
     await this.#refuseRemoved(found.account, identity, person.name);
-    // Users can often set an address that is not theirs, so policies do not see it until it is verified.
-    const claims = new Map(identity.claims);
-    if (!hasVerifiedEmail(payload)) claims.delete('email');
+    const claims = claimsOfPerson(identity.claims, payload, signInClaim);
     const caller = callerOf(found.account, { ...identity, claims, signInEnds });
     return { caller: Object.freeze({ ...caller, person }), region: this.#parts.region };
   }

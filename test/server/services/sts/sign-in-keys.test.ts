@@ -78,6 +78,15 @@ test('with another claim for the name, policies do not see an unverified address
   assert.equal(webIdentity?.claims.has('email'), false);
 });
 
+test('an address in the name claim, as Entra ID has it, is matched regardless of case', async () => {
+  const ignoresCase = async (preferred_username: string) => {
+    const token = await provider.token({ sub: 'ana', preferred_username });
+    const { webIdentity } = await authenticate(token, { signInClaim: 'preferred_username' });
+    return webIdentity?.claims.get('preferred_username')?.ignoresAsciiCase;
+  };
+  assert.deepEqual([await ignoresCase('Ana@example.com'), await ignoresCase('Ana')], [true, undefined]);
+});
+
 test('a removed person cannot come back through another client, or with a call that had begun', async () => {
   const person = { issuer, subject: 'ben', name: 'ben@example.com' };
   const row = { ...person, account: ACCOUNT, removed: 1, generation: 1, validFrom: 1, validFromIn: {} };
@@ -99,7 +108,11 @@ test('a damaged row admits no person, and a search for keys says that it may hav
   const key = { ...owner, status: 'Active', created: 0, token: '', person } as const;
   for (const id of ['AKIACLEO1', 'AKIACLEO2']) await overwriteRow(rows, accessKeyTable.name, id, key);
   await damageRow(kms, accessKeyTable.name, 'AKIACLEO1');
-  const { keys, isComplete } = await findLastingKeys(rows, ACCOUNT, (each) => each.person.subject === 'cleo');
+  const { keys, isComplete } = await findLastingKeys(
+    rows,
+    ACCOUNT,
+    (each) => each.person?.subject === 'cleo',
+  );
   assert.deepEqual([keys.map(({ id }) => id), isComplete], [['AKIACLEO2'], false]);
 
   await damageRow(kms, personTable.name, personId(person));

@@ -97,6 +97,7 @@ export const declarations = {
   ExplainCustody: { reveals: 'inventory', writes: 'nothing' },
   FindAliases: { reveals: 'inventory', writes: 'nothing' },
   GetJoinCode: { reveals: 'inventory', writes: 'nothing' },
+  FindPeople: { reveals: 'log', writes: 'nothing' },
   GetStatus: { reveals: 'server', writes: 'nothing' },
   GetStorageUsage: { reveals: 'inventory', writes: 'nothing' },
   GiveUpVolumeHost: { reveals: 'server', writes: 'safeguards', action: 'restore' },

@@ -27,7 +27,9 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
   async run({ MachineId: id, Provider: name, Laws = [] }, call, _, { rows }) {
     // The declaration improves answers, and the session of a role may belong to an outsider.
     if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
-      throw accessDenied('Only a user of the account, or its root, can declare whose an HSM machine is.');
+      throw accessDenied(
+        'Only a user of the account, or its root, can declare whose an HSM machine is. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
+      );
     if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
     if (name === OWN_HARDWARE && Laws.length > 0)
       throw validationError('A machine of your own has the laws of your account. Leave out Laws.');

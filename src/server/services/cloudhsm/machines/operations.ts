@@ -60,7 +60,9 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const { account, caller } = call;
     // The report counts the machine as the account's, but the session of a role may belong to an outsider.
     if (caller.type !== 'Root' && caller.type !== 'IAMUser')
-      throw accessDenied('Only a user of the account, or its root, can add an HSM machine.');
+      throw accessDenied(
+        'Only a user of the account, or its root, can add an HSM machine. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
+      );
     if (!isCanonicalAddress(host))
       throw validationError(
         'Address must be an IP address in its shortest form, such as 192.0.2.7 or 2001:db8::7.',

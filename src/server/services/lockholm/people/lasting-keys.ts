@@ -1,4 +1,4 @@
-/** Finds the lasting keys that derive from people: access keys, and the credentials of XKS proxies. */
+/** Finds lasting keys, which are access keys and XKS credentials, and the people that they derive from. */
 import type { SignedInPerson, Target } from '../../../../base/aws/call.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { type AccessKey, accessKeyTable } from '../../../platform/auth/access-keys.ts';
@@ -22,7 +22,7 @@ import {
 export type LastingKey = {
   readonly id: string;
   readonly account: AccountId;
-  readonly person: SignedInPerson;
+  readonly person: SignedInPerson | undefined;
   readonly isActive: boolean;
 } & ({ readonly accessKey: Stored<AccessKey> } | { readonly credential: Stored<ProxyCredential> });
 
@@ -44,7 +44,7 @@ export async function findLastingKeys(
       continue;
     }
     const { person, account: owner, status } = accessKey.value;
-    if (person) add({ id: accessKey.id, account: owner, person, isActive: status === 'Active', accessKey });
+    add({ id: accessKey.id, account: owner, person, isActive: status === 'Active', accessKey });
   }
   for await (const credential of scanAllPastDamage(rows, credentialTable, '')) {
     if (isDamaged(credential)) {
@@ -52,7 +52,7 @@ export async function findLastingKeys(
       continue;
     }
     const { person, account: owner } = credential.value;
-    if (person) add({ id: credential.id, account: owner, person, isActive: true, credential });
+    add({ id: credential.id, account: owner, person, isActive: true, credential });
   }
   return { keys, isComplete };
 }

@@ -35,7 +35,9 @@ export const listPeople = operation('ListPeople', {
 /** Returns a page of the people from whom keys of the account derive. */
 async function creatorsIn(rows: Rows, account: AccountId, after = '') {
   const { keys } = await findLastingKeys(rows, account, (key) => key.account === account);
-  const ids = [...new Set(keys.map(({ person }) => personId(person)))].filter((id) => id > after).sort();
+  const ids = [...new Set(keys.flatMap(({ person }) => (person ? personId(person) : [])))]
+    .filter((id) => id > after)
+    .sort();
   const page: (Stored<PersonRow> | DamagedRow)[] = [];
   for (const id of ids) {
     const row = await getPastDamage(rows, personTable, id);

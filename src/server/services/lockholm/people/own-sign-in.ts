@@ -8,6 +8,7 @@ import { signInProviderArn } from '../../../../base/aws/sign-in-trust.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { parsePolicy, type Statement } from '../../../../policy/document.ts';
 import { peopleLimitsOf } from '../../../../policy/open-sign-in.ts';
+import { isSameName } from '../../../platform/audit/person-search.ts';
 import type { SignInSettings } from '../../../platform/service/platform.ts';
 import type { OwnSignIn, SignInUse } from '../theft/outside-rights.ts';
 
@@ -27,7 +28,7 @@ export function ownSignIn(
   const arn = signInProviderArn({ account, issuer });
   const provider = providerName(issuer);
   const isLeaver = (claim: string, value: string) =>
-    claim === 'sub' ? value === leaver?.subject : value.toLowerCase() === leaver?.name.toLowerCase();
+    claim === 'sub' ? value === leaver?.subject : leaver !== undefined && isSameName(value, leaver.name);
 
   function useOf(statement: Statement): SignInUse {
     const { effect, principal } = statement;

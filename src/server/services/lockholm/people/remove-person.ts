@@ -28,6 +28,7 @@ import {
 } from './lasting-keys.ts';
 import { summaryOf } from './list-people.ts';
 import { ownSignIn } from './own-sign-in.ts';
+import { describeOtherKeys, findInternalTrust, REMAINING_SESSIONS } from './remaining-access.ts';
 
 type RemovalParts = Pick<Parts, 'rows' | 'guard' | 'live' | 'lastUse' | 'authorizer'>;
 const operation = operationsOf<typeof model, RemovalParts>();
@@ -52,11 +53,12 @@ export const removePerson = operation('RemovePerson', {
     const { rows } = parts;
     const { account, caller } = call;
     const isForAll = account === parts.live.current.signInAccount;
-    const search = () => findLastingKeys(rows, account, ({ person }) => personId(person) === Id);
+    const isOfPerson = ({ person }: LastingKey) => person !== undefined && personId(person) === Id;
+    const search = () => findLastingKeys(rows, account, (key) => key.account === account || isOfPerson(key));
     // The row is read first: only a search that follows the mark of removal is complete.
     let stored = await rows.get(personTable, Id);
     let found = await search();
-    const ownKeys = () => found.keys.filter((key) => key.account === account);
+    const ownKeys = () => found.keys.filter((key) => key.account === account && isOfPerson(key));
     if (stored === undefined || (!isForAll && ownKeys().length === 0))
       throw validationError('The account knows no such person.');
     if (caller.person && personId(caller.person) === Id)
@@ -81,11 +83,19 @@ export const removePerson = operation('RemovePerson', {
     // Clients ask once, and then repeat the call, so a dry run shows the keys of all those calls.
     const ended = DryRun ? due : due.slice(0, MAX_KEYS);
     const others = isForAll ? found.keys.filter((key) => key.isActive && key.account !== account) : [];
+    const remaining = found.keys.filter((key) => key.isActive && !isOfPerson(key));
+    const otherKeys = await describeOtherKeys(parts, remaining).catch(ignoreDamage);
     const rights = await listRights(parts, call, stored.value).catch(ignoreDamage);
+    const isComplete = found.isComplete && otherKeys !== undefined && rights !== undefined;
     const output = {
       Person: summaryOf(Id, stored.value),
       Keys: await describeKeys(parts, own, ended, Keep),
-      Rights: [...(rights ?? []), ...(rights === undefined || !found.isComplete ? [INCOMPLETE] : [])],
+      Rights: [
+        ...(otherKeys ?? []),
+        ...(rights ?? []),
+        ...(isComplete ? [] : [INCOMPLETE]),
+        REMAINING_SESSIONS,
+      ],
       OtherAccounts: [...new Set(others.map((key) => key.account))].sort(),
     };
     if (DryRun) return output;
@@ -148,5 +158,8 @@ async function listRights(
     ...(await findOutsideRights(rows, account, ownSignIn(live.current, account, leaver))),
     ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(time))),
   ];
-  return rights.map(({ Name, Why, Steps }) => ({ Kind: 'right', Name, Why, Steps }));
+  return [
+    ...rights.map(({ Name, Why, Steps }) => ({ Kind: 'right' as const, Name, Why, Steps })),
+    ...(await findInternalTrust(rows, account)),
+  ];
 }

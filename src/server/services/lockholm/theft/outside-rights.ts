@@ -167,15 +167,15 @@ async function* ofPolicy(
   };
 }
 
+/** Yields the roles of an account. Rejects if a damaged row may be one of them. */
+export async function* rolesOf(rows: Rows, account: AccountId): AsyncGenerator<Role> {
+  const isOwn = (id: string) => ownsEntity(rows, account, id);
+  for await (const { value } of scanConcerning(rows, userOrRoleTable.as<Role>(), idPrefixes.role, isOwn))
+    if (value.account === account) yield value;
+}
+
 async function* ofRoles(scope: Scope): AsyncGenerator<OutsideRight> {
-  const isOwn = (id: string) => ownsEntity(scope.rows, scope.account, id);
-  for await (const { value } of scanConcerning(
-    scope.rows,
-    userOrRoleTable.as<Role>(),
-    idPrefixes.role,
-    isOwn,
-  ))
-    if (value.account === scope.account) yield* ofRole(scope, value);
+  for await (const role of rolesOf(scope.rows, scope.account)) yield* ofRole(scope, role);
 }
 
 async function* ofRole(scope: Scope, role: Role): AsyncGenerator<OutsideRight> {

@@ -1,0 +1,91 @@
+/**
+ * Lists the access within an account that a removal cannot revoke.
+ *
+ * The server knows which credentials derive from a person, but not which other secrets the person has seen.
+ * With another access key, the person can assume a role. That session outlives the key, and renews itself
+ * indefinitely if the role trusts its own account. So the administrator must first replace such keys, and
+ * then have all sessions ended.
+ */
+import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import { shellCommand as sh } from '../../../../base/text/printable.ts';
+import { parsePolicy } from '../../../../policy/document.ts';
+import { entityArn, userOrRoleTable, userTable } from '../../../platform/auth/directory/entity.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import type { Parts } from '../operation.ts';
+import { accountOfPrincipal, rolesOf } from '../theft/outside-rights.ts';
+import { type LastingKey, originOf } from './lasting-keys.ts';
+
+export const REMAINING_SESSIONS: TheftItem = {
+  Kind: 'account',
+  Name: 'Sessions from other credentials',
+  Why:
+    'They stay valid after their access key is deactivated, and some can renew themselves indefinitely. ' +
+    'First replace the keys that the person may know. Then end all sessions of all accounts on this server, and repeat the removal to check for new keys.',
+  Steps: ['lockholm admin domain revoke-sessions --yes'],
+};
+
+/** Describes active keys that do not derive from the person, each with the commands that revoke it. */
+export async function describeOtherKeys(
+  { rows, lastUse }: Pick<Parts, 'rows' | 'lastUse'>,
+  keys: readonly LastingKey[],
+): Promise<readonly TheftItem[]> {
+  const items: TheftItem[] = [];
+  for (const key of keys) {
+    await yieldIfDue();
+    const { Principal, Created } = await originOf(rows, key);
+    const use = await lastUse(key.id, Created);
+    const used = use ? `last used ${dayOf(use.time)}` : 'no use recorded';
+    const Why = `Active key of ${Principal}, created ${dayOf(Created)}, ${used}.`;
+    items.push({ Kind: 'access-key', Name: key.id, Why, Steps: await revocationSteps(rows, key) });
+  }
+  return items;
+}
+
+const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10);
+
+async function revocationSteps(rows: Rows, key: LastingKey): Promise<readonly string[]> {
+  if ('credential' in key) {
+    const { name } = key.credential.value;
+    return [sh`lockholm xks revoke ${name} ${key.id}`];
+  }
+  const { user, account } = key.accessKey.value;
+  // The root access key is the way in while the identity provider is down, so its replacement comes first.
+  if (user === undefined)
+    return [
+      sh`lockholm account create-access-key ${account}`,
+      sh`lockholm account access-key deactivate ${key.id}`,
+    ];
+  const name = (await rows.get(userTable, user))?.value.name;
+  return name === undefined
+    ? []
+    : [sh`aws iam update-access-key --user-name ${name} --access-key-id ${key.id} --status Inactive`];
+}
+
+/** Returns the roles that trust principals of their own account. `findOutsideRights` lists other trust. */
+export async function findInternalTrust(rows: Rows, account: AccountId): Promise<readonly TheftItem[]> {
+  const items: TheftItem[] = [];
+  for await (const role of rolesOf(rows, account)) {
+    await yieldIfDue();
+    const names = parsePolicy(role.trust, 'trust').statements.flatMap(({ effect, principal }) =>
+      effect === 'Allow' && principal?.not === false
+        ? principal.values.flatMap(({ kind, name }) => (kind === 'AWS' ? name : []))
+        : [],
+    );
+    const trusted: string[] = [];
+    for (const name of new Set(names))
+      if ((await accountOfPrincipal(rows, name)) === account) trusted.push(await displayName(rows, name));
+    if (trusted.length === 0) continue;
+    const Why = `Credentials of this account can assume it, because it trusts ${trusted.join(', ')}.`;
+    items.push({ Kind: 'right', Name: entityArn('role', role), Why, Steps: [] });
+  }
+  return items;
+}
+
+/** A stored trust policy names a user or a role by its unique id. */
+async function displayName(rows: Rows, principal: string): Promise<string> {
+  if (!/^A(?:IDA|ROA)[A-Z0-9]+$/.test(principal)) return principal;
+  const entity = (await rows.get(userOrRoleTable, principal))?.value;
+  return entity ? entityArn(principal.startsWith('AIDA') ? 'user' : 'role', entity) : principal;
+}
