@@ -114,7 +114,11 @@ for (const [flags, code, message] of [
     /group admins .*claim groups.*user ana@example.com .*claim email.*group ops@example.com .*user ben /s,
   ],
   [`${SIGN_IN} --administrators group:`, 2, /group: has no name/],
-  [`${SIGN_IN} --sign-in https://login.microsoftonline.com/1/v2.0`, 2, /--sign-in-claim preferred_username/],
+  [
+    `${SIGN_IN} --sign-in https://login.microsoftonline.com/1/v2.0 --sign-in-operator Microsoft --sign-in-law US`,
+    2,
+    /--sign-in-claim preferred_username/,
+  ],
   ['check init.yaml', 2, /belongs to no flag/],
 ] as const)
   test(`init ${JSON.stringify(flags.replace(SIGN_IN, 'with sign-in').replace(provider.url, 'ISSUER'))} writes nothing`, async () => {

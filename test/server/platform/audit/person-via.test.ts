@@ -22,12 +22,10 @@ function session(claims: Partial<SessionClaims>): Caller {
 
 /** Returns the label of the caller's event, as this version writes it or as 0.5.0 did. */
 function labelOf(caller: Caller, version: 'current' | '0.5.0'): string | undefined {
-  const { id, envelope, body } = event({ caller });
-  const written = JSON.parse(Buffer.from(body).toString());
-  if (version === '0.5.0') delete written.userIdentity.personVia;
-  return originLabel(
-    summarize(parseEvent({ id, envelope, body: Buffer.from(JSON.stringify(written)), index: 0 })),
-  );
+  const { envelope, body = assert.fail() } = parseEvent(event({ caller }));
+  const { personVia: _, ...ofOldVersion } = body.userIdentity;
+  const userIdentity = version === '0.5.0' ? ofOldVersion : body.userIdentity;
+  return originLabel(summarize({ envelope, body: { ...body, userIdentity } }));
 }
 
 const webIdentity = { ...person, provider: 'id.example.com', audience: 'lockholm', claims: new Map() };
