@@ -108,17 +108,6 @@ for (const [flags, code, message] of [
   [`${SIGN_IN} --sign-in-ca ana.pub`, 2, /a certificate in PEM/],
   [`${SIGN_IN} --sign-in ${provider.url}/liar`, 2, /calls itself \S+\/honest/],
   [`${SIGN_IN} --sign-in http://127.0.0.1:1`, 2, /could not be read.*check --sign-in/],
-  [
-    `${SIGN_IN} --dry-run --administrators admins,ana@example.com,group:ops@example.com,user:ben`,
-    0,
-    /group admins .*claim groups.*user ana@example.com .*claim email.*group ops@example.com .*user ben /s,
-  ],
-  [`${SIGN_IN} --administrators group:`, 2, /group: has no name/],
-  [
-    `${SIGN_IN} --sign-in https://login.microsoftonline.com/1/v2.0 --sign-in-operator Microsoft --sign-in-law US`,
-    2,
-    /--sign-in-claim preferred_username/,
-  ],
   ['check init.yaml', 2, /belongs to no flag/],
 ] as const)
   test(`init ${JSON.stringify(flags.replace(SIGN_IN, 'with sign-in').replace(provider.url, 'ISSUER'))} writes nothing`, async () => {

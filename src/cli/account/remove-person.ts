@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { asWord, printable, unpadded } from '../../base/text/printable.ts';
-import { isSameName } from '../../server/platform/audit/person-search.ts';
+import { isSameName } from '../../server/platform/auth/person-search.ts';
 import { ApiClient } from '../api-client.ts';
 import { loadProfile } from '../api-profile.ts';
 import { withTarget } from '../command-line.ts';

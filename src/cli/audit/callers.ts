@@ -3,8 +3,8 @@
 import { asWord } from '../../base/text/printable.ts';
 import { isPerson, parsePerson } from '../../server/custody/subjects/person-name.ts';
 import { type EventSummary, personIn, summarize } from '../../server/platform/audit/event-summary.ts';
-import { isEventOfPerson, isSameName } from '../../server/platform/audit/person-search.ts';
 import { personId } from '../../server/platform/auth/people.ts';
+import { isEventOfPerson, isSameName } from '../../server/platform/auth/person-search.ts';
 import { type ParsedEvent, parseBody } from '../../verify/log/entry.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
@@ -28,8 +28,8 @@ export async function callerMatcher(data: string, who: string): Promise<(event: 
 }
 
 /**
- * Returns the ids of the people who have or had a name. If the server is stopped or sealed, it reads the whole
- * journal instead, because a rename can be of any age.
+ * Returns the ids of the people who have or had a name. If the server is stopped or sealed, it reads the
+ * whole journal instead, because a rename can be of any age.
  */
 async function findPeople(data: string, name: string): Promise<ReadonlySet<string>> {
   try {

@@ -20,7 +20,7 @@ export function eventLine(event: EventSummary): string {
   return parts.map(printable).join('  ');
 }
 
-/** Describes whom a caller's credentials go back to: a person's sign-in or access key, or else the operator. */
+/** Describes the origin of a caller's credentials: a person's sign-in or access key, or the operator. */
 export const originLabel = (
   event: Pick<EventSummary, 'AccessKeyId' | 'OperatorCredential' | 'Person' | 'PersonVia'>,
 ) =>

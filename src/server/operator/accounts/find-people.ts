@@ -1,5 +1,5 @@
 import { listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
-import { findPeopleNamed } from '../../platform/audit/person-search.ts';
+import { findPeopleNamed } from '../../platform/auth/person-search.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
 

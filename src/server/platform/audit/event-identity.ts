@@ -1,9 +1,9 @@
 /** The caller in the body of an event (CloudTrail user guide, "CloudTrail userIdentity element"). */
 import type { Caller } from '../../../base/aws/call.ts';
+import { personViaOf } from '../../../base/aws/person-via.ts';
 import { PARTITION } from '../../../base/ids.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { type Json, type JsonObject, withoutUndefined } from '../../../base/text/json.ts';
-import { personViaOf } from '../auth/people.ts';
 
 /** Encoded identities are cached, because one caller makes many requests. */
 const identities = new WeakMap<Caller, string>();

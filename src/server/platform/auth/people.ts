@@ -8,7 +8,7 @@
  */
 
 import { hash } from 'node:crypto';
-import type { Caller, PersonVia, SessionClaims, SignedInPerson } from '../../../base/aws/call.ts';
+import type { Caller, SessionClaims, SignedInPerson } from '../../../base/aws/call.ts';
 import { accessDenied } from '../../../base/errors.ts';
 import { type AccountId, FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { toAccountOfRow } from '../database/charges.ts';
@@ -70,21 +70,6 @@ export const lineageOf = ({ operatorCredential, person }: Lineage): Lineage => (
   ...(operatorCredential && { operatorCredential }),
   ...(person && { person }),
 });
-
-/**
- * Returns how the caller derives from its person, or undefined if it has none or that is not known.
- *
- * Session tokens of version 0.5.0 do not record this. Only the first session of a sign-in has `provider`, and
- * only a session from an access key lacks `signInEnds`. Any other may come from a sign-in or from the kept key
- * of a removed person, so it stays unknown, and so do the sessions that it creates.
- */
-export function personViaOf({ person, session, webIdentity }: Caller): PersonVia | undefined {
-  if (person === undefined) return undefined;
-  if (session === undefined) return webIdentity === undefined ? 'access-key' : 'sign-in';
-  if (session.personVia !== undefined) return session.personVia;
-  if (session.provider !== undefined) return 'sign-in';
-  return session.signInEnds === undefined || session.type !== 'AssumedRole' ? 'access-key' : undefined;
-}
 
 /** Resolves with undefined for a credential that derives from no person. */
 export const findPersonRow = async (

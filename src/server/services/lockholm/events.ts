@@ -3,7 +3,7 @@ import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
 import { recordOf } from '../../platform/audit/cloudtrail.ts';
 import { type EventSummary, summarize } from '../../platform/audit/event-summary.ts';
-import { findPeopleNamed, isEventOfPerson, type PersonSearch } from '../../platform/audit/person-search.ts';
+import { findPeopleNamed, isEventOfPerson, type PersonSearch } from '../../platform/auth/person-search.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';

@@ -2,18 +2,13 @@
 import { hash } from 'node:crypto';
 import type { Call, Caller, SessionClaims, SignedInPerson } from '../../../base/aws/call.ts';
 import { providerName } from '../../../base/aws/issuers.ts';
+import { personViaOf } from '../../../base/aws/person-via.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import type { ServiceError } from '../../../base/errors.ts';
 import { parsePolicy } from '../../../policy/document.ts';
 import { admitsEverybody, adviceOnOpenSignIn } from '../../../policy/open-sign-in.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
-import {
-  findPersonRow,
-  type PersonRow,
-  personId,
-  personTable,
-  personViaOf,
-} from '../../platform/auth/people.ts';
+import { findPersonRow, type PersonRow, personId, personTable } from '../../platform/auth/people.ts';
 import { unrecognized } from '../../platform/auth/signature-errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';

@@ -56,8 +56,8 @@ export function nameIn(payload: JWTPayload, claim: string): SignedInPerson['name
 
 /**
  * Returns the claims of a sign-in as trust policies see them. Users can often set an address that is not
- * theirs, so `email` is left out unless it is verified. Policies ignore ASCII case in `email`, and in the name
- * claim if that is an address, because providers keep the capitals that were typed when the user was created.
+ * theirs, so `email` is left out unless it is verified. Policies ignore ASCII case in `email`, and in the
+ * name claim if that is an address, because providers keep the capitals with which a user was created.
  */
 export function claimsOfPerson(
   all: WebIdentity['claims'],

@@ -8,7 +8,7 @@ import { signInProviderArn } from '../../../../base/aws/sign-in-trust.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { parsePolicy, type Statement } from '../../../../policy/document.ts';
 import { peopleLimitsOf } from '../../../../policy/open-sign-in.ts';
-import { isSameName } from '../../../platform/audit/person-search.ts';
+import { isSameName } from '../../../platform/auth/person-search.ts';
 import type { SignInSettings } from '../../../platform/service/platform.ts';
 import type { OwnSignIn, SignInUse } from '../theft/outside-rights.ts';
 

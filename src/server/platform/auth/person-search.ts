@@ -7,10 +7,10 @@
  */
 import { lowerCase } from '../../../policy/pattern.ts';
 import type { Body } from '../../../verify/log/entry.ts';
-import { personId, personTable } from '../auth/people.ts';
+import { personIn } from '../audit/event-summary.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { scanSkippingDamage } from '../database/scan-all.ts';
-import { personIn } from './event-summary.ts';
+import { personId, personTable } from './people.ts';
 
 export interface PersonSearch {
   readonly name: string;
