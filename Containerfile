@@ -22,7 +22,7 @@ COPY --from=build /lockholm /opt/lockholm
 ENV PATH=/opt/lockholm/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV LOCKHOLM_DATA=/data
 ENV XDG_STATE_HOME=/data/.local/state
-ENV LOCKHOLM_LISTEN=0.0.0.0:4566
+ENV LOCKHOLM_LISTEN="[::]:4566"
 USER 4566:4566
 VOLUME /data
 EXPOSE 4566

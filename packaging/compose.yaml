@@ -17,7 +17,7 @@ x-node: &node
     LOCKHOLM_STORE_PASSWORD_FILE: /run/secrets/database-password
     LOCKHOLM_SEAL: /run/lockholm/private/seal
     LOCKHOLM_DATA: /data/node
-    LOCKHOLM_LISTEN: 0.0.0.0:4566
+    LOCKHOLM_LISTEN: "[::]:4566"
     LOCKHOLM_CONSOLE_LISTEN: "off"
     LOCKHOLM_DRAIN_TIMEOUT: "20"
   secrets: [seal, database-password]
@@ -28,6 +28,9 @@ x-node: &node
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   ulimits: {core: 0}
+  # The second limit counts memory and swap together, so equal limits keep keys out of swap.
+  mem_limit: ${NODE_MEMORY:-4g}
+  memswap_limit: ${NODE_MEMORY:-4g}
   restart: unless-stopped
   # The time for pending requests, for completing a backup (backup-stop-timeout), and 10 seconds.
   stop_grace_period: 150s

@@ -86,10 +86,29 @@ jobs:
             packaging/helm/
           if-no-files-found: error
 
+  # This is a separate job, because the Node that it verifies has already run in the job `build`.
+  verify-node:
+    if: github.ref_type == 'tag'
+    needs: [build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      # The artifact gets its own folder, so that it cannot replace the script or the list of keys.
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: built
+          path: ${{ runner.temp }}/built
+      - run: mv -T "$RUNNER_TEMP/built/release" release
+      - name: Compare the bundled Node with Node's signed checksums
+        run: bash tools/release/verify-node.sh
+
   # Only this job may write or attest, and it runs no code of Lockholm or its dependencies.
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, build]
+    needs: [test, build, verify-node]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

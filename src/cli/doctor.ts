@@ -3,14 +3,22 @@ import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
 import { type Check, type Checkup, type DoctorParts, examine, type Finding, fault } from './doctor/check.ts';
 import { dataChecks, postgresChecks } from './doctor/data.ts';
+import { checkListeners } from './doctor/listen.ts';
 import { checksOf, machineChecks } from './doctor/machine.ts';
 import { operationChecks } from './doctor/operation.ts';
+import { checkSwap } from './doctor/swap.ts';
 import { checksWithKeyHost } from './doctor/with-key-host.ts';
 import { EXIT_FAILURE } from './failure.ts';
 import { print, printJson, printLines } from './output.ts';
 import { addServerOptions, givenFlags } from './program.ts';
 
-const serverChecks = { ...operationChecks, ...dataChecks, ...accessChecks };
+const serverChecks = {
+  ...operationChecks,
+  ...dataChecks,
+  ...accessChecks,
+  listen: checkListeners,
+  swap: checkSwap,
+};
 const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks });
 
 function checksFor({ kind, settings, status }: Checkup): Readonly<Record<string, Check>> {

@@ -169,8 +169,8 @@ function rangeOf(cidr: string): (Address & { readonly hostBits: bigint }) | unde
 const MAPPED_IPV4 = 0xffffn << 32n;
 
 /**
- * Returns the prefix length of the IPv4 addresses that a CIDR range contains, or undefined if it has none. A
- * dual-stack listener sees IPv4 callers at their mapped addresses, so `::/32` contains all of them.
+ * Returns the prefix length of the IPv4 addresses that a CIDR range contains, or undefined if it has none.
+ * IPv4-mapped addresses count as IPv4, so `::/32` contains all of them.
  */
 export function ipv4PrefixOf(cidr: string): number | undefined {
   const range = rangeOf(cidr);

@@ -10,6 +10,7 @@ import { registerSet } from '../../src/cli/set.ts';
 import type { Status } from '../../src/server/operator/operations/get-status.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 import { inThisProcess } from '../support/command-line.ts';
+import { certificateFor } from '../support/xks-proxy.ts';
 
 /** Writes the settings, and an earlier version of them into the recovery folder. */
 async function setUp(t: TestContext, present: string, saved = present) {
@@ -111,3 +112,42 @@ test('a declared off-site copy does not pass, because the server cannot verify i
   const declared = await setUp(t, `backup: repository\nfacts: [${fact}]`);
   assert.equal(await declared.levels('pulled-copy'), 'skipped');
 });
+
+for (const prefix of ['tls', 'xks-tls'])
+  test(`a renewal of ${prefix}-cert is not a problem, but a copy that a restore could not use is`, async (t) => {
+    const { cwd, levels } = await setUp(t, `${prefix}-cert: cert\n${prefix}-key: key`);
+    const present = certificateFor('keys.example.com');
+    writeFileSync(join(cwd, 'cert'), present.cert);
+    writeFileSync(join(cwd, 'key'), present.key);
+    const withCopy = ({ cert, key }: typeof present) => {
+      writeFileSync(join(cwd, `safe/${prefix}-cert`), cert);
+      writeFileSync(join(cwd, `safe/${prefix}-key`), key);
+      return levels('recovery');
+    };
+    const earlier = certificateFor('keys.example.com', 10);
+    assert.equal(await withCopy(present), 'ok');
+    assert.equal(await withCopy(earlier), 'note');
+    assert.equal(await withCopy(certificateFor('keys.example.com', -1)), 'note');
+    assert.equal(await withCopy(certificateFor('other.example.com')), 'problem problem');
+    assert.equal(await withCopy({ cert: present.cert, key: earlier.key }), 'problem');
+    assert.equal(await withCopy({ cert: 'damaged', key: present.key }), 'problem');
+  });
+
+for (const [settings, expected] of [
+  ['public-url: https://[2001:db8::1]\nlisten: 0.0.0.0:443', 'problem'],
+  ['public-url: https://192.0.2.1\nlisten: "[2001:db8::1]:443"', 'problem'],
+  ['public-url: https://192.0.2.1\nlisten: 0.0.0.0:443', 'ok'],
+  ['public-url: https://192.0.2.1\nlisten: "[::]:443"', 'ok'],
+  ['public-url: https://localhost\nlisten: 127.0.0.1:443', 'ok'],
+  ['public-url: https://[2001:db8::1]\nlisten: 127.0.0.1:443\ntrusted-proxies: 127.0.0.1', 'skipped'],
+  ['tls: auto\nconsole-url: https://[2001:db8::1]:4567\nconsole-listen: 0.0.0.0:4567', 'problem'],
+  [
+    'as: volume-host\nlisten: 0.0.0.0:4573\nmachines: [{kind: server, allow: [192.0.2.1], address: "2001:db8::2"}]',
+    'problem',
+  ],
+  ['', 'skipped'],
+] as const)
+  test(`the address families of ${JSON.stringify(settings)}: ${expected}`, async (t) => {
+    const { levels } = await setUp(t, settings);
+    assert.equal(await levels('listen'), expected);
+  });

@@ -26,6 +26,7 @@ import { person, signedBy } from '../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { CLUSTER_ISSUER, newClusterKey } from '../support/oidc-issuer.ts';
+import { certificateFor } from '../support/xks-proxy.ts';
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-restore-')));
 const at = (path: string): string => join(cwd, path);
@@ -60,7 +61,7 @@ function sign(path: string, ...names: readonly string[]): void {
 
 before(async () => {
   for (const name of people) writeFileSync(at(`${name}.pub`), person(name).sshKey);
-  writeFileSync(at('roots.pem'), readFileSync(join(import.meta.dirname, '../../LICENSE')));
+  writeFileSync(at('roots.pem'), certificateFor('ca.example.com').cert);
   writeFileSync(at('cluster.json'), clusterKeys);
   const issuers = JSON.stringify([
     { issuer: CLUSTER_ISSUER, file: at('cluster.json'), accounts: ['000000000000'] },
@@ -180,4 +181,26 @@ test('with --at, the printed commands go back in time, and continue in a new rep
   const keys = await run('key list');
   assert.match(keys, /papers/);
   assert.doesNotMatch(keys, /later/);
+});
+
+test('a restore reports expired certificates and exits with 3, until they are replaced', async () => {
+  await stop();
+  rmSync(at('server'), { recursive: true });
+  const { cert, key } = certificateFor('127.0.0.1', -1);
+  const copies = { 'tls-cert': cert, 'tls-key': key, 'backup-ca': cert };
+  for (const [name, text] of Object.entries(copies)) writeFileSync(at(`safe/${name}`), text);
+  rmSync(at('roots.pem'));
+  const restore = `init --folder server --restore safe --backup second --tls off --tls-cert ${at('cert.pem')} --tls-key ${at('key.pem')}`;
+  assert.match(await run(`${restore} --dry-run`, 3), /cert\.pem.* expired/);
+  const printed = await run(restore, 3);
+  assert.match(printed, /Restored the state/);
+  assert.match(printed, /cert\.pem.* expired/);
+  assert.match(printed, /roots\.pem.* expired/);
+  assert.match(await run('serve --check --config server/lockholm.yaml', 1), /expired/);
+
+  const renewed = certificateFor('127.0.0.1');
+  for (const name of ['cert.pem', 'roots.pem']) writeFileSync(at(name), renewed.cert);
+  writeFileSync(at('key.pem'), renewed.key);
+  await run('serve --check --config server/lockholm.yaml');
+  assert.doesNotMatch(await run(restore), /expired/);
 });

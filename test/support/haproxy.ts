@@ -27,7 +27,7 @@ export function startHaproxy({ folder, port, nodes, databases, certificate }: Ha
   const placed = readFileSync(SHIPPED, 'utf8')
     .replace('maxconn 4000', 'maxconn 300\n  nbthread 1')
     .replace('maxconn 3000', 'maxconn 200')
-    .replace('bind :4566', `bind 127.0.0.1:${port}`)
+    .replace('bind [::]:4566 v4v6', `bind 127.0.0.1:${port}`)
     .replace('bind :5432', `bind 127.0.0.1:${port + 1}`)
     .replace(/^ {2}server (node|db)(\d) .*$/gm, (_, kind: string, number: string) => {
       const found = (kind === 'node' ? nodes : databases)[Number(number) - 1];

@@ -42,6 +42,7 @@ export async function startNginx({ publicUrl, listen, data, edit = String }: Ngi
     ['keys.example.com', hostname],
     ['127.0.0.1:4566', listen],
     ['listen 443', `listen 127.0.0.1:${port}`],
+    ['listen [::]:443 ssl;', ''],
     ['/etc/nginx/', `${folder}/`],
     ['/var/lib/lockholm/data', data],
   ] as const) {

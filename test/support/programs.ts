@@ -74,6 +74,8 @@ const sources = {
   etcd: { command: 'install micromamba, then npm run test:platforms', conda: 'etcd' },
   fio: { command: 'apt-get install fio' },
   git: { command: 'apt-get install git', conda: 'git' },
+  gpg: { command: 'apt-get install gpg gpg-agent' },
+  gpgv: { command: 'apt-get install gpgv' },
   haproxy: { command: 'apt-get install haproxy', file: '/usr/sbin/haproxy' },
   helm: { command: 'install micromamba, then npm run test:system', conda: 'kubernetes-helm=4.2' },
   /** Since 1.21, Go fetches the later release that a module asks for. Debian 12 has 1.19. */

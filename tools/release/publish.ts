@@ -11,7 +11,7 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { parseJson } from '../../src/custody/aws/collect/fields.ts';
 import { Failure, main } from '../bootstrap/project.mjs';
-import { isNewer, nodeSecurity } from './node-security.ts';
+import { isNewer } from './node-security.ts';
 import { requireWord } from './question.ts';
 
 const REMOTE = 'origin';
@@ -129,8 +129,8 @@ await main(async () => {
     ...['.', 'console'].flatMap(audit),
     "the repository's settings on GitHub: docs/internals/releasing.md#set-once",
   ];
-  const node = await nodeSecurity();
   const checksums = buildTwice(commit);
+  const verifiedNode = run('bash', [join(import.meta.dirname, 'verify-node.sh')]);
   run('ssh-keygen', ['-Y', 'sign', '-n', 'lockholm-release', '-f', key, 'release/SHA256SUMS'], {
     stdio: 'inherit',
   });
@@ -140,7 +140,7 @@ await main(async () => {
 
   const question = [
     `Two clones of ${commit} gave these packages:\n${checksums}`,
-    `Node: ${node.join('; ')}.`,
+    verifiedNode,
     `Not checked:\n  ${unchecked.join('\n  ')}\n`,
     `Pushing ${tag} to ${git('remote', 'get-url', '--push', REMOTE)} publishes the packages, the image and the chart.`,
     'That cannot be undone.',

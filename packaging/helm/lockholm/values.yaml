@@ -47,10 +47,12 @@ service:
   port: 4566
   annotations: {}
 
+# The chart makes the memory request and the memory limit equal, which keeps keys out of swap. If you set
+# limits.memory, it is used for both.
 resources:
   requests:
     cpu: "1"
-    memory: 1Gi
+    memory: 2Gi
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []

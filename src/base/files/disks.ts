@@ -55,7 +55,8 @@ function disksBelow(link: string): readonly string[] {
   return below.length === 0 ? [block] : below.flatMap((name) => disksBelow(join(folder, name)));
 }
 
-function mountOf(path: string): Mount | undefined {
+/** Returns the mount that contains an absolute path, or undefined on a system other than Linux. */
+export function mountOf(path: string): Mount | undefined {
   if (!existsSync(MOUNTS)) return undefined;
   const real = realpathSync(existingPart(path));
   const mounts = readFileSync(MOUNTS, 'utf8').trim().split('\n').map(parseMount);
@@ -64,12 +65,12 @@ function mountOf(path: string): Mount | undefined {
     .findLast(({ point }) => isWithin(real, point));
 }
 
+/** Decodes a path from a table in /proc, where a character such as a space is written as `\040`. */
+export const unescapePath = (field: string): string =>
+  field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8)));
+
 function parseMount(line: string): Mount {
-  const fields = line
-    .split(' ')
-    .map((field) =>
-      field.replace(/\\([0-7]{3})/g, (_, octal) => String.fromCharCode(Number.parseInt(octal, 8))),
-    );
+  const fields = line.split(' ').map(unescapePath);
   const [, , device = '', , point = ''] = fields;
   const [type = '', source = ''] = fields.slice(fields.indexOf('-') + 1);
   return { device, point, type, source };

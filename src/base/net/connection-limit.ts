@@ -4,6 +4,7 @@
  * displaced.
  */
 import { isIPv6 } from 'node:net';
+import { unmapAddress } from './dual-stack.ts';
 
 export interface ConnectionLimits {
   readonly total: number;
@@ -131,11 +132,10 @@ const NETWORK_GROUPS = 4;
  * counts as its /64 network, because one client usually controls all of it (RFC 6177). Likewise 127.0.0.0/8
  * is one source, because a local program can use any address in it.
  */
-export function sourceOf(address: string): string {
+export function sourceOf(peer: string): string {
+  const address = unmapAddress(peer);
   if (address.startsWith('127.')) return '127.0.0.0/8';
   if (!isIPv6(address)) return address;
-  if (address.startsWith('::ffff:') && address.includes('.'))
-    return sourceOf(address.slice('::ffff:'.length));
   const [before = '', after] = address.split('::');
   const groups = before === '' ? [] : before.split(':');
   const behind = after === undefined || after === '' ? 0 : after.split(':').length;

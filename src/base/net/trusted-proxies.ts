@@ -2,6 +2,7 @@
  * Reads the client's address and TLS version from the headers of trusted proxies (setting `trusted-proxies`).
  */
 import { BlockList, isIP, isIPv6 } from 'node:net';
+import { unmapAddress } from './dual-stack.ts';
 import type { HttpHead } from './http-head.ts';
 
 /** Whether the text is an IP address, or a network such as 10.0.0.0/8. */
@@ -59,7 +60,7 @@ function addressOf(head: HttpHead, isProxy: IsProxy): string {
   if (stated.length === 0 || !isProxy(head.sourceIp)) return head.sourceIp;
   let address = UNKNOWN_ADDRESS;
   for (const each of listOf(stated).reverse()) {
-    address = withoutPort(each);
+    address = unmapAddress(withoutPort(each));
     if (isIP(address) === 0) return UNKNOWN_ADDRESS;
     if (!isProxy(address)) break;
   }

@@ -8,6 +8,7 @@ import { readLastDrill } from '../../server/backup/drill-record.ts';
 import { holdersIn } from '../../server/custody/records/pulled-copy.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import type { Settings } from '../../server/settings/settings.ts';
+import { findRenewedCertificates, type RenewedCertificate } from '../init/certificates.ts';
 import { findHarm, readAsRestored } from '../init/outdated-copy.ts';
 import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../init/recovery-folder.ts';
 import { copiesSeal } from '../init/service.ts';
@@ -107,6 +108,15 @@ function judgeSettingsCopy(copy: string, path: string, renew: string) {
   return (harm.consequence === 'fails' ? fault : note)(`${copy} is outdated: ${harm.text}.`, renew);
 }
 
+const copyCommand = (path: string, copy: string): string =>
+  `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
+
+const noteRenewal = ({ cert, key }: RenewedCertificate, folder: string) =>
+  note(
+    `${cert.path} was renewed. A restore installs the older copy, and asks for a new certificate if that copy has expired. Update the copy if you revoked the older certificate:`,
+    [cert, key].map(({ path, copy }) => copyCommand(path, join(folder, copy))).join(' && '),
+  );
+
 /** `lockholm init --restore` needs these copies. They can be compared only while their disk is connected. */
 const recoveryCopies: Check = ({ settings, file }) => {
   const { recoveryFolder: folder } = settings;
@@ -118,9 +128,13 @@ const recoveryCopies: Check = ({ settings, file }) => {
   const settingsCopy = settingsCopyFor(settings.servers.zones);
   const files = [...(file ? [{ copy: settingsCopy, path: file }] : []), ...recoveryFiles(settings)];
   if (files.length === 0) return skipped('There is no configuration file to compare.');
-  const findings = files.map(({ copy: name, path }) => {
+  const renewed = findRenewedCertificates(settings, folder);
+  const others = files.filter(
+    ({ copy }) => !renewed.some(({ cert, key }) => [cert.copy, key.copy].includes(copy)),
+  );
+  const findings = others.map(({ copy: name, path }) => {
     const copy = join(folder, name);
-    const renew = `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
+    const renew = copyCommand(path, copy);
     if (!existsSync(path)) return skipped(`${path} is missing, so its copy cannot be compared.`);
     if (!existsSync(copy))
       return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew, name);
@@ -128,7 +142,7 @@ const recoveryCopies: Check = ({ settings, file }) => {
     if (name === settingsCopy) return judgeSettingsCopy(copy, path, renew);
     return fault(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
   });
-  return passUnless(...findings);
+  return passUnless(...findings, ...renewed.map((each) => noteRenewal(each, folder)));
 };
 
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>

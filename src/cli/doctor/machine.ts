@@ -22,7 +22,9 @@ import { describeSeal, sealAdvice } from '../seal/show.ts';
 import { isWide } from './access.ts';
 import { type Check, type Checkup, fault, note, passUnless, problem, skipped } from './check.ts';
 import { dataChecks } from './data.ts';
+import { checkListeners } from './listen.ts';
 import { operationChecks, startLine } from './operation.ts';
+import { checkSwap } from './swap.ts';
 
 const RESTORE = 'lockholm init --restore RECOVERY-FOLDER';
 const NEEDS_KEY_HOST = skipped('The key host is not running.');
@@ -167,6 +169,8 @@ export const machineChecks: Readonly<Record<MachineCheck, Check>> = {
   disks: operationChecks.disks,
   folder,
   recovery: dataChecks.recovery,
+  listen: checkListeners,
+  swap: checkSwap,
   addresses,
   seal,
   'seal-copy': sealCopy,

@@ -25,15 +25,22 @@ import {
 } from './check.ts';
 
 /** Returns the properties of a unit. They are empty without systemd. */
-function showUnit(
+export function showUnit(
   { query, manager }: Checkup,
   unit = 'lockholm',
 ): Readonly<Record<string, string | undefined>> {
-  const text = query('systemctl', ...manager, 'show', unit, '--property=UnitFileState,MainPID,ActiveState');
+  const text = query(
+    'systemctl',
+    ...manager,
+    'show',
+    unit,
+    '--property=UnitFileState,MainPID,ActiveState,MemorySwapMax',
+  );
   return Object.fromEntries(text?.split('\n').map((line) => line.split('=')) ?? []);
 }
 
-const systemctl = ({ manager }: Checkup, words: string): string => ['systemctl', ...manager, words].join(' ');
+export const systemctl = ({ manager }: Checkup, words: string): string =>
+  ['systemctl', ...manager, words].join(' ');
 
 /** Returns the line that starts the service, or else runs `lockholm` with these words. */
 export const startLine = (checkup: Checkup, ...words: readonly string[]): string =>

@@ -94,7 +94,12 @@ export function planMachine(name: KindName, layout: Layout, given: Answers): Hos
   };
 }
 
-/** Without `listen`, a machine with a profile uses its address towards the server, which may change. */
+/**
+ * Without `listen`, a machine with a profile uses its address towards the server, which may change.
+ *
+ * Other machines listen on IPv6 only if an allowed server has an IPv6 address. Otherwise a server that
+ * resolves the machine's name to both families could connect over IPv6, and the allowlist would refuse it.
+ */
 function defaultAnswers(kind: MachineKind, layout: Layout, { server }: Answers): Answers {
   const places = defaultPlaces(layout);
   return {

@@ -1,4 +1,5 @@
 /** Turns the answers into settings, facts and rules. Nothing here writes. */
+import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { Document } from 'yaml';
 import { messageOf } from '../../base/errors.ts';
@@ -18,6 +19,7 @@ import { setMachines } from '../machine/settings.ts';
 import { asUsageError } from '../settings-file.ts';
 import { type Layout, layoutFor } from './layout.ts';
 import { chooseSnapshotFolder } from './lone-snapshots.ts';
+import { readAsRestored } from './outdated-copy.ts';
 import { type Answers, machineQuestions, passedSettings, peopleIn, SEAL_NEEDS } from './questions.ts';
 import { consoleSettings, planSignIn, type SignInPlan } from './sign-in.ts';
 
@@ -56,7 +58,7 @@ export function planServer(answers: Answers): Plan {
   if (ofMachine !== undefined)
     throw new Failure(`--${ofMachine.key} is not for a server: add --as.`, EXIT_USAGE);
   const [domain] = hostNameOf(url.origin);
-  const { listen = listenFor(url), account = answers['sign-in-account'] } = answers;
+  const { listen = listenFor(url, layout), account = answers['sign-in-account'] } = answers;
   if (account !== (answers['sign-in-account'] ?? account))
     throw new Failure('Give --account or --sign-in-account, but not both.', EXIT_USAGE);
   const company = account === FIRST_ACCOUNT ? undefined : account;
@@ -104,8 +106,13 @@ export function planServer(answers: Answers): Plan {
   };
 }
 
-function listenFor({ hostname: host, port }: URL): string {
-  const every = host.startsWith('[') ? '[::]' : '0.0.0.0';
+/**
+ * Returns the default of `listen`, which is all IPv4 and IPv6 addresses unless the URL is a loopback address.
+ * A server that already listens on `0.0.0.0` keeps that address, so that `init` can be repeated.
+ */
+function listenFor({ hostname: host, port }: URL, { settings }: Layout): string {
+  const earlier = existsSync(settings) ? readAsRestored(settings, settings) : undefined;
+  const every = earlier?.listen.host === '0.0.0.0' ? '0.0.0.0' : '[::]';
   return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : every}:${port || 443}`;
 }
 

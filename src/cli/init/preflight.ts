@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parse } from 'yaml';
 import { messageOf } from '../../base/errors.ts';
 import { existingPart, isInMemory, isWithin } from '../../base/files/disks.ts';
+import { listenOptions } from '../../base/net/dual-stack.ts';
 import { useKeyHost } from '../../server/key-host/commands.ts';
 import { isFor } from '../../server/operator/tls/remote-endpoint.ts';
 import { checkServerFiles } from '../../server/operator/tls/tls.ts';
@@ -219,7 +220,7 @@ export async function requireFreePorts({ settings }: Site): Promise<void> {
     ...(kind ? ofMachine : ofServer),
   })) {
     if (address === null) continue;
-    const listener = createServer((socket) => socket.destroy()).listen(address.port, address.host);
+    const listener = createServer((socket) => socket.destroy()).listen(listenOptions(address));
     await once(listener, 'listening').catch((error: unknown) => {
       throw refusal(
         `The ${kind?.title ?? 'server'} could not start (${messageOf(error)}). Free that address, or change --${flag}.`,

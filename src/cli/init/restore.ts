@@ -33,6 +33,7 @@ import { print, printNotice, quoteForShell } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { adoptKeys, type Codes } from './admissions.ts';
+import { describeUnusableCertificates } from './certificates.ts';
 import type { Answers } from './questions.ts';
 import { SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
 import { planRestore, type RestorePlan } from './restore-plan.ts';
@@ -89,9 +90,23 @@ export async function restoreServer(
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
   else if (source === 'backup') await restoreData(plan, options);
   await runSteps(machineSteps(plan), options.isDryRun);
-  if (options.isDryRun) return;
-  await showNextSteps(plan);
-  showSharedDisks(plan);
+  if (!options.isDryRun) {
+    await showNextSteps(plan);
+    showSharedDisks(plan);
+  }
+  reportUnusableCertificates(plan);
+}
+
+/** An expired certificate does not stop the restore, because the data must be recoverable without a CA. */
+function reportUnusableCertificates({ layout, settings, readable }: RestorePlan): void {
+  const lines = describeUnusableCertificates(settings, readable);
+  if (lines.length === 0) return;
+  for (const line of lines) printNotice(`CERTIFICATE: ${line}`);
+  printNotice(
+    'Do that after the restore and before you start the service (docs/operate/operating.md#certificates). Then run:\n' +
+      `  lockholm serve --check --config ${quoteForShell(layout.settings)}`,
+  );
+  process.exitCode = EXIT_INCOMPLETE;
 }
 
 const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>

@@ -107,7 +107,7 @@ const quoteArgument = (path: string): string => quote(path).split('$').join('$$'
 
 /** A user's service manager cannot switch users, and on many systems cannot build a sandbox. */
 const FOR_USERS =
-  /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|NoNewPrivileges|WantedBy)/;
+  /^(?:\[|Description|Documentation|Type|Exec|Restart|Timeout|UMask|Limit|MemorySwapMax|NoNewPrivileges|WantedBy)/;
 
 /** A service must find the profile that the user has tried. None of these variables has a secret. */
 const PROFILE_FILES = ['AWS_CONFIG_FILE', 'AWS_SHARED_CREDENTIALS_FILE', 'AWS_CA_BUNDLE'];

@@ -2,6 +2,7 @@
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
 import { type Admissions, isAdmissionIdentity } from './admission.ts';
@@ -55,7 +56,7 @@ export class PskListener {
     );
     this.#listener.on('connection', (socket: Socket) => this.#admit(socket));
     this.#listener.on('tlsClientError', (error: NodeJS.ErrnoException, client) => {
-      this.#reportRefusal(error.code ?? error.message, client.remoteAddress);
+      this.#reportRefusal(error.code ?? error.message, peerAddress(client));
       client.destroy();
     });
   }
@@ -64,7 +65,9 @@ export class PskListener {
   listen(address: HsmAddress): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     this.#listener.once('error', reject);
-    this.#listener.listen(address, () => resolve((this.#listener.address() as AddressInfo).port));
+    this.#listener.listen(listenOptions(address), () =>
+      resolve((this.#listener.address() as AddressInfo).port),
+    );
     return promise;
   }
 
@@ -79,8 +82,8 @@ export class PskListener {
   }
 
   #admit(socket: Socket): void {
-    if (this.#options.admits?.(socket.remoteAddress ?? '') === false) {
-      this.#reportRefusal('its address is not allowed', socket.remoteAddress);
+    if (this.#options.admits?.(peerAddress(socket)) === false) {
+      this.#reportRefusal('its address is not allowed', peerAddress(socket));
       socket.destroy();
       return;
     }
@@ -99,7 +102,7 @@ export class PskListener {
       if (socket.remotePort === client.remotePort && socket.remoteAddress === client.remoteAddress)
         this.#unauthenticated.delete(socket);
     const { admitsIdentity, admissions, log } = this.#options;
-    const from = client.remoteAddress ?? '';
+    const from = peerAddress(client);
     if (admitsIdentity?.(from, identity) === false) {
       this.#reportRefusal('its address is not allowed', from);
       client.destroy();
@@ -111,7 +114,7 @@ export class PskListener {
    * Logs the first refusal at once and counts those of the next minute, so that attackers cannot fill the
    * disk.
    */
-  #reportRefusal(reason: string, from = ''): void {
+  #reportRefusal(reason: string, from: string): void {
     this.#refused += 1;
     if (this.#refused > 1) return;
     this.#options.log('stranger-refused', { from, reason });

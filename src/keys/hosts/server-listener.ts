@@ -1,6 +1,7 @@
 /** The TLS listener of a host of HSMs or volumes that runs on its own machine. */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import type { HsmAddress } from '../hsm/client/connection.ts';
@@ -116,7 +117,7 @@ export class ServerListener {
 
   #acceptNode(node: TLSSocket, identity: string): void {
     this.#owner = identity;
-    const from = node.remoteAddress ?? '';
+    const from = peerAddress(node);
     node.on('error', (error) => this.#options.log('server-lost', { from, reason: error.message }));
     const connection = { from, since: Date.now() };
     this.#connections.add(connection);

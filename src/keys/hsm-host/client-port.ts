@@ -3,6 +3,7 @@
  * them.
  */
 import { createServer, type Server, type Socket } from 'node:net';
+import { listenOptions } from '../../base/net/dual-stack.ts';
 
 export interface ClientPortOptions {
   readonly address: string;
@@ -43,6 +44,6 @@ export class ClientPort {
       problem(`No client can connect: the HSM cannot listen on ${address}:${port} (${error.code}).`);
       this.#retry = setTimeout(() => this.#listen(), RETRY_MS).unref();
     });
-    server.listen({ host: address, port }, () => problem(''));
+    server.listen(listenOptions({ host: address, port }), () => problem(''));
   }
 }

@@ -9,6 +9,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import { freeSpace, isReserveLow, SHARE_RATIO, spaceForRows } from '../../base/files/disk-space.ts';
+import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';
@@ -281,8 +282,7 @@ export class HostedHsm {
   /** Like a security group, this decides when a connection is made. The HSM never sees a refused one. */
   #admitClient(socket: Socket): void {
     const { clientNetworks } = this.request;
-    const isAllowed =
-      clientNetworks.length === 0 || addressMatcher(clientNetworks)(socket.remoteAddress ?? '');
+    const isAllowed = clientNetworks.length === 0 || addressMatcher(clientNetworks)(peerAddress(socket));
     if (isAllowed && !this.#parts.areClientsPaused()) this.sendSocket({ type: 'client' }, socket);
     else socket.destroy();
   }

@@ -4,7 +4,7 @@
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, ListenOptions } from 'node:net';
 import { healthReply } from '../platform/api/http/http-replies.ts';
 import type { Reply } from '../platform/api/protocol.ts';
 import type { ListenAddress } from '../settings/settings.ts';
@@ -29,7 +29,7 @@ export async function startAdminListener(
   monitoring: MonitoredFront,
 ): Promise<string> {
   const handler = createHandler(monitoring);
-  const listen = async (where: ListenAddress): Promise<number> => {
+  const listen = async (where: ListenOptions): Promise<number> => {
     const server = createServer({ requestTimeout: TIMEOUT_MS }, handler).setTimeout(TIMEOUT_MS);
     server.maxConnections = MAX_CONNECTIONS;
     // Otherwise one packet of pipelined requests could start thousands of scrapes.

@@ -1,6 +1,7 @@
 /** A server's end of one control connection to its key host, with the lanes that belong to it. */
 
 import type { TLSSocket } from 'node:tls';
+import { unmapAddress } from '../../base/net/dual-stack.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { Link } from '../../base/wire/link.ts';
 import { KEY_HOST, presharedKeyId } from '../../keys/hosts/preshared-key.ts';
@@ -45,7 +46,7 @@ export async function connect(address: ListenAddress, psk: Buffer, stop: AbortSi
   return {
     call: link.call.bind(link),
     keyId: presharedKeyId(psk),
-    isLocal: remoteAddress === localAddress || isLoopback(remoteAddress.replace(/^::ffff:/, '')),
+    isLocal: remoteAddress === localAddress || isLoopback(unmapAddress(remoteAddress)),
     ended,
     openLane: (ticket) => open(laneIdentity(ticket)),
     close: () => link.close(),

@@ -1,6 +1,7 @@
 /** Decides which connections a key host accepts, and limits how many there are. */
 
 import type { TLSSocket } from 'node:tls';
+import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import { Admissions } from '../../keys/hosts/admission.ts';
@@ -92,7 +93,7 @@ export class KeyHostListener {
     }
     const session: Session = new Session(client, {
       seal: this.#seal,
-      from: client.remoteAddress ?? '',
+      from: peerAddress(client),
       log: this.#log,
       others: () => this.sessions.flatMap((other) => (other === session ? [] : (other.client ?? []))),
       reserveEngines: () => this.#reserveEngines(),

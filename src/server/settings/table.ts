@@ -56,7 +56,8 @@ export const settingRows: readonly SettingRow[] = [
   ...storeRows,
   row('listen', {
     takes: '<host:port>',
-    description: 'where clients connect; [v6]:port for IPv6, port 0 for any free one',
+    description:
+      'where clients connect; [v6]:port for IPv6, [::]:port for all IPv4 and IPv6 addresses, port 0 for any free one',
     default: '127.0.0.1:4566',
     parse: listenAddress,
     needsApproval: false,

@@ -1,10 +1,14 @@
 /** The address that the server listens on: how clients reach it, and why listening fails. */
-import { isIPv6 } from 'node:net';
+import { isIPv6, type ListenOptions } from 'node:net';
+import { listenOptions } from '../../base/net/dual-stack.ts';
 import type { ListenAddress } from '../settings/settings.ts';
 
-/** The URL for clients on this machine. A server that listens on every address also has the loopback one. */
+/**
+ * Returns the URL for clients on this machine. A listener on all addresses is reached at 127.0.0.1, because
+ * `::` accepts IPv4 too, and `::1` does not exist where IPv6 is disabled.
+ */
 export function localEndpoint(host: string, port: number, scheme: 'http' | 'https' = 'http'): string {
-  const reachable = host === '0.0.0.0' ? '127.0.0.1' : host === '::' ? '::1' : host;
+  const reachable = host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host;
   return `${scheme}://${hostAndPort({ host: reachable, port })}`;
 }
 
@@ -18,9 +22,9 @@ export const hostAndPort = ({ host, port }: ListenAddress): string =>
  */
 export async function listenOn(
   address: ListenAddress,
-  listen: (where: ListenAddress) => Promise<number | undefined>,
+  listen: (where: ListenOptions) => Promise<number | undefined>,
 ): Promise<number> {
-  if (address.host !== 'localhost') return (await listen(address)) ?? address.port;
+  if (address.host !== 'localhost') return (await listen(listenOptions(address))) ?? address.port;
   const used = (await listen({ ...address, host: '127.0.0.1' })) ?? address.port;
   await listen({ ...address, host: '::1', port: used }).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EADDRNOTAVAIL' && error.code !== 'EAFNOSUPPORT') throw error;

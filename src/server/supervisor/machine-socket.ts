@@ -14,6 +14,8 @@ export interface MachineState {
   readonly Address: string;
   /** `Since` is in ISO 8601. */
   readonly Connections: readonly { readonly From: string; readonly Since: string }[];
+  /** The id of its main process. `serveMachineSocket` adds it, and a machine on 0.5.0 omits it. */
+  readonly ProcessId?: number;
 }
 
 /** Returns the state of a host that has these connections. */
@@ -36,7 +38,7 @@ export async function serveMachineSocket(
 ): Promise<() => Promise<void>> {
   const server = httpServer((request) =>
     request.url === '/DescribeMachine'
-      ? [200, describe()]
+      ? [200, { ...describe(), ProcessId: process.pid }]
       : answerOthers(request).catch((error: unknown) => refusal(messageOf(error))),
   );
   const remove = await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening'));

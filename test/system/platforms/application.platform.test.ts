@@ -210,7 +210,10 @@ test('the chart gives its pods the same setting, and the same bytes in the file'
   const resources = parseAllDocuments(rendered).map((each) => each.toJS());
   const find = (kind: string) => resources.find((each) => each.kind === kind);
   assert.equal(find('ConfigMap').data['cluster.json'], readFileSync('/etc/lockholm/cluster.json', 'utf8'));
-  const env = environmentOf(find('StatefulSet').spec.template.spec.containers[0]);
+  const [container] = find('StatefulSet').spec.template.spec.containers;
+  // Kubernetes gives no swap to a container whose memory request equals its limit.
+  assert.deepEqual([container.resources.requests.memory, container.resources.limits.memory], ['2Gi', '2Gi']);
+  const env = environmentOf(container);
   assert.deepEqual(
     loadSettings({ flags: {}, env, cwd: '/' }).webIdentityKeys,
     loadSettings({ flags: { config: SETTINGS }, env: {}, cwd: '/' }).webIdentityKeys,

@@ -30,8 +30,8 @@ store-size: {{ required "set database.size to the room that the database has, su
 store-password-file: /secrets/database/{{ .Values.database.passwordKey }}
 seal: /run/lockholm/private/seal
 data: /data/node
-listen: 0.0.0.0:4566
-admin-listen: 0.0.0.0:4568
+listen: "[::]:4566"
+admin-listen: "[::]:4568"
 admin-peers: {{ .Release.Name }}-peers:4568
 drain-timeout: {{ .Values.shutdown.drainSeconds }}
 backup-stop-timeout: {{ .Values.shutdown.backupSeconds }}
@@ -50,4 +50,17 @@ console-listen: "off"
 {{- if regexMatch "^[^[]*[A-Za-z]" $host }}
 s3-domain: {{ $host | quote }}
 {{- end }}
+{{- end }}
+
+{{/*
+The container's resources, with one amount as both its memory request and its memory limit. Kubernetes gives
+such a container no swap, even on a node with LimitedSwap. If the values have a limit, that is the amount.
+*/}}
+{{- define "lockholm.resources" -}}
+{{- $resources := deepCopy (.Values.resources | default dict) }}
+{{- $requests := $resources.requests | default dict }}
+{{- $limits := $resources.limits | default dict }}
+{{- $memory := $limits.memory | default $requests.memory | required "set resources.requests.memory, such as 2Gi" }}
+{{- $_ := set $resources "requests" (set $requests "memory" $memory) }}
+{{- toJson (set $resources "limits" (set $limits "memory" $memory)) }}
 {{- end }}

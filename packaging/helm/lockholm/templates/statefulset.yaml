@@ -95,7 +95,7 @@ spec:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
-          resources: {{ toJson .Values.resources }}
+          resources: {{ include "lockholm.resources" . }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: run, mountPath: /run/lockholm}

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createSecureContext, TLSSocket } from 'node:tls';
 import { ConnectionLimit, sourceOf } from '../../../base/net/connection-limit.ts';
+import { listenOptions, peerAddress } from '../../../base/net/dual-stack.ts';
 import { asParty, SERVER } from '../../../base/scheduling/party.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { Attachment, Attachments, Holder } from '../attachments.ts';
@@ -65,13 +66,15 @@ export class NbdServer implements Observer, Disposable {
 
   /** Starts to listen, unless it does already. After a failure, the next call tries again. */
   async listen(): Promise<void> {
-    this.#listening ??= once(this.#listener.listen(this.#wanted), 'listening').catch(({ code }) => {
-      const { host, port } = this.#wanted;
-      const problem = `volumes cannot be served on port ${port} of ${host} (${code}): choose another address with --volume-listen`;
-      this.#listening = undefined;
-      this.#problems.set('listen', problem);
-      throw new VolumeError('internal', problem);
-    });
+    this.#listening ??= once(this.#listener.listen(listenOptions(this.#wanted)), 'listening').catch(
+      ({ code }) => {
+        const { host, port } = this.#wanted;
+        const problem = `volumes cannot be served on port ${port} of ${host} (${code}): choose another address with --volume-listen`;
+        this.#listening = undefined;
+        this.#problems.set('listen', problem);
+        throw new VolumeError('internal', problem);
+      },
+    );
     await this.#listening;
     this.#problems.delete('listen');
   }
@@ -96,7 +99,7 @@ export class NbdServer implements Observer, Disposable {
   }
 
   async #accept(socket: Socket): Promise<void> {
-    if (!this.#limit.add(socket, sourceOf(socket.remoteAddress ?? ''))) return;
+    if (!this.#limit.add(socket, sourceOf(peerAddress(socket)))) return;
     this.#sockets.add(socket);
     const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_MS);
     socket.once('close', () => {

@@ -23,6 +23,8 @@ export type MachineCheck =
   | 'disks'
   | 'folder'
   | 'recovery'
+  | 'listen'
+  | 'swap'
   | 'addresses'
   | 'seal'
   | 'seal-copy'
@@ -71,7 +73,16 @@ export interface MachineKind {
 /** The keys of the settings that `init --as` takes for every kind. */
 export const commonSettings: readonly string[] = ['folder', 'data', 'listen', 'recovery-folder'];
 
-const commonChecks: readonly MachineCheck[] = ['running', 'service', 'clock', 'disks', 'folder', 'recovery'];
+const commonChecks: readonly MachineCheck[] = [
+  'running',
+  'service',
+  'clock',
+  'disks',
+  'folder',
+  'recovery',
+  'listen',
+  'swap',
+];
 
 const GUIDE = 'docs/operate/machines.md';
 const NO_RELOAD: Not = { not: 'It reads its settings only at its start. Restart its service.' };

@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { ConnectionLimit, sourceOf } from '../../../../base/net/connection-limit.ts';
+import { peerAddress } from '../../../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../../../base/net/trusted-proxies.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
@@ -42,7 +43,7 @@ export class Admission {
   admit(socket: Socket): boolean {
     const limit = this.#limit;
     if (limit === undefined) return true;
-    const address = socket.remoteAddress ?? '';
+    const address = peerAddress(socket);
     if (!limit.add(socket, this.#isShared(address) ? undefined : sourceOf(address))) return false;
     const peer = peerOf(socket);
     this.#handshaking.set(peer, socket);

@@ -1,0 +1,88 @@
+/**
+ * Judges the copies of certificates in the recovery folder. Certificates are renewed more often than that
+ * folder leaves its safe, so a copy is expected to be old: `doctor` tolerates an old copy, and
+ * `init --restore` reports a certificate that has expired.
+ */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { messageOf } from '../../base/errors.ts';
+import { certificatesIn, Validity } from '../../base/files/trust/validity.ts';
+import { serverFiles } from '../../server/operator/tls/tls.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { type NamedFile, recoveryFiles } from './recovery-folder.ts';
+
+/** The settings that name a server certificate and its private key. */
+const SERVER_CERTIFICATES = [
+  { flag: '--tls', cert: 'tlsCert', key: 'tlsKey' },
+  { flag: '--xks-tls', cert: 'xksTlsCert', key: 'xksTlsKey' },
+] as const;
+
+/** The settings that name a file of CA certificates. */
+const AUTHORITIES = ['xksClientCa', 'objectsCa', 'backupCa'] as const;
+
+export interface RenewedCertificate {
+  readonly cert: NamedFile;
+  readonly key: NamedFile;
+}
+
+/**
+ * Returns the server certificates that were renewed after their copy in `folder` was made. A renewal means
+ * that the copy is a different certificate for the same names, and that the copy of its key matches it.
+ */
+export function findRenewedCertificates(settings: Settings, folder: string): readonly RenewedCertificate[] {
+  const files = recoveryFiles(settings);
+  return SERVER_CERTIFICATES.flatMap((row) => {
+    const [cert, key] = [row.cert, row.key].map((name) => files.find(({ setting }) => setting === name));
+    if (cert === undefined || key === undefined) return [];
+    try {
+      const source = serverFiles(row.flag, join(folder, cert.copy), join(folder, key.copy));
+      const saved = source.read();
+      source.check(saved);
+      const present = readFileSync(cert.path, 'utf8');
+      return saved.cert !== present && namesOf(saved.cert) === namesOf(present) ? { cert, key } : [];
+    } catch {
+      // The caller reports a missing or damaged file when it compares the files one by one.
+      return [];
+    }
+  });
+}
+
+/** Returns the names for which the first certificate in `pem` is valid, in a form that can be compared. */
+function namesOf(pem: string): string | undefined {
+  const [leaf] = certificatesIn(pem);
+  return leaf?.subjectAltName?.split(', ').toSorted().join() ?? leaf?.subject;
+}
+
+/**
+ * Returns one line for each certificate file that a restored server cannot use, with the reason and the
+ * remedy. The files are read at the paths in `readable`, which may be those of their copies, and are named by
+ * their paths in `settings`.
+ */
+export function describeUnusableCertificates(settings: Settings, readable: Settings): readonly string[] {
+  const ofServers = SERVER_CERTIFICATES.flatMap(({ flag, cert, key }) => {
+    const [certPath, keyPath] = [readable[cert], readable[key]];
+    if (certPath === null || keyPath === null) return [];
+    const source = serverFiles(flag, certPath, keyPath);
+    const reason = findProblem(() => source.check(source.read()));
+    return reason === undefined
+      ? []
+      : `Clients will refuse ${settings[cert]}: ${reason}. Get a new certificate, and replace that file and ${settings[key]}.`;
+  });
+  const ofAuthorities = AUTHORITIES.flatMap((name) => {
+    const path = readable[name];
+    if (path === null) return [];
+    const reason = findProblem(() => new Validity(readFileSync(path, 'utf8'), 'authorities'));
+    return reason === undefined
+      ? []
+      : `The server cannot use ${settings[name]}: ${reason}. Replace that file with the CA's current certificate.`;
+  });
+  return [...ofServers, ...ofAuthorities];
+}
+
+function findProblem(check: () => Validity): string | undefined {
+  try {
+    return check().problem(Date.now());
+  } catch (error) {
+    return messageOf(error);
+  }
+}

@@ -1,0 +1,92 @@
+#!/bin/bash
+# Verifies the Node in each package of release/, and exits with 1 unless every check has passed. Run it in
+# the root of the project. See docs/internals/releasing.md, "The bundled Node".
+#
+# The bundled Node comes from an npm package that the Node.js project does not publish. This script checks:
+#   1. Node's checksum file has a valid signature by a key in node-release-keys.txt.
+#   2. Node's official archive has the checksum that this file lists.
+#   3. The package's libexec/node is identical to bin/node of that archive.
+#   4. Node's release index lists no later security release of the same major version.
+#
+# It is a shell script so that the Node that is being verified does not run the verification.
+# RELEASE_NODE_DIST_URL and RELEASE_NODE_KEYRING_URL replace the download locations, for tests and mirrors.
+set -euo pipefail
+shopt -s nullglob
+
+dist=${RELEASE_NODE_DIST_URL:-https://nodejs.org/dist}
+keyring=${RELEASE_NODE_KEYRING_URL:-https://github.com/nodejs/release-keys/raw/HEAD/gpg/pubring.kbx}
+trusted=tools/release/node-release-keys.txt
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+download() {
+  curl --fail --silent --show-error --location --proto-redir =https --max-time 600 --output "$work/$2" "$1" ||
+    fail "Cannot download $1, so the bundled Node is not verified."
+}
+
+# Writes the signed checksums of a version to $work/checksums. Text outside the signed part is left out.
+fetch_checksums() {
+  local version=$1 signer
+  download "$dist/v$version/SHASUMS256.txt.asc" checksums.asc
+  rm -f "$work/checksums"
+  gpgv --homedir "$work" --keyring "$work/keyring.kbx" --status-fd 3 --output "$work/checksums" \
+    "$work/checksums.asc" 3> "$work/status" ||
+    fail "The checksums of Node $version have no valid signature."
+  # The status lines are specified in GnuPG's doc/DETAILS. VALIDSIG ends with the primary key's fingerprint.
+  if grep -q '^\[GNUPG:\] REVKEYSIG ' "$work/status"; then
+    fail "The checksums of Node $version were signed by a revoked key."
+  fi
+  signer=$(awk '$2 == "VALIDSIG" { print $NF; exit }' "$work/status")
+  [ -n "$signer" ] && grep -qxF "$signer" "$trusted" ||
+    fail "The checksums of Node $version were signed by $signer, which is not in $trusted."
+}
+
+compare_with_official() {
+  local package=$1 version=$2 platform=$3
+  local name=node-v$version-$platform sum
+  download "$dist/v$version/$name.tar.gz" official.tar.gz
+  sum=$(sha256sum < "$work/official.tar.gz")
+  grep -qxF "${sum%% *}  $name.tar.gz" "$work/checksums" ||
+    fail "$name.tar.gz does not match Node's signed checksums."
+  tar -xzOf "$work/official.tar.gz" "$name/bin/node" > "$work/official"
+  tar -xzOf "$package" --wildcards '*/libexec/node' > "$work/bundled"
+  cmp --silent "$work/official" "$work/bundled" ||
+    fail "The Node in $package differs from the official Node $version for $platform."
+}
+
+require_security_releases() {
+  local package=$1 version=$2 missing
+  jq --exit-status --arg version "v$version" 'any(.version == $version)' "$work/index.json" > /dev/null ||
+    fail "Node's release index does not list $version, so its security releases are not known."
+  missing=$(jq --raw-output --arg version "$version" '
+    def numbers: ltrimstr("v") | split(".") | map(tonumber);
+    ($version | numbers) as $bundled
+    | map(select(.security) | .version | select(numbers | .[0] == $bundled[0] and . > $bundled))
+    | join(", ")' "$work/index.json")
+  [ -z "$missing" ] ||
+    fail "$package has Node $version, which lacks the security releases $missing. Update it in package.json."
+}
+
+download "$keyring" keyring.kbx
+download "$dist/index.json" index.json
+release=lockholm-$(jq --raw-output .version package.json)
+verified=0
+for package in release/*.tgz; do
+  platform=${package#"release/$release-"}
+  platform=${platform%.tgz}
+  if [ "$platform" = without-node ]; then continue; fi
+  version=$(jq --exit-status --raw-output --arg platform "$platform" \
+    '.optionalDependencies | .["node-" + $platform] // .["node-bin-" + $platform]' package.json) ||
+    fail "package.json pins no Node for $package."
+  require_security_releases "$package" "$version"
+  fetch_checksums "$version"
+  compare_with_official "$package" "$version" "$platform"
+  echo "$package has the official Node $version, with every security release."
+  verified=$((verified + 1))
+done
+[ "$verified" -gt 0 ] || fail "release/ has no package with Node. Run npm run package first."
