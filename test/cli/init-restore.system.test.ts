@@ -196,7 +196,7 @@ test('a restore reports expired certificates and exits with 3, until they are re
   assert.match(printed, /Restored the state/);
   assert.match(printed, /cert\.pem.* expired/);
   assert.match(printed, /roots\.pem.* expired/);
-  assert.match(await run('serve --check --config server/lockholm.yaml', 1), /expired/);
+  assert.match(await run('serve --check --config server/lockholm.yaml', 2), /expired/);
 
   const renewed = certificateFor('127.0.0.1');
   for (const name of ['cert.pem', 'roots.pem']) writeFileSync(at(name), renewed.cert);

@@ -51,18 +51,19 @@ async function checkListener(
   if (resolved.some(({ family }) => families.includes(family))) return false;
   const [listening, other] = families.includes(4) ? ['IPv4', 'IPv6'] : ['IPv6', 'IPv4'];
   const mismatch = `Clients cannot connect: ${name} has only an ${other} address`;
+  const cause = setting === 'listen' ? undefined : setting;
   if (other === 'IPv6' && !machineHasIpv6())
     return problem(
       `${mismatch}, but this machine has no IPv6. Enable IPv6, or give the name an IPv4 address.`,
       `getent ahosts ${quoteForShell(name)}`,
-      setting,
+      cause,
     );
   return problem(
     `${mismatch}, but the setting ${setting} accepts only ${listening}. To listen on all addresses, run this command and restart the service:`,
     checkup.set(
       `${setting}=${isLoopback(address.host) && isLoopback(name) ? 'localhost' : '[::]'}:${address.port}`,
     ),
-    setting,
+    cause,
   );
 }
 

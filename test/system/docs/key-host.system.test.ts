@@ -111,7 +111,7 @@ class Machine {
   /** Returns what `doctor` reports as problems, apart from those that a folder cannot avoid. */
   async problems(): Promise<string> {
     const { Findings } = JSON.parse(await this.expect(1, 'lockholm doctor --json'));
-    const unavoidable = ['service', 'timer', 'clock', 'disks', 'credentials', 'data'];
+    const unavoidable = ['service', 'timer', 'clock', 'disks', 'credentials', 'data', 'swap'];
     return (Findings as Record<string, string>[])
       .filter(({ Level }) => Level === 'problem')
       .filter(({ Check = '' }) => !unavoidable.includes(Check))

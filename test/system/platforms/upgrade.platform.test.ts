@@ -216,6 +216,7 @@ test('doctor finds no problem on any machine, also after the settings are rewrit
     systemctl restart lockholm`);
   await unlockDevice();
   await followDoctor('recovery');
+  for (const machine of [server, keyHost]) await machine.run(blockWith('MemorySwapMax'));
   assert.deepEqual(await notesOf(server), ['custodians']);
   assert.deepEqual(await notesOf(keyHost), []);
   assert.deepEqual(await notesOf(tenant, await logIn(tenant, 'root')), []);

@@ -51,16 +51,30 @@ test('policies, trusted proxies and audit events see an IPv4 client at its IPv4 
   if (hasIpv6) assert.ok((await fetch(`http://[::1]:${port}/`)).status < 500);
 });
 
-/** Makes `socket` fail for IPv6, as it does on a kernel that was booted with `ipv6.disable=1`. */
+/**
+ * A library for LD_PRELOAD that makes `socket` fail for IPv6, as it does on a kernel that was booted with
+ * `ipv6.disable=1`. The server's child processes inherit the seccomp filter.
+ */
 const WITHOUT_IPV6 = `
 #include <errno.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <unistd.h>
-int socket(int domain, int type, int protocol) {
-  if (domain != AF_INET6) return syscall(SYS_socket, domain, type, protocol);
-  errno = EAFNOSUPPORT;
-  return -1;
+__attribute__((constructor)) static void disable_ipv6(void) {
+  struct sock_filter filter[] = {
+    BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_socket, 0, 3),
+    BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, args[0])),
+    BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, AF_INET6, 0, 1),
+    BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EAFNOSUPPORT),
+    BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+  };
+  struct sock_fprog program = {sizeof filter / sizeof *filter, filter};
+  prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
+  prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program);
 }`;
 
 test('on a kernel without IPv6, the server listens on IPv4', async (t) => {
@@ -68,7 +82,7 @@ test('on a kernel without IPv6, the server listens on IPv4', async (t) => {
   t.after(() => folder.remove());
   const LD_PRELOAD = join(folder.path, 'without-ipv6.so');
   execFileSync('cc', ['-shared', '-fPIC', '-o', LD_PRELOAD, '-x', 'c', '-'], { input: WITHOUT_IPV6 });
-  const server = await startServer({ listen: '[::]:0', args: ['--sandbox=off'], env: { LD_PRELOAD } });
+  const server = await startServer({ listen: '[::]:0', env: { LD_PRELOAD } });
   t.after(server.stop);
   succeeded(await anyCaller(server)('kms:ListKeys'));
   await assert.rejects(fetch(`http://[::1]:${new URL(server.endpoint).port}/`), TypeError);
