@@ -1,4 +1,4 @@
-/** The check `swap` of `doctor`, on copies of the kernel's files. Enabling swap would affect the whole machine. */
+/** The check `swap` of `doctor`, on copies of the kernel's files. Real swap would affect all tests. */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

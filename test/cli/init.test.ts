@@ -31,7 +31,6 @@ import { runChecks } from '../../src/cli/doctor.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
 import { filesBeside } from '../../src/cli/init/layout.ts';
 import { planServer } from '../../src/cli/init/plan.ts';
-import { requireSameAnswers } from '../../src/cli/init/preflight.ts';
 import { checkUnitText } from '../../src/cli/init/routine-checks.ts';
 import { commandsForNewFolders, unitText } from '../../src/cli/init/service.ts';
 import { registerInit } from '../../src/cli/init.ts';
@@ -201,27 +200,6 @@ test('the weekly checks start with the server, and run as its user, in its sandb
   assert.deepEqual(unit.match(/(?<=^Exec\w+=(?:"[^"]+"|[^"\s]+) )\w+/gm), ['audit', 'doctor']);
   assert.match(unit, /^User=lockholm$.*^NoNewPrivileges=yes$/ms);
   assert.doesNotMatch(unit, /^Restart|WantedBy/m);
-});
-
-test('the units of a system service and of a user disable swap', async () => {
-  const { settings, layout: ofUser } = await planOf({});
-  for (const layout of [filesBeside('/etc/lockholm.yaml'), ofUser])
-    for (const text of [unitText, checkUnitText])
-      assert.match(text({ settings, layout }), /^MemorySwapMax=0$/m);
-  for (const name of ['lockholm', 'lockholm-pkcs11', 'lockholm-staff'])
-    assert.match(
-      readFileSync(join(import.meta.dirname, `../../packaging/${name}.service`), 'utf8'),
-      /^MemorySwapMax=0$/m,
-    );
-});
-
-test('a new server listens on IPv4 and IPv6, and repeating init keeps an IPv4 listener', async () => {
-  const flags = { folder: at('earlier'), 'public-url': 'https://keys.example.com:4566' };
-  assert.equal((await planOf(flags)).settings.listen.host, '::');
-  const earlier = await planOf({ ...flags, listen: '0.0.0.0:4566' });
-  mkdirSync(flags.folder);
-  writeFileSync(earlier.layout.settings, earlier.settingsText);
-  requireSameAnswers(await planOf(flags));
 });
 
 test('a port that is in use is refused', async () => {

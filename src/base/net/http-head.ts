@@ -2,7 +2,9 @@
  * Reads the head of an HTTP request from the raw header lines, because Node's header object joins or drops
  * some.
  */
+
 import { MIB, memoize } from '../lru-cache.ts';
+import { unmapAddress } from './dual-stack.ts';
 
 /** Caches the lower-case form of header names, since clients repeat the same few dozen. */
 const lower = memoize(MIB, (name) => name.toLowerCase());
@@ -39,7 +41,7 @@ export class HttpHead {
     this.method = method;
     this.path = query === -1 ? target : target.slice(0, query);
     this.query = query === -1 ? '' : target.slice(query + 1);
-    this.sourceIp = sourceIp;
+    this.sourceIp = unmapAddress(sourceIp);
     this.tlsVersion = tlsVersion;
     const names: string[] = [];
     const values: string[] = [];

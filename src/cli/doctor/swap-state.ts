@@ -64,7 +64,7 @@ function isProtected(device: string): boolean {
  * - `disabled`: the cgroup of the process, or one above it, allows no swap.
  * - `still-swapped`: that limit is set, but memory from before the limit is still in swap.
  * - `allowed`: no cgroup has that limit.
- * - `unsupported`: the kernel cannot enforce the limit, because it uses cgroup v1 or does not account for swap.
+ * - `unsupported`: the kernel cannot enforce the limit, for example because it uses cgroup v1.
  */
 export type SwapLimit = 'disabled' | 'still-swapped' | 'allowed' | 'unsupported';
 

@@ -19,7 +19,6 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { newUuid } from '../../../../base/crypto/random-uuid.ts';
 import { ServiceError } from '../../../../base/errors.ts';
-import { peerAddress } from '../../../../base/net/dual-stack.ts';
 import { HttpHead } from '../../../../base/net/http-head.ts';
 import { isSignedForS3 } from '../bucket-host.ts';
 import { bodyTooLarge, tooManyBodies, toServiceError } from '../errors.ts';
@@ -220,7 +219,7 @@ export class HttpListener {
 
   #begin(request: IncomingMessage, response: ServerResponse, waits: boolean): void {
     const { method = '', url = '', rawHeaders, socket } = request;
-    const head = new HttpHead(method, url, rawHeaders, peerAddress(socket), tlsVersionOf(socket));
+    const head = new HttpHead(method, url, rawHeaders, socket.remoteAddress ?? '', tlsVersionOf(socket));
     const timer = setTimeout(() => answerMalformed(timedOut, socket), this.#limits.requestMs).unref();
     request.once('end', () => clearTimeout(timer));
     for (const [name, value] of this.#options.headers?.() ?? []) response.setHeader(name, value);

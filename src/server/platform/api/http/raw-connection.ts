@@ -4,7 +4,6 @@
  * permanently.
  */
 import type { Socket } from 'node:net';
-import { peerAddress } from '../../../../base/net/dual-stack.ts';
 import { tlsVersionOf } from './http-server.ts';
 import type { RawAnswer } from './raw-answer.ts';
 import { type RawRequest, readRawRequest } from './raw-request.ts';
@@ -45,7 +44,7 @@ export class RawConnection {
     this.socket = socket;
     this.#options = options;
     this.#onDetach = onDetach;
-    this.#sourceIp = peerAddress(socket);
+    this.#sourceIp = socket.remoteAddress ?? '';
     this.#tlsVersion = tlsVersionOf(socket);
     socket.setTimeout(options.headersMs);
     socket.on('data', this.#receive).on('end', this.#end).on('timeout', this.#onTimeout);

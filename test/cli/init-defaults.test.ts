@@ -1,0 +1,43 @@
+/** The swap limit and the listening address that `lockholm init` chooses. */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { after, test } from 'node:test';
+import { completeAnswers, readAnswers } from '../../src/cli/init/answers.ts';
+import { filesBeside } from '../../src/cli/init/layout.ts';
+import { planServer } from '../../src/cli/init/plan.ts';
+import { requireSameAnswers } from '../../src/cli/init/preflight.ts';
+import { checkUnitText } from '../../src/cli/init/routine-checks.ts';
+import { unitText } from '../../src/cli/init/service.ts';
+
+const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-init-defaults-')));
+after(() => rmSync(cwd, { recursive: true, force: true }));
+const at = (path: string): string => join(cwd, path);
+
+async function planOf(flags: Record<string, string>) {
+  const given = readAnswers({ folder: at('new'), law: 'DE', provider: 'nobody', ...flags });
+  return planServer(await completeAnswers(given, { input: new PassThrough(), output: new PassThrough() }));
+}
+
+test('the units of a system service and of a user disable swap', async () => {
+  const { settings, layout: ofUser } = await planOf({});
+  for (const layout of [filesBeside('/etc/lockholm.yaml'), ofUser])
+    for (const text of [unitText, checkUnitText])
+      assert.match(text({ settings, layout }), /^MemorySwapMax=0$/m);
+  for (const name of ['lockholm', 'lockholm-pkcs11', 'lockholm-staff'])
+    assert.match(
+      readFileSync(join(import.meta.dirname, `../../packaging/${name}.service`), 'utf8'),
+      /^MemorySwapMax=0$/m,
+    );
+});
+
+test('a new server listens on IPv4 and IPv6, and repeating init keeps an IPv4 listener', async () => {
+  const flags = { folder: at('earlier'), 'public-url': 'https://keys.example.com:4566' };
+  assert.equal((await planOf(flags)).settings.listen.host, '::');
+  const earlier = await planOf({ ...flags, listen: '0.0.0.0:4566' });
+  mkdirSync(flags.folder);
+  writeFileSync(earlier.layout.settings, earlier.settingsText);
+  requireSameAnswers(await planOf(flags));
+});
