@@ -169,7 +169,7 @@ test('sign-in opens the console to colleagues, unless a proxy decides its addres
   const { consoleListen, consoleUrl } = (await planOf(flags)).settings;
   assert.deepEqual(
     [consoleListen, consoleUrl],
-    [{ host: '0.0.0.0', port: 4567 }, 'https://keys.example.com:4567'],
+    [{ host: '::', port: 4567 }, 'https://keys.example.com:4567'],
   );
   assert.equal((await planOf({ ...flags, 'trusted-proxies': '127.0.0.1' })).settings.consoleListen, null);
 });
