@@ -5,6 +5,7 @@
  */
 
 import { spawnSync } from 'node:child_process';
+import { NO_PROXIES } from '../src/base/net/proxy.ts';
 import { bundlesInFolder } from '../src/server/log-tree/tree/bundle-store.ts';
 import { Leaves } from '../src/server/log-tree/tree/leaves.ts';
 import { readRecord } from '../src/server/log-tree/tree/stored-tree.ts';
@@ -34,6 +35,7 @@ const tree = new ServerTree({
   rows,
   treeRows,
   engine,
+  proxies: NO_PROXIES,
   historyFile: new HistoryFile(data),
   witnesses: () => [],
   report: console.error,

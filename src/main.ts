@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { findUntrustedPart } from './base/files/trusted-path.ts';
 import { assertDefined } from './base/ids.ts';
+import { proxiesIn, withCommandProxies } from './base/net/proxy.ts';
 import type { BackupSettings } from './cli/backup/bucket.ts';
 import { type Register, registerCommands } from './cli/command-tree.ts';
 import { EXIT_USAGE, Failure } from './cli/failure.ts';
@@ -54,7 +55,9 @@ const backupSettings: BackupSettings = {
       findShares,
     ),
   store: settingsFor,
-  bucket: (given, backup) => assertDefined(backupBucket(settingsFor({ ...given, backup })), 'bucket'),
+  bucket: (given, backup) =>
+    assertDefined(backupBucket(withCommandProxies(settingsFor({ ...given, backup }))), 'bucket'),
+  proxies: (given) => proxiesIn(withCommandProxies(settingsFor(given))),
   key: async (given, findShares) =>
     (await import('./server/key-host/commands.ts')).fetchBackupKey(settingsFor(given), findShares),
 };

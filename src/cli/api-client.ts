@@ -1,22 +1,23 @@
 /**
  * Sends the calls of commands to the public APIs, signed with a tenant's credentials. Calls are not retried.
  */
-import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
-import { request as httpsRequest } from 'node:https';
+import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
 import type { InputOf, Model, NameIn, OutputOf } from '../base/aws/shapes/operation-model.ts';
-import { messageOf } from '../base/errors.ts';
 import { type AccountId, assertDefined, parseAccountId } from '../base/ids.ts';
+import { asConnectionError } from '../base/net/connection-error.ts';
+import { commandRoute, createAgent, type Route, readBody, startRequest } from '../base/net/outgoing.ts';
 import { compileDecoder } from '../server/platform/api/json/decode.ts';
 import { compileEncoder } from '../server/platform/api/json/encode.ts';
 import { parseXml, type XmlNode } from '../server/platform/api/rest-xml/xml.ts';
 import { parseXmlError, type S3Query, s3Path } from '../server/platform/bucket/s3-wire.ts';
 import { loadProfile, type Profile, type ProfileOptions, untrustedAdvice } from './api-profile.ts';
 import { Failure } from './failure.ts';
-import { proxyAgent } from './proxy-agent.ts';
 
 const MAX_REPLY_BYTES = 256 * 1024 * 1024;
 const IDLE_MS = 300_000;
+/** An unused connection is closed after five seconds, and does not keep the command running. */
+const POOL = { keepAlive: true, timeout: 5000 };
 
 /** A call that the server refused. */
 export class ApiFailure extends Failure {
@@ -54,11 +55,14 @@ type JsonModel = Model & {
 /** Methods reject with ApiFailure if the server refuses the call, and with Failure if it is unreachable. */
 export class ApiClient {
   readonly #profile: Profile;
+  readonly #route: Route;
+  #agent: Agent | undefined;
   /** The options that selected the profile, for commands in messages. */
   readonly target: Partial<ProfileOptions>;
   readonly accessKeyId: string;
 
-  constructor(profile: Profile, target: Partial<ProfileOptions> = {}) {
+  constructor(profile: Profile, target: Partial<ProfileOptions> = {}, route = commandRoute(profile.ca)) {
+    this.#route = route;
     this.target = target;
     this.accessKeyId = profile.credentials.accessKeyId;
     this.#profile = profile;
@@ -133,50 +137,40 @@ export class ApiClient {
   }
 
   async #send(service: string, { method, path, headers, body = '' }: HttpRequest): Promise<ApiReply> {
-    const { endpoint, region, renew, ca, caFile, tls } = this.#profile;
+    const { endpoint, region, renew, caFile, tls } = this.#profile;
     const credentials = (await renew?.()) ?? this.#profile.credentials;
     const signed = aws4.sign(
       { service, region, method, host: endpoint.host, path, headers: { ...headers }, body },
       credentials,
     );
-    const request = endpoint.protocol === 'https:' ? httpsRequest : httpRequest;
     try {
+      this.#agent ??= createAgent(endpoint, this.#route, { ...POOL, ...tls });
+      const agent = this.#agent;
       return await new Promise<ApiReply>((resolve, reject) => {
-        const call = request(endpoint, {
-          method,
-          path: signed.path,
-          headers: signed.headers,
-          ca,
-          ...tls,
-          agent: proxyAgent(endpoint),
-          timeout: IDLE_MS,
-        });
+        const options = { method, path: signed.path, headers: signed.headers, timeout: IDLE_MS };
+        const call = startRequest(endpoint, agent, options);
         call.on('response', (reply) => readReply(reply).then(resolve, reject));
         call.on('timeout', () => call.destroy(new Error(`no response for ${IDLE_MS / 1000} seconds`)));
         call.on('error', reject).end(body);
       });
     } catch (error) {
+      const { code, message } = asConnectionError(error);
       const advice =
         untrustedAdvice(error, caFile) ??
-        "Check that the server runs, and the profile's endpoint_url and ca_bundle.";
-      throw new Failure(
-        `The call to ${endpoint.origin} failed: ${messageOf(error)}. ${advice}`,
-        undefined,
-        error,
-      );
+        (code === 'EPROXY'
+          ? 'Check HTTPS_PROXY and NO_PROXY.'
+          : "Check that the server runs, and the profile's endpoint_url and ca_bundle.");
+      throw new Failure(`The call to ${endpoint.origin} failed: ${message}. ${advice}`, undefined, error);
     }
   }
 }
 
 async function readReply(reply: IncomingMessage): Promise<ApiReply> {
-  const chunks: Buffer[] = [];
-  let size = 0;
-  for await (const chunk of reply) {
-    size += chunk.length;
-    if (size > MAX_REPLY_BYTES) throw new Error('the response is too large');
-    chunks.push(chunk);
-  }
-  return { status: reply.statusCode ?? 0, headers: reply.headers, body: Buffer.concat(chunks) };
+  return {
+    status: reply.statusCode ?? 0,
+    headers: reply.headers,
+    body: await readBody(reply, MAX_REPLY_BYTES),
+  };
 }
 
 function jsonFailure({ status, body }: ApiReply): ApiFailure {

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
 import { type Check, type Checkup, type DoctorParts, examine, type Finding, fault } from './doctor/check.ts';
+import { connectionChecks } from './doctor/connections.ts';
 import { dataChecks, postgresChecks } from './doctor/data.ts';
 import { checksOf, machineChecks } from './doctor/machine.ts';
 import { operationChecks } from './doctor/operation.ts';
@@ -10,7 +11,7 @@ import { EXIT_FAILURE } from './failure.ts';
 import { print, printJson, printLines } from './output.ts';
 import { addServerOptions, givenFlags } from './program.ts';
 
-const serverChecks = { ...operationChecks, ...dataChecks, ...accessChecks };
+const serverChecks = { ...operationChecks, ...connectionChecks, ...dataChecks, ...accessChecks };
 const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks });
 
 function checksFor({ kind, settings, status }: Checkup): Readonly<Record<string, Check>> {

@@ -22,6 +22,7 @@ import {
   planAdmissions,
 } from './init/admissions.ts';
 import { completeAnswers, readAnswers } from './init/answers.ts';
+import { checkIssuer } from './init/issuer-check.ts';
 import { lifeCycles } from './init/kinds.ts';
 import { type Layout, layoutFor } from './init/layout.ts';
 import { addMachineOptions, type MachineOptions } from './init/life-cycle.ts';
@@ -36,6 +37,7 @@ import {
   requireSameAnswers,
   writtenSettings,
 } from './init/preflight.ts';
+import { hideProxyCredentials, proxyAnswers, withEnvironmentProxies } from './init/proxy.ts';
 import { type Answers, questions, unaskedSettings } from './init/questions.ts';
 import { findSettingsCopy } from './init/recovery-folder.ts';
 import { enableChecksLine } from './init/routine-checks.ts';
@@ -171,7 +173,7 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   if (await addsSignIn(layout, given)) return addSignIn(layout, given, isDryRun);
   if (existsSync(settings) && existsSync(unit)) {
     if (Object.keys(given).some((key) => key !== 'folder'))
-      requireSameAnswers(planServer(await completeAnswers(given, terminal)));
+      requireSameAnswers(planServer(withDetected(await completeAnswers(given, terminal), layout)));
     if (!existsSync(layout.checkTimer)) return addRoutineChecks(layout, isDryRun);
     return print(
       `The server of ${settings} is set up, and nothing was changed. To check it: lockholm doctor`,
@@ -184,21 +186,36 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
     );
     if (codes.keyFile !== undefined) words.push(`--key-file ${quoteForShell(codes.keyFile)}`);
     const pipe = admissions.length > 0 ? 'echo CODES | ' : '';
-    print(`\nTo repeat this without questions:\n  ${pipe}lockholm init ${words.join(' ')}\n`);
+    const line = hideProxyCredentials(`${pipe}lockholm init ${words.join(' ')}`, answers);
+    print(`\nTo repeat this without questions:\n  ${line}\n`);
   }
-  const plan = planServer(answers);
-  if (existsSync(settings)) requireSameAnswers(plan);
-  await checkPlan(plan, isDryRun);
+  const detected = withDetected(answers, layout);
+  const draft = planServer(detected);
+  if (existsSync(settings)) requireSameAnswers(draft);
+  await checkPlan(draft, isDryRun);
+  const ca = await checkIssuer(draft.settings, terminal);
+  const plan = ca === undefined ? draft : planServer({ ...detected, 'sign-in-ca': ca });
   if (!admitsKeyHost(admissions)) await checkKeyHost(plan);
   if (plan.signIn !== undefined) showAdministrators(plan.signIn);
   await runSteps(serverSteps(plan, keySteps(plan, admissions)), isDryRun);
-  if (isDryRun) print(`\n${plan.settingsText.trimEnd()}`);
+  if (isDryRun) print(`\n${hideProxyCredentials(plan.settingsText.trimEnd(), detected)}`);
   else showNextSteps(plan);
   showWhatToKeep(plan);
   showGrowthOfLog();
   showCostOfSeal(plan);
   showSharedDisks(plan);
   if (plan.signIn !== undefined && !isDryRun) showLoginLine(plan.settings);
+}
+
+/**
+ * Adds the answers that `init` finds itself: the proxies of its environment. If an earlier run has written
+ * the settings, its proxies and the CA that it offered stay, whatever the environment is now.
+ */
+function withDetected(answers: Answers, layout: Layout): Answers {
+  if (!existsSync(layout.settings)) return withEnvironmentProxies(answers);
+  const written = writtenSettings(layout);
+  const ca = written.signInCa === null ? {} : { 'sign-in-ca': written.signInCa };
+  return { ...proxyAnswers(written), ...ca, ...answers };
 }
 
 /** Version 0.4.0 installed no timer. Of several nodes, the one that has run a drill counts as the first. */

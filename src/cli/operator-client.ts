@@ -1,7 +1,7 @@
 /** Sends the calls of commands to a running server, over the operator's socket in its data folder. */
 
 import { stat } from 'node:fs/promises';
-import { type IncomingMessage, request } from 'node:http';
+import { createAgent, DIRECT, readBody, startRequest } from '../base/net/outgoing.ts';
 import { type SealState, waitingFor } from '../keys/seal/state.ts';
 import { findOperatorSocket } from '../server/operator/socket.ts';
 import type { ExactInput, OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
@@ -180,23 +180,20 @@ function send(socketPath: string, { method, path, body, silentMs, signal }: Oper
       'Content-Length': Buffer.byteLength(body),
       'User-Agent': 'lockholm',
     };
-    const call = request({ socketPath, path, method, headers, signal, agent: false }, (reply) => {
-      readText(reply).then((text) => resolve({ status: reply.statusCode ?? 0, body: text }), reject);
+    const url = new URL('http://localhost');
+    const call = startRequest(url, createAgent(url, DIRECT), { socketPath, path, method, headers, signal });
+    call.on('response', (reply) => {
+      const status = reply.statusCode ?? 0;
+      // `unreachable` needs the socket's own error.
+      readBody(reply, MAX_REPLY).then(
+        (bytes) => resolve({ status, body: bytes.toString() }),
+        (error: Error) => reject(error.cause ?? error),
+      );
     });
     call.on('error', reject);
     call.setTimeout(silentMs, () => call.destroy(silent(silentMs)));
     call.end(body);
   });
-}
-
-async function readText(reply: IncomingMessage): Promise<string> {
-  let text = '';
-  reply.setEncoding('utf8');
-  for await (const chunk of reply) {
-    text += chunk;
-    if (text.length > MAX_REPLY) throw new Error('the answer is too large');
-  }
-  return text;
 }
 
 function refusalOf(body: string): { readonly code?: string; readonly message?: string } {

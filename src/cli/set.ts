@@ -10,6 +10,7 @@ import { DeclarationsFile } from './custody/declarations-file.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { filesBeside } from './init/layout.ts';
 import { findHarm, readAsRestored } from './init/outdated-copy.ts';
+import { requirePrivateFile } from './init/proxy.ts';
 import { commandsForNewFolders } from './init/service.ts';
 import { loadSettingsFile, setMachines } from './machine/settings.ts';
 import { print, printNotice } from './output.ts';
@@ -29,6 +30,12 @@ export function registerSet(admin: Command): void {
       const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
       if (!file.isNew) flags.config = path;
       const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
+      const proxies = changes.filter(({ name }) => name === 'httpsProxy' || name === 'httpProxy');
+      if (!file.isNew)
+        requirePrivateFile(
+          path,
+          proxies.map(({ value }) => value),
+        );
       const before = file.isNew ? undefined : readAsRestored(path, path);
       for (const { key, value } of changes) file.set(key, value);
       if (file.has('machines')) foldIntoMachines(file, settings, changes);

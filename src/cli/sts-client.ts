@@ -1,12 +1,12 @@
 /** Gets the session of a role from the server's STS. */
 import aws4 from 'aws4';
 import { messageOf } from '../base/errors.ts';
-import { fetchWithCa } from '../base/net/fetch-with-ca.ts';
+import { createFetch } from '../base/net/fetch.ts';
+import { commandRoute } from '../base/net/outgoing.ts';
 import { parseXml } from '../server/platform/api/rest-xml/xml.ts';
 import type { AwsCredentials } from '../server/platform/bucket/aws-files.ts';
 import { parseXmlError } from '../server/platform/bucket/s3-wire.ts';
 import { Failure } from './failure.ts';
-import { proxyAgent } from './proxy-agent.ts';
 
 export interface StsServer {
   readonly endpoint: URL;
@@ -74,7 +74,7 @@ async function post({ endpoint, region, ca }: StsServer, body: string, caller: A
   const signed = caller ? (aws4.sign(request, caller).headers ?? {}) : plain;
   const headers = Object.entries(signed).map(([name, value]) => [name, String(value)]);
   try {
-    const send = fetchWithCa(ca, proxyAgent(endpoint));
+    const send = createFetch(commandRoute(ca));
     const response = await send(endpoint.origin, {
       method: 'POST',
       headers: Object.fromEntries(headers),

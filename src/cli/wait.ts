@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { get as httpGet, type IncomingMessage } from 'node:http';
-import { get as httpsGet } from 'node:https';
 import { resolve as resolvePath } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import { messageOf } from '../base/errors.ts';
+import { ConnectionError } from '../base/net/connection-error.ts';
+import { createFetch } from '../base/net/fetch.ts';
+import { commandRoute } from '../base/net/outgoing.ts';
 import { retry } from '../base/scheduling/retry.ts';
 import { addressText } from '../keys/hsm/client/address.ts';
 import { findOperatorSocket } from '../server/operator/socket.ts';
@@ -22,7 +22,6 @@ import { callOperator, OperatorFailure, reportsHold, sealedHint, unreadyReason }
 import type { OptionsOf } from './options.ts';
 import { printJson } from './output.ts';
 import { addServerOptions, type Flags, givenFlags } from './program.ts';
-import { proxyAgent } from './proxy-agent.ts';
 
 const POLL_MS = 50;
 
@@ -101,7 +100,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   let earlier: unknown;
   const attemptWithReason = () =>
     attempt().catch((error: unknown) => {
-      const isCutShort = error instanceof Error && error.name === 'AbortError';
+      const isCutShort = error instanceof ConnectionError && error.code === 'ETIMEDOUT';
       earlier = isCutShort ? (earlier ?? error) : error;
       throw earlier;
     });
@@ -126,13 +125,8 @@ async function untilReady(options: Options, configured: string, namesServer: boo
 }
 
 async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: number): Promise<void> {
-  const get = url.protocol === 'https:' ? httpsGet : httpGet;
-  const signal = AbortSignal.timeout(Math.max(1, Math.ceil(timeoutMs)));
-  const reply = await new Promise<IncomingMessage>((resolve, reject) => {
-    get(url, { ca, signal, agent: proxyAgent(url) ?? false }, resolve).on('error', reject);
-  });
-  const body = await text(reply);
-  if (reply.statusCode !== 200) throw new Error(body);
+  const response = await createFetch(commandRoute(ca), { timeoutMs: Math.max(1, timeoutMs) })(url.href);
+  if (response.status !== 200) throw new Error(await response.text());
 }
 
 /** Returns the URL of the server that runs on the folder. Rejects if there is none, or if it is not ready. */

@@ -1,6 +1,6 @@
 /** Single checks of `doctor`. init.test.ts runs all of them on a stopped server. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -59,6 +59,30 @@ test('admin set asks for the recovery folder only if a restore needs the change'
   const set = async (pair: string) => (await inThisProcess(registerSet, ['set', pair], { cwd })).stderr;
   assert.equal(await set('log-level=debug'), '');
   assert.match(await set('backup=elsewhere'), /recovery folder/);
+});
+
+test('a dependency that cannot be reached is a problem, also while the server is stopped', async (t) => {
+  const closed = 'http://127.0.0.1:1';
+  const { levels } = await setUp(
+    t,
+    `store: postgres://u@127.0.0.1:1/db\nweb-identity-issuers: ${closed}/ci\nsign-in: ${closed}\nsign-in-client: a`,
+  );
+  assert.equal(await levels('sign-in'), 'skipped problem');
+  assert.equal(await levels('connections', undefined, ['connections:store']), 'accepted problem');
+});
+
+test('a proxy’s password is kept out of a file that every user can read', async (t) => {
+  const proxy = 'http://ana:precious@proxy.test';
+  const { cwd, levels } = await setUp(t, `http-proxy: ${proxy}`);
+  const set = (value: string) => inThisProcess(registerSet, ['set', `https-proxy=${value}`], { cwd });
+  assert.equal(await levels('connections'), 'problem skipped');
+  for (const { code, stderr } of [await set(proxy), await set(`${proxy}/path`)]) {
+    assert.equal(code, 2);
+    assert.doesNotMatch(stderr, /precious/);
+  }
+  chmodSync(join(cwd, 'lockholm.yaml'), 0o640);
+  assert.equal((await set(proxy)).code, 0);
+  assert.equal(await levels('connections'), 'skipped');
 });
 
 test('an accepted alert hides no other one', async (t) => {

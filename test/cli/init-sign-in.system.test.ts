@@ -7,7 +7,8 @@ import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import type { JWTPayload } from 'jose';
 import { parse } from 'yaml';
-import { fetchWithCa } from '../../src/base/net/fetch-with-ca.ts';
+import { createFetch } from '../../src/base/net/fetch.ts';
+import { DIRECT } from '../../src/base/net/outgoing.ts';
 import { landlockAbi } from '../../src/base/processes/landlock.ts';
 import { createCompany } from '../../src/cli/init/company.ts';
 import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
@@ -40,7 +41,7 @@ async function signIn(url: string, { ca }: ProductionServer, account: string, cl
     RoleSessionName: 'chosen',
     WebIdentityToken: await provider.token({ email: 'ana@example.com', email_verified: true, ...claims }),
   });
-  const response = await fetchWithCa(ca)(url, { method: 'POST', body });
+  const response = await createFetch({ ...DIRECT, ca })(url, { method: 'POST', body });
   const text = await response.text();
   return /<Arn>([^<]+)/.exec(text)?.[1] ?? text;
 }
@@ -184,6 +185,6 @@ test('doctor names an expired sign-in-ca, and an issuer whose other clients need
   const { stdout } = await lockholm(['doctor', '--json', '--data', join(folder, 'stopped')], { env });
   const findings: { Check: string; Level: string }[] = JSON.parse(stdout).Findings;
   const levels = findings.filter(({ Check }) => Check === 'sign-in').map(({ Level }) => Level);
-  // The account can be checked only while the server runs.
-  assert.deepEqual(levels, ['skipped', 'problem', 'note']);
+  // The account can be checked only while the server runs. That CA also fails to verify the provider.
+  assert.deepEqual(levels, ['skipped', 'problem', 'problem', 'note']);
 });

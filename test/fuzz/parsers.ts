@@ -33,6 +33,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/path-argument.ts',
     'cli/xks/',
     'base/crypto/pkcs11-uri.ts',
+    'base/net/proxy.ts',
     'custody/aws/judge/report.ts',
     'custody/aws/judge/selection.ts',
     'custody/facts-file.ts',

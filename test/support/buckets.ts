@@ -22,6 +22,7 @@ import {
   paginateListObjectsV2,
   S3Client,
 } from '@aws-sdk/client-s3';
+import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import {
   type AwsCredentials,
   credentialsIn,
@@ -59,6 +60,7 @@ export async function useStore(
       url: `s3://${BUCKET}/${randomUUID()}`,
       endpoint,
       region: REGION,
+      proxies: NO_PROXIES,
       ca: null,
       credentials: file,
     }),

@@ -169,6 +169,7 @@ const sources = {
   },
   'tpm2-abrmd': { command: 'apt-get install tpm2-abrmd libtss2-tcti-tabrmd0' },
   tpm2_ptool: { command: 'apt-get install libtpm2-pkcs11-tools libtpm2-pkcs11-1' },
+  tinyproxy: { command: 'apt-get install tinyproxy-bin' },
   tpm2_hmac: { command: 'apt-get install tpm2-tools libtss2-tcti-swtpm0' },
   unshare: { command: 'apt-get install util-linux' },
   vault: { command: 'install micromamba, then npm run test:platforms', conda: 'vault=2.0.1' },

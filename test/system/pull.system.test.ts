@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import { BucketClient } from '../../src/server/platform/bucket/client.ts';
 import { folderByHand } from '../server/backup/made-by-hand.ts';
 import { filesIn, startSite } from '../server/backup/site.ts';
@@ -151,6 +152,7 @@ test('a bucket is pulled with rclone, and its encrypted files are verified and r
     url: 's3://files/backup',
     endpoint,
     region: 'us-east-1',
+    proxies: NO_PROXIES,
     ca: null,
     credentials: credentialsFile,
   };

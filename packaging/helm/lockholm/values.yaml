@@ -22,6 +22,18 @@ tls:
   # Set this instead only if a service mesh encrypts the traffic: calls carry keys and plaintext.
   insecurePlainHttp: false
 
+# The forward proxy through which nodes reach buckets, token issuers and witnesses: docs/operate/proxies.md.
+proxy:
+  # The URL for HTTPS, such as http://proxy.example.com:3128, and the one for plain HTTP. Neither may have a password.
+  https: ""
+  http: ""
+  # Set this instead if the proxy needs a password: a Secret whose key `https-proxy` has the whole URL. `http-proxy` is optional.
+  secret: ""
+  # The domains, addresses and networks that are reached directly, as in NO_PROXY.
+  bypass: []
+# Certificates of private CAs in PEM, which nodes trust for buckets and witnesses, but not for token issuers.
+extraCaCertificates: ""
+
 # Further settings by their names. S3 needs `objects`, and volumes need a volume host in `machines`, because pods keep nothing on disk.
 # `s3-domain` defaults to the host name of `public-url`.
 settings: {}

@@ -1,6 +1,7 @@
 /** The options with which commands reach a repository in a bucket, and open its encryption. */
 
 import { type Command, type CommandUnknownOpts, Option } from 'commander';
+import type { Proxies } from '../../base/net/proxy.ts';
 import {
   type BackupKey,
   type SealedPoint,
@@ -35,6 +36,8 @@ export interface BackupSettings {
   ): Promise<'opens' | 'absent' | 'closed'>;
   readonly store: StoreSettings;
   bucket(flags: Flags, url: string): BucketSettings;
+  /** Returns the configured proxies, or else those of the environment. */
+  proxies(flags: Flags): Proxies;
   key(flags: Flags, findShares: FindShares): Promise<BackupKey>;
 }
 

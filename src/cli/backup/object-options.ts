@@ -6,6 +6,7 @@
 import { resolve } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
 import { messageOf } from '../../base/errors.ts';
+import { NO_PROXIES, type Proxies } from '../../base/net/proxy.ts';
 import {
   type BucketSettings,
   isBucketUrl,
@@ -38,7 +39,7 @@ export const addObjectOptions = optionGroup((command) =>
 export type ObjectOptions = OptionsOf<typeof addObjectOptions>;
 
 /** Returns the bucket to fill, if any. Throws a Failure if its options are incomplete or invalid. */
-export function objectBucketOf(options: ObjectOptions): BucketSettings | undefined {
+export function objectBucketOf(options: ObjectOptions, proxies: Proxies): BucketSettings | undefined {
   const { objects = '', objectsEndpoint, objectsRegion = null, objectsCa, objectsCredentials } = options;
   if (objects === '' && objectsEndpoint === undefined) return undefined;
   if (!isBucketUrl(objects) || objectsEndpoint === undefined || objectsCredentials === undefined)
@@ -52,6 +53,7 @@ export function objectBucketOf(options: ObjectOptions): BucketSettings | undefin
       region: objectsRegion,
       ca: objectsCa === undefined ? null : resolve(objectsCa),
       credentials: resolve(objectsCredentials),
+      proxies,
     };
   } catch (error) {
     throw new Failure(`--objects or --objects-endpoint is not valid. Expected: ${messageOf(error)}.`);
@@ -60,7 +62,7 @@ export function objectBucketOf(options: ObjectOptions): BucketSettings | undefin
 
 /** Returns the flags with which the restored server finds its bucket, each after a space. */
 export function objectFlags(options: ObjectOptions): string {
-  const { url, ...access } = objectBucketOf(options) ?? {};
+  const { url, ...access } = objectBucketOf(options, NO_PROXIES) ?? {};
   if (url === undefined) return '';
   const flags = Object.entries(access).flatMap(([name, value]) =>
     typeof value === 'string' ? [` --objects-${name} ${quoteForShell(value)}`] : [],

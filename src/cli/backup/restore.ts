@@ -64,7 +64,7 @@ type Options = OptionsOf<typeof defineCommand>;
 export function registerRestore(backup: Command, settings: BackupSettings): void {
   defineCommand(backup, settings).action(async (folder, options, self) => {
     const { data, at, volumeData, json } = options;
-    const objectBucket = objectBucketOf(options);
+    const objectBucket = objectBucketOf(options, settings.proxies(settingFlags(self)));
     const { store, storePasswordFile } = settings.store(settingFlags(self));
     if (volumeData !== undefined && store === null)
       throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);

@@ -28,6 +28,7 @@ import {
   problem,
   skipped,
 } from './check.ts';
+import { checkProviderConnection } from './connections.ts';
 
 const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
   const folders = [
@@ -83,6 +84,7 @@ const signIn: Check = (checkup) => {
   const others = webIdentityIssuers.filter((each) => providerName(each) !== providerName(issuer));
   return passUnless(
     checkAccount(checkup, issuer),
+    checkProviderConnection(checkup),
     reason !== undefined &&
       fault(`Renew sign-in-ca, or no one can sign in: ${reason}.`, set('sign-in-ca=NEW-DER-IN-BASE64')),
     others.length < webIdentityIssuers.length &&

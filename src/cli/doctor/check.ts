@@ -3,7 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import type { SealState } from '../../keys/seal/state.ts';
+import type { Dependency } from '../../server/operator/dependencies.ts';
 import type { Status } from '../../server/operator/operations/get-status.ts';
+import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
 import { machineKinds } from '../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../server/platform/machines/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
@@ -85,6 +87,8 @@ export interface Checkup {
    */
   readonly outage: { readonly reason: string; readonly isRunning: boolean } | undefined;
   readonly startProblems: readonly string[];
+  /** The results of connecting to other services. Undefined if a running server could not be asked. */
+  readonly dependencies: readonly Dependency[] | undefined;
   /** The seal of the running server, and that of the settings, as far as they can be read. */
   readonly seals: readonly SealState[];
   /** Why the seal of the settings cannot be read, or why its key host is unavailable. */
@@ -125,6 +129,7 @@ export async function examine(flags: Flags, parts: DoctorParts): Promise<Checkup
     outage,
     file,
     startProblems: kind === undefined ? await parts.startProblems(settings) : [],
+    dependencies: kind === undefined ? await askDependencies(settings, status) : [],
     seals: [status?.SealState, seal].filter((each) => each !== undefined),
     sealProblem: unreadable ?? seal?.KeyHost?.Problem,
     manager: file === SYSTEM_FILE ? [] : ['--user'],
@@ -148,6 +153,37 @@ async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage
         ? withoutStatus(`No server runs on the data folder ${data}.`, false)
         : withoutStatus(messageOf(error), error instanceof OperatorFailure),
   );
+}
+
+/** A running server connects itself. Without one, this process connects with the configured proxies and CAs. */
+async function askDependencies(
+  settings: Settings,
+  status: Status | undefined,
+): Promise<Checkup['dependencies']> {
+  const { data, store, storePasswordFile } = settings;
+  if (status !== undefined) return askRunningServer(data).catch(() => undefined);
+  const { testDependencies } = await import('../../server/operator/dependencies.ts');
+  const testDatabase = (url: string) =>
+    connectToStore(url, storePasswordFile, async (address) =>
+      (await import('../../server/platform/database/postgres/migrate.ts')).isNewDatabase(address),
+    );
+  return testDependencies(
+    settings,
+    store === null ? [] : [['store', 'the database', () => testDatabase(store)]],
+  );
+}
+
+/** The status reports an unreachable key host or volume host, but an HSM host only through its HSMs. */
+async function askRunningServer(data: string): Promise<readonly Dependency[]> {
+  const { Dependencies } = await callOperator(data, 'TestConnections', {});
+  const { Machines } = await callOperator(data, 'ListMachines', {});
+  const hsmHosts = Machines.filter(({ Kind, State }) => Kind === 'hsm-host' && State === 'not-connected');
+  return [
+    ...Dependencies,
+    ...hsmHosts.flatMap(({ Names, MachineId, Problem }) =>
+      Problem === undefined ? [] : { Setting: 'machines', Target: Names.at(-1) ?? MachineId, Problem },
+    ),
+  ];
 }
 
 /** The result of a check that only a running server can answer. */

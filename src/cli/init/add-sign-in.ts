@@ -1,8 +1,10 @@
-/** `lockholm init --sign-in` on a server that is set up and running. It needs no restart. */
+/** `lockholm init --sign-in` on a server that is set up and running. Only a new proxy needs a restart. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { ConnectionError } from '../../base/net/connection-error.ts';
+import { environmentProxies } from '../../base/net/proxy.ts';
 import { loadSettings, type Settings } from '../../server/settings/settings.ts';
 import { signInRows } from '../../server/settings/sign-in.ts';
 import { hostAndPort } from '../../server/startup/endpoint.ts';
@@ -14,14 +16,15 @@ import { print, quoteForShell } from '../output.ts';
 import { asUsageError } from '../settings-file.ts';
 import { completeAnswers } from './answers.ts';
 import { openAsRoot } from './company.ts';
+import { checkIssuer } from './issuer-check.ts';
 import type { Layout } from './layout.ts';
 import { refusal } from './machine-plan.ts';
 import { declareIssuer } from './plan.ts';
 import { writtenSettings } from './preflight.ts';
+import { proxyAnswers, requirePrivateFile } from './proxy.ts';
 import { type Answers, signInQuestions } from './questions.ts';
 import { SETTINGS_COPY } from './recovery-folder.ts';
 import {
-  checkIssuer,
   consoleSettings,
   createFirstRole,
   FIRST_ROLE,
@@ -65,7 +68,10 @@ export async function addSignIn(layout: Layout, given: Answers, isDryRun: boolea
   const file = await DeclarationsFile.open(layout.settings);
   for (const { key } of rows) file.set(key, values[key] ?? '');
   declareIssuer(file, answers);
-  await checkIssuer(settings);
+  const { ca, proxies } = await reachIssuer(settings);
+  if (ca !== undefined) file.set('sign-in-ca', ca);
+  for (const [key, value = ''] of Object.entries(proxies)) file.set(key, value);
+  requirePrivateFile(layout.settings, [proxies['https-proxy'] ?? null]);
   const api = await openAsAdministrator(settings, answers.profile);
   let isCopyCurrent = false;
   let needsApproval = false;
@@ -82,8 +88,38 @@ export async function addSignIn(layout: Layout, given: Answers, isDryRun: boolea
     isDryRun,
   );
   if (isDryRun) return;
+  if ('https-proxy' in proxies)
+    print(
+      `\nThe server needs the proxy of HTTPS_PROXY to reach the provider. Sign-in works after a restart:\n  ${systemctlLine(layout, 'restart')}`,
+    );
   showOpenTasks(layout, settings, { needsApproval, isCopyCurrent });
   showLoginLine(settings);
+}
+
+/**
+ * Checks the provider on the server's route. If the server has no proxy and cannot reach the provider, it
+ * tries the proxy of HTTPS_PROXY. Returns the accepted CA, if one was offered, and the new proxy settings.
+ */
+async function reachIssuer(settings: Settings): Promise<{ ca: string | undefined; proxies: Answers }> {
+  try {
+    return { ca: await checkIssuer(settings, terminal), proxies: {} };
+  } catch (error) {
+    const { httpsProxy, proxyBypass } = environmentProxies();
+    const { cause } = Object(error);
+    const isUnreachable =
+      cause instanceof ConnectionError && ['EUNREACHABLE', 'ETIMEDOUT'].includes(cause.code);
+    if (!isUnreachable || settings.httpsProxy !== null || httpsProxy === null) throw error;
+    // The server has reached its buckets directly so far, and adding SSO must not change that.
+    const stores = [settings.backupEndpoint, settings.objectsEndpoint].flatMap((url) =>
+      url ? new URL(url).hostname : [],
+    );
+    const added = {
+      httpsProxy,
+      httpProxy: null,
+      proxyBypass: [...new Set([...settings.proxyBypass, ...proxyBypass, ...stores])],
+    };
+    return { ca: await checkIssuer({ ...settings, ...added }, terminal), proxies: proxyAnswers(added) };
+  }
 }
 
 /** Reloads the settings. Returns false if some of them wait for the approval of custodians. */

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 import { assertDefined, FIRST_ACCOUNT } from '../../base/ids.ts';
+import { DIRECT } from '../../base/net/outgoing.ts';
 import type { AccessKeySecret } from '../../server/operator/accounts/access-key-secret.ts';
 import { credentialsSection, hasProfile } from '../../server/operator/accounts/aws-files.ts';
 import { COMPANY } from '../../server/operator/custody/company.ts';
@@ -58,12 +59,9 @@ export async function openAsRoot(settings: Settings): Promise<ApiClient | undefi
   if (credentials === undefined) return undefined;
   const { Endpoint, ClientRegion: region } = await callOperator(data, 'GetStatus', {});
   const trusted = tlsCert ?? (tls === 'auto' ? authorityPath(data) : undefined);
-  return new ApiClient({
-    endpoint: new URL(Endpoint),
-    region,
-    credentials,
-    // This takes only the first certificate of a chain. The others vouch for strangers too.
-    ca: trusted && new X509Certificate(await readFile(trusted)).toString(),
-    tls: { allowPartialTrustChain: true, checkServerIdentity: () => undefined },
-  });
+  // This takes only the first certificate of a chain. The others vouch for strangers too.
+  const ca = trusted && new X509Certificate(await readFile(trusted)).toString();
+  const anyName = { allowPartialTrustChain: true, checkServerIdentity: () => undefined };
+  const local = { endpoint: new URL(Endpoint), region, credentials, ca, tls: anyName };
+  return new ApiClient(local, {}, { ...DIRECT, ca });
 }

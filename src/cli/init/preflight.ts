@@ -37,7 +37,6 @@ import {
   sealOrKey,
   writtenFolders,
 } from './service.ts';
-import { checkIssuer } from './sign-in.ts';
 
 const refusal = (text: string): Failure => new Failure(`${text}\nNothing was changed.`, EXIT_USAGE);
 
@@ -66,7 +65,7 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
     );
 }
 
-/** Rejects if the plan would fail, but asks no key host. A dry run writes no probe to a bucket. */
+/** Rejects if the plan would fail, but asks no key host or identity provider. A dry run writes no probe to a bucket. */
 export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   const { layout, settings } = plan;
   const isNew = !existsSync(layout.settings);
@@ -75,7 +74,6 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   checkSite(plan);
   checkCertificate(plan);
   await requireFreePorts(plan);
-  await checkIssuer(settings);
   // An earlier run has written this file before it began to fill the database.
   const precedesData = settings.keyHost === null ? settings.seal : join(plan.recovery, SETTINGS_COPY);
   if (settings.store !== null && !existsSync(precedesData))

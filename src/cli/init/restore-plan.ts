@@ -19,6 +19,7 @@ import { layoutFor } from './layout.ts';
 import { chooseSnapshotFolder, findChosenSnapshotFolder } from './lone-snapshots.ts';
 import type { Site } from './plan.ts';
 import { checkSite, requireFreePorts } from './preflight.ts';
+import { withEnvironmentProxies } from './proxy.ts';
 import { type Answers, passedSettings } from './questions.ts';
 import {
   type NamedFile,
@@ -72,7 +73,9 @@ export async function planRestore(
       `${recovery} has no ${SETTINGS_COPY}: name the recovery folder that lockholm init wrote. For a tenant’s secrets without it, add --as tenant-hsm-host.`,
     );
   const changes: Record<string, string> = { 'recovery-folder': recovery };
-  for (const [key, answer = ''] of Object.entries(given)) changes[key] = answer;
+  // The replacement may be in another network than the lost machine.
+  const answers = config === layout.settings ? given : withEnvironmentProxies(given);
+  for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
   const load = () => loadWithChanges(config, dirname(layout.settings), changes);
   let settings = load();
   const { entries, admissions } = planAdmissions(codes, layout, hostsIn(settings));

@@ -4,7 +4,6 @@
  * It registers the provider and creates the first role through IAM's public API, with a key of the account.
  * An operation of the operator could do the same, but under custodians it would be a way into any account.
  */
-import { X509Certificate } from 'node:crypto';
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
 import { providerName } from '../../base/aws/issuers.ts';
@@ -16,7 +15,6 @@ import {
 } from '../../base/aws/sign-in-trust.ts';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined } from '../../base/ids.ts';
-import { fetchWithCa } from '../../base/net/fetch-with-ca.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { asWord, printable } from '../../base/text/printable.ts';
 import { normalisePolicy } from '../../policy/normalise.ts';
@@ -107,26 +105,6 @@ export function showAdministrators({ administrators, issuer }: SignInPlan): void
       'Entra ID lists groups by object ID, not by name. To use app roles instead, add --groups-claim roles.',
     );
   print('');
-}
-
-/** Rejects with Failure unless the provider answers, and calls itself what the settings call it. */
-export async function checkIssuer({ signIn: issuer, signInCa }: Settings): Promise<void> {
-  if (issuer === null) return;
-  const refusal = (text: string) => new Failure(`${printable(text)}\nNothing was changed.`, EXIT_USAGE);
-  const url = `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`;
-  const ca = signInCa === null ? undefined : new X509Certificate(Buffer.from(signInCa, 'base64')).toString();
-  const response = await fetchWithCa(ca)(url).catch((error: unknown) => {
-    const advice = /certificate/.test(messageOf(error))
-      ? 'if the provider has a private certificate authority, give that with --sign-in-ca FILE'
-      : 'check --sign-in, and that this machine can reach the provider';
-    throw refusal(`${url} could not be read (${messageOf(error)}): ${advice}.`);
-  });
-  const named: unknown = response.ok && Object(await response.json().catch(() => undefined)).issuer;
-  if (typeof named !== 'string')
-    throw refusal(`${url} describes no identity provider: give --sign-in the issuer URL that yours shows.`);
-  // Tokens are compared with the setting letter by letter (OpenID Connect Discovery 1.0, section 4.3).
-  if (named !== issuer)
-    throw refusal(`The provider at ${issuer} calls itself ${named}: if that is yours, give it to --sign-in.`);
 }
 
 /** Registers the provider and creates the first role. It can be repeated, and replaces nothing unasked. */

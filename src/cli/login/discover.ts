@@ -3,13 +3,13 @@
  * docs/internals/formats/sign-in.md. Every value is checked before it reaches a file or the terminal.
  */
 import { hash, type X509Certificate } from 'node:crypto';
-import { Agent } from 'node:https';
 import type { Static, TSchema } from 'typebox';
 import { Check } from 'typebox/value';
-import { messageOf } from '../../base/errors.ts';
 import { certificatesIn } from '../../base/files/trust/validity.ts';
-import { fetchWithCa } from '../../base/net/fetch-with-ca.ts';
+import { asConnectionError } from '../../base/net/connection-error.ts';
+import { createFetch } from '../../base/net/fetch.ts';
 import { crossesNetworkInClear } from '../../base/net/loopback.ts';
+import { commandRoute } from '../../base/net/outgoing.ts';
 import { onlyCertificates } from '../../server/operator/accounts/join-file.ts';
 import {
   DISCOVERY_PATH,
@@ -21,7 +21,6 @@ import {
   rolesSchema,
 } from '../../server/sign-in/documents.ts';
 import { Failure } from '../failure.ts';
-import { proxyAgent } from '../proxy-agent.ts';
 import { type Provider, type Server, trustedCa } from './state.ts';
 
 /** Signatures and tokens tolerate more, so a clock within this limit causes no other error. */
@@ -60,9 +59,11 @@ export const fingerprintOf = ({ raw }: X509Certificate): string => hash('sha256'
  * Anybody on the network can write this response. So only the one certificate that matches is taken from it.
  */
 async function fetchAuthority(origin: string, fingerprint: string): Promise<string> {
-  const { options } = proxyAgent(new URL(origin)) ?? {};
-  const insecureAgent = new Agent({ ...options, rejectUnauthorized: false });
-  const response = await fetchWithCa(undefined, insecureAgent)(origin + DISCOVERY_PATH).catch(failed(origin));
+  const insecureFetch = createFetch(
+    { ...commandRoute(undefined), trust: 'public' },
+    { rejectUnauthorized: false },
+  );
+  const response = await insecureFetch(origin + DISCOVERY_PATH).catch(failed(origin));
   // The text of a refusal is not shown, because it could tell the user to trust another fingerprint.
   if (!response.ok) throw unexpectedStatus(origin, response);
   const { ca } = await readDocument(origin, response, discoverySchema);
@@ -129,22 +130,21 @@ export async function listRoles(server: Server, account: string, idToken: string
 }
 
 async function request({ origin, ca }: Pick<Server, 'origin' | 'ca'>, path: string, init?: RequestInit) {
-  const send = fetchWithCa(await trustedCa(ca), proxyAgent(new URL(origin)));
+  const send = createFetch(commandRoute(await trustedCa(ca)));
   return send(origin + path, init).catch(failed(origin));
 }
 
 const failed =
   (origin: string) =>
   (error: unknown): never => {
-    const reason = messageOf(error).split(';')[0]?.trim();
-    const { code = '' } = error as NodeJS.ErrnoException;
-    if (
-      !['SELF_SIGNED', 'UNABLE_TO', 'CERT_'].some((part) => code.includes(part)) ||
-      code.includes('ALTNAME')
-    )
+    const { code, message: reason } = asConnectionError(error);
+    if (code === 'EPROXY')
+      throw new Failure(`${origin} cannot be reached (${reason}): check HTTPS_PROXY and NO_PROXY.`);
+    if (code !== 'EUNTRUSTED' && code !== 'ECERTIFICATE')
       throw new Failure(`${origin} cannot be reached (${reason}): check the address with its operator.`);
     throw new Untrusted(
-      `The certificate of ${origin} is not trusted (${reason}): ask its operator for the lockholm login line with --fingerprint.`,
+      `The certificate of ${origin} is not trusted (${reason}): ask its operator for the lockholm login line with --fingerprint. ` +
+        'If that line has no fingerprint, add your company’s CA to the system trust store, and unset AWS_CA_BUNDLE.',
     );
   };
 

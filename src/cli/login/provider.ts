@@ -4,11 +4,12 @@
  */
 import * as client from 'openid-client';
 import { messageOf } from '../../base/errors.ts';
-import { fetchWithCa } from '../../base/net/fetch-with-ca.ts';
+import { ConnectionError, type ConnectionErrorCode } from '../../base/net/connection-error.ts';
+import { createFetch } from '../../base/net/fetch.ts';
 import { crossesNetworkInClear } from '../../base/net/loopback.ts';
+import { commandRoute } from '../../base/net/outgoing.ts';
 import { printable } from '../../base/text/printable.ts';
 import { Failure } from '../failure.ts';
-import { proxyAgent } from '../proxy-agent.ts';
 import { Unavailable } from '../sts-client.ts';
 import type { Provider, Tokens } from './state.ts';
 
@@ -28,7 +29,7 @@ export async function connect({ issuer, clientId, clientSecret, ca }: Provider):
     const url = new URL(address);
     if (crossesNetworkInClear(url)) throw new Error(`${url.origin} has no TLS`);
     const form = body instanceof URLSearchParams ? body : null;
-    return fetchWithCa(ca, proxyAgent(url))(address, { method, headers, body: form, signal: signal ?? null });
+    return createFetch(commandRoute(ca))(address, { method, headers, body: form, signal: signal ?? null });
   };
   const metadata = {
     ...(clientSecret && { client_secret: clientSecret }),
@@ -160,9 +161,12 @@ function explain(issuer: string, error: unknown): Failure {
     );
   // The library wraps errors of the network and of its checks, whose messages have no token.
   const cause = error instanceof client.ClientError && error.cause instanceof Error ? error.cause : error;
-  const reason = cause instanceof Error && cause.name === 'AbortError' ? 'no response' : messageOf(cause);
-  const advice = reason.includes('certificate')
-    ? "if it has a private CA, the server's operator must set sign-in-ca"
-    : 'try again, or ask its administrator';
-  return new Unavailable(`${issuer} cannot be used (${printable(reason.split(';')[0] ?? '')}): ${advice}.`);
+  const advice =
+    (cause instanceof ConnectionError && ADVICE[cause.code]) || 'try again, or ask its administrator';
+  return new Unavailable(`${issuer} cannot be used (${printable(messageOf(cause))}): ${advice}.`);
 }
+
+const ADVICE: Partial<Record<ConnectionErrorCode, string>> = {
+  EUNTRUSTED: "if it has a private CA, the server's operator must set sign-in-ca",
+  EPROXY: 'check HTTPS_PROXY and NO_PROXY',
+};

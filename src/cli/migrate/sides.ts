@@ -13,16 +13,16 @@ import { S3 } from '@aws-sdk/client-s3';
 import { S3Control } from '@aws-sdk/client-s3-control';
 import { STS } from '@aws-sdk/client-sts';
 import { parseKnownFiles } from '@smithy/core/config';
-import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { AWS_SOURCE } from '../../base/aws/migration.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../base/errors.ts';
+import { commandRoute } from '../../base/net/outgoing.ts';
+import { SdkHandler } from '../../base/net/sdk-handler.ts';
 import { openProfile } from '../../custody/aws/collect/profile.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
 import { awsFiles, loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { askMfaCode } from '../custody/aws/mfa.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
-import { proxyAgent } from '../proxy-agent.ts';
 import type { CallLockholm, Endpoint } from './contract.ts';
 import { describeError, throwIfFatal } from './errors.ts';
 import type { MigrateOptions } from './options.ts';
@@ -87,19 +87,12 @@ export async function openDestination({
     const end = profile.renew && { expiration: new Date() };
     return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }), ...end };
   };
-  const proxyEnv = proxyAgent(url)?.options.proxyEnv;
   const clients = openClients({
     label: name === undefined ? 'the destination' : `the profile ${name}`,
     endpoint: { url, region, ca, credentials },
     credentials,
     isReadOnly: false,
-    newHandler: () =>
-      new NodeHttpHandler({
-        connectionTimeout: 10_000,
-        requestTimeout: 300_000,
-        throwOnRequestTimeout: true,
-        httpsAgent: { ca, proxyEnv },
-      }),
+    newHandler: () => new SdkHandler(commandRoute(ca), 300_000),
   });
   const api = new ApiClient(profile);
   return {
@@ -218,7 +211,7 @@ interface Connection {
   readonly endpoint: Endpoint;
   readonly credentials: () => Promise<{ accessKeyId: string; secretAccessKey: string }>;
   readonly isReadOnly: boolean;
-  newHandler(): NodeHttpHandler;
+  newHandler(): SdkHandler;
 }
 
 interface SdkClient {

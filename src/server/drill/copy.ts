@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { openDataFolder } from '../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';
 import { MIB } from '../../base/lru-cache.ts';
+import { withCommandProxies } from '../../base/net/proxy.ts';
 import { bucketRepository } from '../backup/repository/bucket.ts';
 import { RepositoryCipher } from '../backup/repository/cipher.ts';
 import { type RestoreOptions, type RestoreResult, restoreBackup } from '../backup/restore/restore.ts';
@@ -81,7 +82,7 @@ export async function restoreCopy(
   { settings, repository, keys, scratch, data, signal, progress }: Copy,
   part: Pick<RestoreOptions, 'at' | 'selection' | 'chosen'> = {},
 ): Promise<RestoreResult> {
-  const bucket = backupBucket(settings);
+  const bucket = backupBucket(withCommandProxies(settings));
   return restoreBackup({
     ...part,
     backup: repository,

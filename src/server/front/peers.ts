@@ -8,9 +8,11 @@
  */
 
 import { lookup } from 'node:dns/promises';
-import { get } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
+import { createFetch } from '../../base/net/fetch.ts';
+import { DIRECT } from '../../base/net/outgoing.ts';
 import type { ListenAddress } from '../settings/settings.ts';
+import { hostAndPort } from '../startup/endpoint.ts';
 
 /** A node that waits answers this without asking its own peers. */
 export const WAITING_PROBE = '/readyz?waiting=404';
@@ -40,13 +42,8 @@ export function createPeerCheck({ host, port }: ListenAddress): () => Promise<bo
   };
 }
 
-function requireAnswering(address: ListenAddress): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const options = { ...address, path: WAITING_PROBE, agent: false, signal: AbortSignal.timeout(ASK_MS) };
-    get(options, (response) => {
-      response.destroy();
-      if (response.statusCode === 200) resolve();
-      else reject(new Error(`the node has answered ${response.statusCode}`));
-    }).on('error', reject);
-  });
+async function requireAnswering(address: ListenAddress): Promise<void> {
+  const send = createFetch(DIRECT, { timeoutMs: ASK_MS });
+  const { status } = await send(`http://${hostAndPort(address)}${WAITING_PROBE}`);
+  if (status !== 200) throw new Error(`the node has answered ${status}`);
 }

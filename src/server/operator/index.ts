@@ -35,6 +35,7 @@ import { acknowledgeClock } from './operations/acknowledge-clock.ts';
 import { eraseStorage } from './operations/erase-storage.ts';
 import { getStatus } from './operations/get-status.ts';
 import { reloadSettings } from './operations/reload-settings.ts';
+import { testConnections } from './operations/test-connections.ts';
 import type { OperatorParts } from './parts.ts';
 import type { WatchedServer } from './problems.ts';
 import { serverProblems } from './problems.ts';
@@ -59,6 +60,7 @@ const operatorOperations = ({
   clock,
 }: StartedOperator) => [
   getStatus(parts),
+  testConnections(() => live.current),
   acknowledgeClock(parts),
   reloadSettings(() => live.reload(), custodians.heldBack),
   eraseStorage(

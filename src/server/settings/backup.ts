@@ -1,4 +1,6 @@
 /** The settings of the backup, and of the scrub that mends from it: docs/operate/backup.md. */
+
+import { proxiesIn } from '../../base/net/proxy.ts';
 import { type BucketSettings, isBucketUrl } from '../platform/bucket/settings.ts';
 import { optionalEndpoint, optionalFolderOrBucket, storeRegion } from './bucket.ts';
 import { unsafeIf } from './outdated.ts';
@@ -157,6 +159,6 @@ export function backupBucket(settings: Settings): BucketSettings | undefined {
     backupCredentials: credentials,
   } = settings;
   return url !== null && endpoint !== null && isBucketUrl(url)
-    ? { url, endpoint, region, ca, credentials }
+    ? { url, endpoint, region, ca, credentials, proxies: proxiesIn(settings) }
     : undefined;
 }

@@ -60,10 +60,13 @@ const needs: Readonly<Record<TextSetting, Needs>> = {
   facts: 'none',
   hsmAllowList: 'none',
   hsmNetwork: 'none',
+  httpProxy: 'none',
+  httpsProxy: 'none',
   keyHostAllow: 'none',
   objects: 'none',
   objectsEndpoint: 'none',
   objectsRegion: 'none',
+  proxyBypass: 'none',
   publicUrl: 'none',
   regions: 'none',
   s3Domain: 'none',
@@ -90,16 +93,25 @@ function databasePlaces(url: string): readonly Place[] {
 /** These are often links into /run, where a service replaces them. */
 const RESOLVER_FILES = ['/etc/resolv.conf', '/etc/hosts'];
 
+/** The variables that name trusted CAs. The last two say where the system trust store is: openssl-env(7). */
+export const TRUST_VARIABLES = {
+  NODE_EXTRA_CA_CERTS: 'file',
+  SSL_CERT_FILE: 'file',
+  SSL_CERT_DIR: 'read',
+} as const satisfies Record<string, Access>;
+
 /** Returns what the front needs besides its program and the system's folders. */
 export function frontNeeds(settings: Settings): readonly Need[] {
-  const { NODE_EXTRA_CA_CERTS: authorities } = process.env;
   const named = (setting: string) => (place: Place) => ({ ...place, setting });
   return [
     ...settingRows.flatMap(({ name, key }) => {
       const each = name in needs ? needs[name as TextSetting] : 'none';
       return each === 'none' ? [] : each(settings).map(named(key));
     }),
-    ...places('file', authorities && resolve(authorities)).map(named('NODE_EXTRA_CA_CERTS')),
+    ...Object.entries(TRUST_VARIABLES).flatMap(([name, access]) => {
+      const path = process.env[name];
+      return places(access, path && resolve(path)).map(named(name));
+    }),
     ...places('file', ...RESOLVER_FILES).map(named('DNS')),
   ];
 }

@@ -28,6 +28,7 @@ import {
   regions,
   size,
 } from './parsers.ts';
+import { proxyRows } from './proxy.ts';
 import { formerRowOf } from './renamed.ts';
 import { row, type SettingRow, type WrittenRow } from './row.ts';
 import { sealRows } from './seal.ts';
@@ -333,6 +334,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   ...issuerRows,
   ...signInRows,
+  ...proxyRows,
   row('xksAllowList', {
     takes: '<file>',
     description:

@@ -19,6 +19,7 @@ import { authorityPath } from '../operator/tls/authority-files.ts';
 import { loginLine } from '../operator/tls/login-line.ts';
 import { type BucketSettings, CREDENTIAL_VARIABLES } from '../platform/bucket/settings.ts';
 import { backupBucket } from '../settings/backup.ts';
+import { TRUST_VARIABLES } from '../settings/front-needs.ts';
 import { withIssuerKeys } from '../settings/issuer-files.ts';
 import type { Reloaded } from '../settings/live.ts';
 import { reloadSettings } from '../settings/reload.ts';
@@ -35,14 +36,12 @@ import { checkEveryStart, checkFirstStart, requireTlsFiles, requireWholeFolder }
 import type { RunningServer } from './running-server.ts';
 import { waitUntilOpen } from './sealed.ts';
 
-const { NODE_EXTRA_CA_CERTS } = process.env;
 const frontEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
-  // The front fetches keys from OpenID Connect issuers, whose certificates may come from the operator's own
-  // CA.
-  ...(NODE_EXTRA_CA_CERTS !== undefined && { NODE_EXTRA_CA_CERTS }),
+  // The front gets no proxy variables. Its proxies are in the settings.
+  ...Object.fromEntries(Object.keys(TRUST_VARIABLES).map((name) => [name, process.env[name]])),
 };
 
 /** The front gets the variables with AWS credentials only if the backup's bucket has no credentials file. */

@@ -4,13 +4,12 @@ import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { createServer as createTlsServer, get } from 'node:https';
+import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
-import { proxyAgent } from '../../../src/cli/proxy-agent.ts';
 import { connectToAws } from '../../../src/custody/aws/collect/connection.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
@@ -139,16 +138,6 @@ test('a profile with MFA asks for one code, however many roles it assumes', asyn
   for (const each of [undefined, role, role])
     assert.equal(await signIn(trusting, 'mfa', askCode, each), 'ROLE');
   assert.equal(askCode.mock.callCount(), 1);
-});
-
-test('the commands that call a Lockholm server use the proxy too, except on loopback', async () => {
-  const url = new URL('https://aws.test/container');
-  const [reply] = await once(
-    get(url, { agent: proxyAgent(url, { HTTPS_PROXY }), ca: certificate.cert }),
-    'response',
-  );
-  assert.match(await text(reply), /CONTAINER/);
-  assert.equal(proxyAgent(new URL('https://127.0.0.1'), { HTTPS_PROXY }), undefined);
 });
 
 test('an unreadable CA bundle, or a container that returns no key, ends the sign-in', async () => {

@@ -5,6 +5,7 @@
 import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto';
 import { mock } from 'node:test';
 import type { Region } from '../../../src/base/ids.ts';
+import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import type { Engine } from '../../../src/keys/engine/protocol/messages.ts';
 import type { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
 import {
@@ -15,6 +16,7 @@ import {
   type Network,
   ProxyTransport,
 } from '../../../src/server/services/kms/key-stores/external/transport.ts';
+import { IssuerKeys } from '../../../src/server/services/sts/issuer-keys.ts';
 import { WebIdentityVerifier } from '../../../src/server/services/sts/web-identity.ts';
 import { NO_SIGN_IN } from '../../../src/server/settings/sign-in.ts';
 import { clientError, errorNamed, ofBytes, ofText, type Targets } from '../target.ts';
@@ -62,7 +64,7 @@ const newVerifier = () =>
     } as unknown as Directory,
     clock,
     region,
-    settings: () => ({ ...NO_SIGN_IN, webIdentityIssuers: [ISSUER], webIdentityKeys: [] }),
+    settings: () => ({ ...NO_SIGN_IN, ...NO_PROXIES, webIdentityIssuers: [ISSUER], webIdentityKeys: [] }),
   });
 const sharedVerifier = newVerifier();
 
@@ -70,9 +72,9 @@ const sharedVerifier = newVerifier();
 function authenticate(token: string, changed?: Partial<typeof published>) {
   const { discovery, keys } = { ...published, ...changed };
   mock.method(
-    globalThis,
-    'fetch',
-    async (url: string) => new Response(url.endsWith('/keys') ? keys : discovery),
+    IssuerKeys.prototype,
+    'clientFor',
+    () => async (url: string) => new Response(url.endsWith('/keys') ? keys : discovery),
   );
   return (changed ? newVerifier() : sharedVerifier)
     .authenticate(token, `arn:aws:iam::${account}:role/app`)

@@ -7,6 +7,7 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { repositoryProcess } from '../../../src/server/backup/repository/access.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
@@ -23,7 +24,14 @@ test('a CA that is added to the file is trusted without a restart', { timeout: 6
   const store = createServer(certificate, (_request, reply) => reply.writeHead(403).end());
   await once(store.listen(0, 'localhost'), 'listening');
   const endpoint = `https://localhost:${(store.address() as AddressInfo).port}`;
-  const settings = { url: 's3://bucket', endpoint, region: 'us-east-1', ca: null, credentials };
+  const settings = {
+    url: 's3://bucket',
+    endpoint,
+    region: 'us-east-1',
+    proxies: NO_PROXIES,
+    ca: null,
+    credentials,
+  };
   process.env.NODE_EXTRA_CA_CERTS = extra;
   const child = repositoryProcess({
     path: settings.url,

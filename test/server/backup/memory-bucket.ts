@@ -1,6 +1,7 @@
 /** A bucket in memory. During the test, every BucketClient of this process uses it. */
 import { buffer } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
+import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { BucketClient } from '../../../src/server/platform/bucket/client.ts';
 import { BucketError } from '../../../src/server/platform/bucket/errors.ts';
 
@@ -36,6 +37,7 @@ export function useMemoryBucket(t: TestContext) {
     url: 's3://bucket/prefix',
     endpoint: 'http://127.0.0.1:1',
     region: 'us-east-1',
+    proxies: NO_PROXIES,
     ca: null,
     credentials: null,
   };

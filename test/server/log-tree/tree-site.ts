@@ -5,6 +5,7 @@ import { cp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, type TestContext } from 'node:test';
 import { journalPath } from '../../../src/base/files/data-files.ts';
+import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { registerAudit } from '../../../src/cli/audit.ts';
 import { bundlesInFolder } from '../../../src/server/log-tree/tree/bundle-store.ts';
 import { Leaves } from '../../../src/server/log-tree/tree/leaves.ts';
@@ -54,6 +55,7 @@ export async function setUp(t: TestContext, options: NodeOptions = {}) {
         engine: engines.engine,
         historyFile: new HistoryFile(data),
         witnesses,
+        proxies: NO_PROXIES,
         report,
       };
       return new ServerTree({ ...own, ...more });

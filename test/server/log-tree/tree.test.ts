@@ -8,6 +8,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { HOME_REGION } from '../../../src/base/ids.ts';
+import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { verifierKey } from '../../../src/base/tlog/note.ts';
 import { beginNewLog, getIdentity } from '../../../src/server/log-tree/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
@@ -66,6 +67,7 @@ async function setUp(t: TestContext) {
     engine: { call: async () => ({ signature: Buffer.alloc(64), publicKey }) },
     historyFile: new HistoryFile(data),
     witnesses: () => [],
+    proxies: NO_PROXIES,
     report: assert.ifError,
   } as unknown as TreeParts;
   for (const _ of [1, 2, 3]) append({});

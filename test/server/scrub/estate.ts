@@ -34,6 +34,7 @@ const noSettings = {
   requireSealOpens: notNeeded,
   store: notNeeded,
   bucket: notNeeded,
+  proxies: notNeeded,
   key: notNeeded,
 };
 

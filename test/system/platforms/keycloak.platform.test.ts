@@ -11,7 +11,8 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Page } from 'playwright-core';
-import { fetchWithCa } from '../../../src/base/net/fetch-with-ca.ts';
+import { createFetch } from '../../../src/base/net/fetch.ts';
+import { DIRECT } from '../../../src/base/net/outgoing.ts';
 import type { Outcome } from '../../support/command-line.ts';
 import { launchBrowser } from '../../support/console.ts';
 import { runShell } from '../../support/documents.ts';
@@ -102,7 +103,7 @@ async function startKeycloak(home: string): Promise<() => Promise<unknown>> {
     exited.then(() => reject(new Error(`Keycloak has ended:\n${output}`)), reject);
   });
   // It may listen before it has imported the realm.
-  const send = fetchWithCa(readFileSync(tls.caFile, 'utf8'));
+  const send = createFetch({ ...DIRECT, ca: readFileSync(tls.caFile, 'utf8') });
   while (!(await send(`${keycloakUrl}/realms/acme`)).ok) await delay(500);
   return () => (child.kill() ? exited : Promise.resolve());
 }
@@ -193,7 +194,7 @@ test('the SDK for JavaScript and Terraform work with her profile', async () => {
 });
 
 test('once she is disabled at Keycloak, she is refused', async () => {
-  const send = fetchWithCa(readFileSync(tls.caFile, 'utf8'));
+  const send = createFetch({ ...DIRECT, ca: readFileSync(tls.caFile, 'utf8') });
   const form = { grant_type: 'password', client_id: 'admin-cli', username: 'admin', password: 'admin' };
   const tokenUrl = `${keycloakUrl}/realms/master/protocol/openid-connect/token`;
   const response = await send(tokenUrl, { method: 'POST', body: new URLSearchParams(form) });

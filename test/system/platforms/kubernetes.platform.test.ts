@@ -76,6 +76,20 @@ test('s3-domain defaults to the host name of public-url', async () => {
   assert.equal(await domainWith('settings.public-url=https://192.0.2.1,settings.s3-domain='), '');
 });
 
+test('the proxy and extra CAs reach the pods, and a password only through a Secret', async () => {
+  const template = (flags: string) =>
+    `helm template lockholm packaging/helm/lockholm --values values.yaml ${flags}`;
+  const plain = await run(
+    template("--set 'proxy.https=http://proxy.test:3128,proxy.bypass={.svc,10.0.0.0/8}'"),
+  );
+  assert.match(plain, /LOCKHOLM_HTTPS_PROXY\s+value: "http:\/\/proxy.test:3128"/);
+  assert.match(plain, /LOCKHOLM_PROXY_BYPASS\s+value: ".svc,10.0.0.0\/8"/);
+  const secret = await run(template('--set proxy.secret=proxy --set-file extraCaCertificates=ca.pem'));
+  assert.match(secret, /LOCKHOLM_HTTPS_PROXY\s+valueFrom/);
+  assert.match(secret, /"extra-ca-certificates.pem":"-----BEGIN.*name: SSL_CERT_FILE/s);
+  await assertRefused('--set proxy.https=http://ana:password@proxy.test', /must have no password/);
+});
+
 test('an installation is refused before its Secrets exist, unless they are declared to come later', async () => {
   await assertRefused(
     '',

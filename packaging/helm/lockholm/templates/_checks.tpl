@@ -5,7 +5,7 @@
   {{- if not (has $name $known.values) }}
     {{- fail (printf "%s is not a value of this chart: see values.yaml" $name) }}
   {{- end }}
-  {{- if has $name (list "database" "tls" "shutdown" "service") }}
+  {{- if has $name (list "database" "tls" "proxy" "shutdown" "service") }}
     {{- range $part, $_ := $value }}
       {{- if not (has (printf "%s.%s" $name $part) $known.values) }}
         {{- fail (printf "%s.%s is not a value of this chart: see values.yaml" $name $part) }}
@@ -20,6 +20,9 @@
 {{- with .Values.tls.secret }}
   {{- $secrets = concat $secrets (list (list . "tls.crt" "tls.secret") (list . "tls.key" "tls.secret")) }}
 {{- end }}
+{{- with (.Values.proxy).secret }}
+  {{- $secrets = append $secrets (list . "https-proxy" "proxy.secret") }}
+{{- end }}
 {{- range .Values.extraSecrets }}
   {{- $secrets = append $secrets (list . "" "extraSecrets") }}
 {{- end }}
@@ -28,6 +31,8 @@
 {{- range $name, $value := .Values.settings }}
   {{- if hasKey $own $name }}
     {{- fail (printf "settings.%s is set by the chart" $name) }}
+  {{- else if has $name (list "https-proxy" "http-proxy") }}
+    {{- fail (printf "settings.%s is set by the chart: use the value proxy" $name) }}
   {{- else if not (has $name $known.settings) }}
     {{- fail (printf "settings.%s is not a setting of Lockholm: see docs/reference/settings.md" $name) }}
   {{- end }}

@@ -35,6 +35,19 @@ admin-listen: 0.0.0.0:4568
 admin-peers: {{ .Release.Name }}-peers:4568
 drain-timeout: {{ .Values.shutdown.drainSeconds }}
 backup-stop-timeout: {{ .Values.shutdown.backupSeconds }}
+{{- /* `helm upgrade --reuse-values` from an earlier chart has no `proxy`. */}}
+{{- $proxy := .Values.proxy | default dict }}
+{{- range $scheme := list "https" "http" }}
+{{- with get $proxy $scheme }}
+{{- if or (contains "@" .) $proxy.secret }}
+{{- fail (printf "proxy.%s must have no password, and cannot be combined with proxy.secret: put the URL in that Secret" $scheme) }}
+{{- end }}
+{{ $scheme }}-proxy: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- with $proxy.bypass }}
+proxy-bypass: {{ join "," . | quote }}
+{{- end }}
 {{- if .Values.tls.secret }}
 tls-cert: /secrets/tls/tls.crt
 tls-key: /secrets/tls/tls.key
@@ -50,4 +63,16 @@ console-listen: "off"
 {{- if regexMatch "^[^[]*[A-Za-z]" $host }}
 s3-domain: {{ $host | quote }}
 {{- end }}
+{{- end }}
+
+{{/* The files in /etc/lockholm, as JSON. */}}
+{{- define "lockholm.files" -}}
+{{- $files := deepCopy .Values.files }}
+{{- with .Values.extraCaCertificates }}
+{{- if not (contains "-----BEGIN CERTIFICATE-----" .) }}
+{{- fail "extraCaCertificates must be the certificates in PEM: use --set-file extraCaCertificates=FILE" }}
+{{- end }}
+{{- $_ := set $files "extra-ca-certificates.pem" . }}
+{{- end }}
+{{- toJson $files }}
 {{- end }}

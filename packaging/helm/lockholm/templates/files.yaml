@@ -2,4 +2,4 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   {{- include "lockholm.metadata" . | nindent 2 }}
-data: {{ toJson .Values.files }}
+data: {{ include "lockholm.files" . }}

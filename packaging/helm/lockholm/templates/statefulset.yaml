@@ -17,7 +17,7 @@ spec:
       labels:
         {{- include "lockholm.selector" . | nindent 8 }}
       annotations:
-        checksum/files: {{ toJson .Values.files | sha256sum | quote }}
+        checksum/files: {{ include "lockholm.files" . | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -65,6 +65,17 @@ spec:
             {{- end }}
             - name: LOCKHOLM_{{ $name | upper | replace "-" "_" }}
               value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }}
+            {{- end }}
+            {{- with (.Values.proxy).secret }}
+            - name: LOCKHOLM_HTTPS_PROXY
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: https-proxy}}
+            - name: LOCKHOLM_HTTP_PROXY
+              valueFrom: {secretKeyRef: {name: {{ quote . }}, key: http-proxy, optional: true}}
+            {{- end }}
+            {{- if .Values.extraCaCertificates }}
+            # This adds to the system trust store. NODE_EXTRA_CA_CERTS would also apply to token issuers.
+            - name: SSL_CERT_FILE
+              value: /etc/lockholm/extra-ca-certificates.pem
             {{- end }}
           ports:
             - {name: api, containerPort: 4566}

@@ -5,13 +5,12 @@
  * The source may be hostile. So no redirect is followed, each buffered reply has a size limit, and a silent
  * connection times out.
  */
-import http, { type ClientRequest, type IncomingMessage } from 'node:http';
-import https from 'node:https';
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
 import { messageOf } from '../../../base/errors.ts';
+import { commandRoute, createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { parseXmlError, type S3Query, s3Path } from '../../../server/platform/bucket/s3-wire.ts';
-import { proxyAgent } from '../../proxy-agent.ts';
 import type { CopyJob, Endpoint } from '../contract.ts';
 import { isTransient, RequestError, type Side } from './errors.ts';
 import { RETRIES, withRetries } from './retries.ts';
@@ -45,8 +44,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   readonly #headers: Headers;
   readonly #signal: AbortSignal;
   readonly #url: URL;
-  readonly #protocol: typeof http | typeof https;
-  readonly #agent: http.Agent;
+  readonly #agent: Agent;
 
   constructor(side: Side, endpoint: Endpoint, bucket: string, signal: AbortSignal, headers: Headers = {}) {
     this.side = side;
@@ -55,9 +53,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     this.#headers = headers;
     this.#signal = signal;
     this.#url = endpoint.url ?? awsUrl(endpoint.region);
-    this.#protocol = this.#url.protocol === 'https:' ? https : http;
-    const options = { keepAlive: true, ca: endpoint.ca, timeout: IDLE_MS };
-    this.#agent = new this.#protocol.Agent({ ...proxyAgent(this.#url)?.options, ...options });
+    this.#agent = createAgent(this.#url, commandRoute(endpoint.ca), { keepAlive: true, timeout: IDLE_MS });
   }
 
   /** Repeats `attempt` after transient errors. */
@@ -128,13 +124,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     );
     return new Promise((resolve, reject) => {
       const { socketPath } = this.#endpoint;
-      const call = this.#protocol.request(this.#url, {
-        method,
-        path,
-        headers,
-        socketPath,
-        agent: this.#agent,
-      });
+      const call = startRequest(this.#url, this.#agent, { method, path, headers, socketPath });
       call.on('timeout', () => call.destroy(new Error(`silent for ${IDLE_MS / 1000} seconds`)));
       call.on('error', (error) => reject(this.lost(error)));
       call.on('upgrade', (_, socket) => {

@@ -15,8 +15,8 @@ import { fromTokenFile } from '@aws-sdk/credential-provider-web-identity';
 import { CredentialsProviderError, chain, memoize, parseKnownFiles } from '@smithy/core/config';
 import { HttpRequest } from '@smithy/core/protocols';
 import { fromInstanceMetadata } from '@smithy/credential-provider-imds';
-import { NodeHttpHandler } from '@smithy/node-http-handler';
-import { proxySettings } from '../../../base/net/proxy.ts';
+import { commandRoute } from '../../../base/net/outgoing.ts';
+import { SdkHandler } from '../../../base/net/sdk-handler.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { parseJson } from './fields.ts';
 
@@ -32,7 +32,7 @@ export interface AwsProfile {
   /** All clients share one session, so an MFA code is needed only once for each. */
   readonly credentials: () => Promise<Session>;
   /** Returns the settings of a new client. Each has its own sockets, which it closes. */
-  clientSettings(): { readonly profile: string; readonly requestHandler: NodeHttpHandler };
+  clientSettings(): { readonly profile: string; readonly requestHandler: SdkHandler };
 }
 
 type ProfileSettings = Readonly<Record<string, string | undefined>>;
@@ -61,18 +61,10 @@ export async function openProfile(
     );
   const bundle = env.AWS_CA_BUNDLE || settings?.ca_bundle;
   const ca = bundle ? await readBundle(bundle) : undefined;
-  const proxyEnv = proxySettings(env);
   const clientSettings = () => ({
     profile,
     ...endpointSettings(settings, profiles[env.AWS_PROFILE || 'default']),
-    // Kinesis's client would choose HTTP/2, which proxies and other servers rarely speak.
-    requestHandler: new NodeHttpHandler({
-      connectionTimeout: 10_000,
-      requestTimeout: 60_000,
-      throwOnRequestTimeout: true,
-      httpAgent: { proxyEnv },
-      httpsAgent: { proxyEnv, ca },
-    }),
+    requestHandler: new SdkHandler(commandRoute(ca), 60_000),
   });
 
   const home = region ?? (env.AWS_REGION || env.AWS_DEFAULT_REGION || settings?.region || 'us-east-1');
@@ -169,7 +161,7 @@ const readBundle = (path: string): Promise<string> =>
  * Returns the credentials of the container or instance. Endpoints without TLS are on this machine, and are
  * asked directly, because a proxy would see the credentials.
  */
-async function fromMachine(handler: NodeHttpHandler): Promise<Session> {
+async function fromMachine(handler: SdkHandler): Promise<Session> {
   const remote = remoteContainer();
   if (remote) return fromRemoteContainer(remote, handler);
   if (process.env.AWS_CONTAINER_CREDENTIALS_RELATIVE_URI || process.env.AWS_CONTAINER_CREDENTIALS_FULL_URI)
@@ -187,7 +179,7 @@ function remoteContainer(): URL | undefined {
 }
 
 /** The SDK's provider for containers accepts neither a proxy nor certificate authorities. */
-async function fromRemoteContainer(url: URL, handler: NodeHttpHandler): Promise<Session> {
+async function fromRemoteContainer(url: URL, handler: SdkHandler): Promise<Session> {
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } =
     process.env;
   const token = file ? (await readFile(file, 'utf8')).trim() : given;

@@ -74,7 +74,7 @@ export async function signCheckpoint(
 }
 
 async function askWitness(
-  { treeRows }: TreeParts,
+  { treeRows, proxies }: TreeParts,
   { stored, tree }: CurrentTree,
   witness: Witness,
   {
@@ -89,7 +89,7 @@ async function askWitness(
   try {
     const cosignature =
       (kept && findCosignature(parseNote(kept), parseVerifierKey('witness', key))) ||
-      (await requestCosignature(witness, { note, tree, oldSize: size, signal }));
+      (await requestCosignature(witness, { note, tree, oldSize: size, signal, proxies }));
     return { line: cosignature.line, state: { key, size: tree.size, time: cosignature.time } };
   } catch (error) {
     if (!(error instanceof WitnessError)) throw error;

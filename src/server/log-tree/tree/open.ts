@@ -1,5 +1,6 @@
 /** Connects the tree over the journal with a node's store, engine and retention. */
 
+import { proxiesIn } from '../../../base/net/proxy.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
 import type { RetentionRules } from '../../platform/audit/retention.ts';
 import { treeTable } from '../../platform/audit/tree-rows.ts';
@@ -47,6 +48,7 @@ export async function openServerTree(front: TreeStart): Promise<OpenTree> {
     historyFile: front.historyFile,
     backedUp: front.backedUp,
     witnesses: () => live.current.witnesses,
+    proxies: proxiesIn(live.current),
     report: (error) => log.warn('the tree of the log needs attention', { error }),
   });
   closing.defer(() => tree.close());

@@ -1,3 +1,4 @@
+import type { Proxies } from '../../../base/net/proxy.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Witness } from '../../../verify/log/witnesses.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
@@ -23,6 +24,8 @@ export interface TreeParts extends EventParts {
   readonly backedUp?: () => Promise<unknown>;
   /** Returns the witnesses of the settings. */
   readonly witnesses: () => readonly Witness[];
+  /** The proxies through which witnesses are reached. */
+  readonly proxies: Proxies;
   readonly report: (error: Error) => void;
   /** Milliseconds between checkpoints; default 60,000. */
   readonly intervalMs?: number;

@@ -1,5 +1,8 @@
 /** Asks witnesses to cosign a checkpoint: c2sp.org/tlog-witness. Every reply is hostile. */
 import { messageOf } from '../../../base/errors.ts';
+import { asConnectionError } from '../../../base/net/connection-error.ts';
+import { createFetch, type Fetch } from '../../../base/net/fetch.ts';
+import type { Proxies } from '../../../base/net/proxy.ts';
 import { type Cosignature, findCosignature, parseNote, parseVerifierKey } from '../../../base/tlog/note.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
 import type { Witness } from '../../../verify/log/witnesses.ts';
@@ -26,6 +29,7 @@ export interface Submission {
   readonly oldSize: number;
   /** Ends the wait for a reply. */
   readonly signal: AbortSignal;
+  readonly proxies: Proxies;
 }
 
 /**
@@ -33,11 +37,15 @@ export interface Submission {
  * damaged.
  */
 export async function requestCosignature(witness: Witness, submission: Submission): Promise<Cosignature> {
-  const { note, tree, signal } = submission;
+  const { note, tree } = submission;
   let { oldSize } = submission;
   for (let tries = 0; tries < TRIES; tries += 1) {
     const proof = (await tree.proveConsistency(oldSize)).map((node) => `${node.toString('base64')}\n`);
-    const { status, text } = await post(witness.url, `old ${oldSize}\n${proof.join('')}\n${note}`, signal);
+    const { status, text } = await post(
+      witness.url,
+      `old ${oldSize}\n${proof.join('')}\n${note}`,
+      submission,
+    );
     if (status === 200) return cosignatureIn(text, note, witness);
     if (status === 403 || status === 404)
       throw new WitnessError('it does not know this log: give it the key from lockholm audit checkpoint');
@@ -65,21 +73,25 @@ function cosignatureIn(reply: string, note: string, { key }: Witness): Cosignatu
   return found;
 }
 
-async function post(url: string, body: string, signal: AbortSignal) {
-  const chunks: Uint8Array[] = [];
-  let size = 0;
+/**
+ * Returns the `fetch` with which the server reaches witnesses. Cosignatures are verified with the witness's
+ * key, so every CA of the system may vouch for its address.
+ */
+export const witnessFetch = (proxies: Proxies): Fetch =>
+  createFetch({ proxies, trust: 'system' }, { maxBytes: REPLY_MAX });
+
+export const submissionUrl = (url: string): string => `${url.replace(/\/$/, '')}/add-checkpoint`;
+
+async function post(url: string, body: string, { signal, proxies }: Submission) {
   try {
-    const address = `${url.replace(/\/$/, '')}/add-checkpoint`;
-    const response = await fetch(address, { method: 'POST', body, signal, redirect: 'manual' });
-    for await (const chunk of response.body ?? []) {
-      chunks.push(chunk);
-      size += chunk.length;
-      if (size > REPLY_MAX) throw new WitnessError('its reply is too long');
-    }
-    return { status: response.status, text: Buffer.concat(chunks).toString() };
+    const response = await witnessFetch(proxies)(submissionUrl(url), { method: 'POST', body, signal });
+    return { status: response.status, text: await response.text() };
   } catch (error) {
-    if (error instanceof WitnessError) throw error;
-    const { code = 'no valid reply' } = ((error as Error).cause ?? {}) as NodeJS.ErrnoException;
-    throw new WitnessError(signal.aborted ? 'it does not answer in time' : `it cannot be reached (${code})`);
+    const { code, message, cause } = asConnectionError(error);
+    if (code === 'ETOOLARGE') throw new WitnessError('its reply is too long');
+    if (code === 'ETIMEDOUT') throw new WitnessError('it does not answer in time');
+    // Other messages can repeat the witness's text, such as the names in its certificate.
+    const reason = code === 'EPROXY' ? message : (Object(cause).code ?? 'no valid reply');
+    throw new WitnessError(`it cannot be reached (${reason})`);
   }
 }

@@ -61,10 +61,14 @@ const settingFiles = {
   facts: 'no file',
   hsmAllowList: 'no file',
   hsmNetwork: 'no file',
+  // A password in these URLs opens only the proxy, and no data.
+  httpProxy: 'no file',
+  httpsProxy: 'no file',
   keyHostAllow: 'no file',
   objects: 'no file',
   objectsEndpoint: 'no file',
   objectsRegion: 'no file',
+  proxyBypass: 'no file',
   publicUrl: 'no file',
   s3Domain: 'no file',
   // The files that this URL names, and a password in it, count as `database-password`.

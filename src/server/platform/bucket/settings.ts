@@ -1,4 +1,6 @@
-/** Where a bucket is and how to reach it. Settings name the files of secrets, and never contain one. */
+/** Where a bucket is and how to reach it. Only `proxies` may contain a secret. */
+
+import type { Proxies } from '../../../base/net/proxy.ts';
 import { BucketError } from './errors.ts';
 
 export interface BucketSettings {
@@ -15,6 +17,7 @@ export interface BucketSettings {
    * are.
    */
   readonly credentials: string | null;
+  readonly proxies: Proxies;
 }
 
 export const isBucketUrl = (text: string): boolean => text.startsWith('s3://');

@@ -7,12 +7,12 @@
  * becomes a BucketError at once, with advice for the operator.
  */
 import { createHash } from 'node:crypto';
-import http, { type IncomingMessage } from 'node:http';
-import https from 'node:https';
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import aws4 from 'aws4';
-import { messageOf } from '../../../base/errors.ts';
 import { authoritiesFile, TrustMaterial } from '../../../base/files/trust/material.ts';
+import { asConnectionError } from '../../../base/net/connection-error.ts';
+import { createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { Backoff } from '../../../base/processes/backoff.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { AwsCredentials } from './aws-files.ts';
@@ -104,8 +104,7 @@ export class Transport {
   readonly #limits: RetryLimits;
   readonly #progress: (() => void) | undefined;
   readonly #endpoint: URL;
-  readonly #protocol: typeof http | typeof https;
-  readonly #agent: http.Agent;
+  readonly #agent: Agent;
   readonly #closed = new AbortController();
   #profile: { readonly until: number; readonly value: Promise<BucketProfile> } | undefined;
   /** The Region that the store last named when it refused another. */
@@ -118,8 +117,9 @@ export class Transport {
     this.#settings = settings;
     this.#limits = limits;
     this.#endpoint = new URL(settings.endpoint);
-    this.#protocol = this.#endpoint.protocol === 'https:' ? https : http;
-    this.#agent = new this.#protocol.Agent({ keepAlive: true });
+    // A bucket gets only ciphertext, so every CA of the system may vouch for its store.
+    const route = { proxies: settings.proxies, trust: 'system' } as const;
+    this.#agent = createAgent(this.#endpoint, route, { keepAlive: true });
   }
 
   /** Returns the URL of an object, for messages. */
@@ -305,8 +305,8 @@ export class Transport {
     );
     const { stallMs } = this.#limits;
     return new Promise((resolve, reject) => {
-      const options = { method, path, headers, ca, signal, agent: this.#agent, timeout: stallMs };
-      const call = this.#protocol.request(this.#endpoint, options);
+      const options = { method, path, headers, ca, signal, timeout: stallMs };
+      const call = startRequest(this.#endpoint, this.#agent, options);
       const stop = () => call.destroy(stalled());
       const deadline = setTimeout(stop, stallMs * (2 + body.size / PROGRESS_BYTES));
       call.on('timeout', stop).on('error', reject);
@@ -330,7 +330,7 @@ export class Transport {
 }
 
 /** Chunks that are written together complete together, so each waits for the one before. */
-async function writeInSteps(call: http.ClientRequest, body: Payload, progress: () => void): Promise<void> {
+async function writeInSteps(call: ClientRequest, body: Payload, progress: () => void): Promise<void> {
   for (const chunk of body.chunks) {
     if (await new Promise((resolve) => call.write(chunk, resolve))) return;
     if (chunk.length >= PROGRESS_BYTES) progress();
@@ -340,23 +340,18 @@ async function writeInSteps(call: http.ClientRequest, body: Payload, progress: (
 
 const stalled = (): Error => new Error('the store stalled');
 
-const UNTRUSTED = /^(?:UNABLE_TO_(?:VERIFY_LEAF_SIGNATURE|GET_ISSUER_CERT)|(?:DEPTH_ZERO_)?SELF_SIGNED_CERT)/;
-
-/**
- * Describes a failed attempt. Node's own words for TLS failures name flags and source files that operators
- * cannot use.
- */
+/** Describes a failed attempt. */
 function reasonOf(error: unknown): string {
-  const code = String((error as NodeJS.ErrnoException).code);
-  if (UNTRUSTED.test(code))
-    return 'its certificate is not from a trusted authority; name the right one with --objects-ca or --backup-ca';
-  if (code === 'EPROTO') return 'the TLS handshake failed; check that this port serves HTTPS';
-  return printable(messageOf(error) || code);
+  const { code, message } = asConnectionError(error);
+  return code === 'EUNTRUSTED'
+    ? 'its certificate is not from a trusted authority; add its CA to the system trust store, or name it with --objects-ca or --backup-ca'
+    : printable(message);
 }
 
 function adviceFor(status: number, code: string): string {
   if (status === 400 && code === '')
     return 'Check that the endpoint is an S3 store, and whether it needs https://.';
+  if (status === 407) return 'Check the user name and password in the URL of the proxy.';
   if (code === 'NoSuchBucket') return 'Create the bucket first.';
   if (code === 'RequestTimeTooSkewed') return 'Check the clocks of both machines.';
   if (status === 401 || status === 403) return 'Check the credentials and their permissions.';

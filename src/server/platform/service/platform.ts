@@ -6,6 +6,7 @@ import type { Clock } from '../../../base/clock.ts';
 import type { FreeSpace } from '../../../base/files/disk-space.ts';
 import type { AccountId, Region } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
+import type { Proxies } from '../../../base/net/proxy.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Device } from '../../../keys/hsm-host/devices.ts';
@@ -184,12 +185,12 @@ export interface SignInSettings {
   /** The claim with a person's name. */
   readonly signInClaim: string;
   readonly signInAccount: AccountId;
-  /** The certificate of the provider's CA, as DER in base64. Null: the machine's CAs. */
+  /** The certificate of the provider's CA, as DER in base64. Null: the public CAs. */
   readonly signInCa: string | null;
 }
 
 /** The settings that services read. server/settings/table.ts defines them. */
-export interface ServiceSettings extends NameSettings, SignInSettings {
+export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
   /** Absolute, or `:memory:`. */
   readonly data: string;
   readonly hsmFiles: string | null;

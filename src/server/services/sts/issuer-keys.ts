@@ -3,16 +3,24 @@
  * Discovery 1.0, section 4). An issuer may misbehave, so response time and size are limited and redirects are
  * refused.
  */
-import { X509Certificate } from 'node:crypto';
 import { createLocalJWKSet, createRemoteJWKSet, customFetch, errors, type JWTVerifyGetKey } from 'jose';
 import type { IssuerFile } from '../../../base/aws/issuers.ts';
 import type { Clock } from '../../../base/clock.ts';
-import { type Fetch, fetchWithCa } from '../../../base/net/fetch-with-ca.ts';
-import type { ServiceSettings, SignInSettings } from '../../platform/service/platform.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { ConnectionError } from '../../../base/net/connection-error.ts';
+import { createFetch, type Fetch } from '../../../base/net/fetch.ts';
+import type { Route } from '../../../base/net/outgoing.ts';
+import {
+  discoveryUrlOf,
+  ISSUER_LIMITS,
+  type IssuerAccess,
+  issuerRoute,
+  keysUrlIn,
+  withoutSlash,
+} from '../../platform/auth/issuer-route.ts';
+import type { ServiceSettings } from '../../platform/service/platform.ts';
 import { invalidToken, issuerFailed } from './errors.ts';
 
-const TIMEOUT_MS = 5_000;
-const MAX_BYTES = 256 * 1024;
 /** How long the discovered URL of an issuer's keys is cached. */
 const DISCOVERY_MS = 3_600_000;
 /**
@@ -20,11 +28,7 @@ const DISCOVERY_MS = 3_600_000;
  */
 const COOLDOWN_MS = 1_000;
 
-export type IssuerSettings = Pick<ServiceSettings, 'webIdentityIssuers' | 'webIdentityKeys'> & SignInSettings;
-
-/** Whether people sign in at this issuer. */
-export const isSignInIssuer = ({ signIn }: SignInSettings, issuer: string): boolean =>
-  signIn !== null && withoutSlash(signIn) === withoutSlash(issuer);
+export type IssuerSettings = Pick<ServiceSettings, 'webIdentityIssuers' | 'webIdentityKeys'> & IssuerAccess;
 
 interface Discovered {
   readonly keys: Promise<JWTVerifyGetKey>;
@@ -61,22 +65,23 @@ export class IssuerKeys {
   }
 
   /** Returns the keys that the issuer itself publishes. The settings MUST allow it. */
-  fetch(settings: SignInSettings, issuer: string): Promise<JWTVerifyGetKey> {
-    const ca = isSignInIssuer(settings, issuer) ? settings.signInCa : null;
-    const name = `${issuer} ${ca}`;
+  fetch(settings: IssuerAccess, issuer: string): Promise<JWTVerifyGetKey> {
+    const route = issuerRoute(settings, issuer);
+    const name = `${issuer} ${route.ca}`;
     const now = this.#clock.now();
     const known = this.#known.get(name);
     if (known !== undefined && known.until > now) return known.keys;
-    const keys = discover(issuer, ca === null ? fetch : fetchWithCa(pemOf(ca)));
+    const keys = discover(issuer, this.clientFor(route));
     this.#known.set(name, { keys, until: now + DISCOVERY_MS });
     keys.catch(() => this.#known.delete(name));
     return keys;
   }
+
+  /** Returns the client that reads an issuer's documents. The fuzzer replaces it. */
+  clientFor(route: Route): Fetch {
+    return createFetch(route, ISSUER_LIMITS);
+  }
 }
-
-const withoutSlash = (url: string): string => url.replace(/\/$/, '');
-
-const pemOf = (base64: string): string => new X509Certificate(Buffer.from(base64, 'base64')).toString();
 
 function keysOfFile({ issuer, content }: IssuerFile): JWTVerifyGetKey {
   const keys = createLocalJWKSet(content === undefined ? { keys: [] } : JSON.parse(content));
@@ -91,41 +96,27 @@ function keysOfFile({ issuer, content }: IssuerFile): JWTVerifyGetKey {
 }
 
 async function discover(issuer: string, send: Fetch): Promise<JWTVerifyGetKey> {
-  const discoveryUrl = `${withoutSlash(issuer)}/.well-known/openid-configuration`;
-  const response = await boundedFetch(send, discoveryUrl, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-  const found = (await response.json().catch(() => undefined)) as
-    | { readonly issuer?: unknown; readonly jwks_uri?: unknown }
-    | undefined;
-  const uri = typeof found?.jwks_uri === 'string' ? URL.parse(found.jwks_uri) : null;
-  // Keys must be fetched over TLS, unless they share the origin of a local issuer that uses plain HTTP.
-  const isSafe = uri?.protocol === 'https:' || (uri !== null && uri.origin === new URL(issuer).origin);
-  if (found?.issuer !== issuer || uri === null || !isSafe)
-    throw invalidToken(`${discoveryUrl} does not describe the issuer ${issuer}.`);
+  const discoveryUrl = discoveryUrlOf(issuer);
+  const response = await fetchDocument(send, discoveryUrl);
+  const uri = keysUrlIn(await response.json().catch(() => undefined), issuer);
+  if (uri === undefined) throw invalidToken(`${discoveryUrl} does not describe the issuer ${issuer}.`);
   return createRemoteJWKSet(uri, {
-    timeoutDuration: TIMEOUT_MS,
+    timeoutDuration: ISSUER_LIMITS.timeoutMs,
     cooldownDuration: COOLDOWN_MS,
-    [customFetch]: (url, init) => boundedFetch(send, url, init),
+    [customFetch]: (url, init) => fetchDocument(send, url, init),
   });
 }
 
 /** Rejects with IDPCommunicationError, which clients retry. */
-async function boundedFetch(send: Fetch, url: string, init: RequestInit): Promise<Response> {
+async function fetchDocument(send: Fetch, url: string, init?: RequestInit): Promise<Response> {
   try {
-    const response = await send(url, { ...init, redirect: 'error' });
+    const response = await send(url, init);
     if (response.status !== 200) throw new Error(`status ${response.status}`);
-    const chunks: Uint8Array[] = [];
-    let size = 0;
-    for await (const chunk of response.body ?? []) {
-      size += chunk.length;
-      if (size > MAX_BYTES) throw new Error(`more than ${MAX_BYTES} bytes`);
-      chunks.push(chunk);
-    }
-    return new Response(Buffer.concat(chunks));
+    return response;
   } catch (error) {
-    const { message, cause } = error as Error;
-    // `fetch` reports only "fetch failed". The real reason, such as an untrusted certificate, is in the
-    // cause.
-    const reason = cause instanceof Error ? cause.message : message;
+    // Any client can read this message, so it does not name the proxy. `lockholm doctor` shows the details.
+    const isOfProxy = error instanceof ConnectionError && error.code === 'EPROXY';
+    const reason = isOfProxy ? 'the server’s proxy did not connect to it' : messageOf(error);
     throw issuerFailed(`${url} of the identity provider could not be read: ${reason}`);
   }
 }

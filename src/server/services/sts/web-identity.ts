@@ -12,13 +12,14 @@ import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { type AccountId, accountInArn, parseAccountId, type Region } from '../../../base/ids.ts';
 import type { Authenticated } from '../../platform/auth/authenticator.ts';
 import type { Directory } from '../../platform/auth/directory/directory.ts';
+import { isSignInIssuer } from '../../platform/auth/issuer-route.ts';
 import { personId, personTable } from '../../platform/auth/people.ts';
 import { RemovedPersonRefusal } from '../../platform/auth/removed-person.ts';
 import { getTheft } from '../../platform/auth/theft.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { providerArn } from '../iam/index.ts';
 import { invalidToken } from './errors.ts';
-import { IssuerKeys, type IssuerSettings, isSignInIssuer } from './issuer-keys.ts';
+import { IssuerKeys, type IssuerSettings } from './issuer-keys.ts';
 import { wasRemoved } from './people.ts';
 import {
   claimsOfPerson,

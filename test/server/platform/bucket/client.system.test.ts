@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
 import { ListMultipartUploadsCommand } from '@aws-sdk/client-s3';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { PART_BYTES } from '../../../../src/server/platform/bucket/upload.ts';
 import {
@@ -121,6 +122,7 @@ test('a store with its own certificate authority is reached only with that', asy
     endpoint: server.endpoint,
     region: 'us-east-1',
     credentials: server.credentialsFile,
+    proxies: NO_PROXIES,
   };
   const get = (ca: string | null) => new BucketClient({ ...settings, ca }, { attempts: 1 }).get('a', 1);
   await assert.rejects(get(null), { code: 'unavailable', message: /trusted authority; .* --objects-ca/ });

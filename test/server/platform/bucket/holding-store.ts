@@ -3,6 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import type { BucketSettings } from '../../../../src/server/platform/bucket/settings.ts';
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
@@ -29,7 +30,14 @@ export class HoldingStore {
   async start(): Promise<BucketSettings> {
     await once(this.#server.listen(0, '127.0.0.1'), 'listening');
     const endpoint = `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
-    return { url: 's3://bucket/p', endpoint, region: 'us-east-1', ca: null, credentials: null };
+    return {
+      url: 's3://bucket/p',
+      endpoint,
+      region: 'us-east-1',
+      proxies: NO_PROXIES,
+      ca: null,
+      credentials: null,
+    };
   }
 
   stop(): void {

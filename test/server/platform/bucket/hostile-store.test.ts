@@ -4,6 +4,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { parseBucketUrl, parseEndpoint } from '../../../../src/server/platform/bucket/settings.ts';
 
@@ -21,7 +22,14 @@ async function open(
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close().closeAllConnections());
   const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const settings = { url: 's3://bucket/p', endpoint, region: 'us-east-1', ca, credentials: null };
+  const settings = {
+    url: 's3://bucket/p',
+    endpoint,
+    region: 'us-east-1',
+    ca,
+    credentials: null,
+    proxies: NO_PROXIES,
+  };
   return new BucketClient(settings, { stallMs, attempts: 2 });
 }
 

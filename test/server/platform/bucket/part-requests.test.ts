@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { ContentBucket } from '../../../../src/server/services/s3/content/bucket/content-bucket.ts';
 import type { ListedPart } from '../../../../src/server/services/s3/envelope/part-list.ts';
 import { PartsReader } from '../../../../src/server/services/s3/envelope/parts-reader.ts';
@@ -30,7 +31,14 @@ test('a part that is read from its start takes two requests, and no more bytes t
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const settings = { url: 's3://bucket/p', endpoint, region: 'us-east-1', ca: null, credentials: null };
+  const settings = {
+    url: 's3://bucket/p',
+    endpoint,
+    region: 'us-east-1',
+    proxies: NO_PROXIES,
+    ca: null,
+    credentials: null,
+  };
   const bucket = new ContentBucket(settings, folder.path(''));
   const part = { generation: '07'.repeat(16), size } as ListedPart;
   const fileOf = () => ({ stored: bucket.locate(part.generation), binding: bindingOf(), size });
@@ -53,6 +61,6 @@ test('a part that is read from its start takes two requests, and no more bytes t
 
 test('the name of content cannot lead to another object of the bucket', async () => {
   const settings = { url: 's3://bucket/p', endpoint: 'http://127.0.0.1:1', region: 'us-east-1' };
-  const bucket = new ContentBucket({ ...settings, ca: null, credentials: null }, '');
+  const bucket = new ContentBucket({ ...settings, proxies: NO_PROXIES, ca: null, credentials: null }, '');
   await assert.rejects(async () => bucket.remove('../owner.json'), /named by its generation/);
 });

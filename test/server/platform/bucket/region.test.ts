@@ -5,6 +5,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { temporaryFolder } from '../audit/sample.ts';
 
@@ -32,7 +33,7 @@ async function open(t: TestContext, refuse: Refusal, { line = '', region = null 
   const credentials = join(await temporaryFolder(t), 'credentials');
   writeFileSync(credentials, `[default]\naws_access_key_id = id\naws_secret_access_key = secret\n${line}`);
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const settings = { url: 's3://bucket/p', endpoint, region, ca: null, credentials };
+  const settings = { url: 's3://bucket/p', endpoint, region, proxies: NO_PROXIES, ca: null, credentials };
   return { signed, bucket: new BucketClient(settings, { attempts: 1 }) };
 }
 

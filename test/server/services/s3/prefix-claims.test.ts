@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { type TestContext, test } from 'node:test';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { BucketError } from '../../../../src/server/platform/bucket/errors.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
@@ -34,6 +35,7 @@ async function claiming(t: TestContext, marker: typeof OWN, previous: string | n
     url: 's3://bucket/prefix',
     endpoint: 'https://s3.example',
     region: 'us-east-1',
+    proxies: NO_PROXIES,
     ca: null,
     credentials: null,
   };

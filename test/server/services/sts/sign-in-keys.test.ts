@@ -6,6 +6,7 @@ import { after, test } from 'node:test';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { providerName } from '../../../../src/base/aws/issuers.ts';
 import { HOME_REGION } from '../../../../src/base/ids.ts';
+import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { accessKeyTable, callerOf } from '../../../../src/server/platform/auth/access-keys.ts';
 import { Directory } from '../../../../src/server/platform/auth/directory/directory.ts';
 import { checkKeyCreator, personId, personTable } from '../../../../src/server/platform/auth/people.ts';
@@ -34,7 +35,7 @@ const clients = { clientIds: ['lockholm', 'other'], thumbprints: [] };
 await rows.commit((await directory.create('oidc-provider', { ...entity, ...clients })).change);
 
 const ana = { sub: 'ana', email: 'ana@example.com', email_verified: true };
-const base = { ...NO_SIGN_IN, signIn: issuer, signInClient: 'lockholm' };
+const base = { ...NO_SIGN_IN, ...NO_PROXIES, signIn: issuer, signInClient: 'lockholm' };
 
 async function authenticate(token: string, more: Partial<IssuerSettings>) {
   const settings = () => ({ ...base, webIdentityIssuers: [], webIdentityKeys: [], ...more });

@@ -136,6 +136,7 @@ export const declarations = {
   RotateSeal: { reveals: 'server', writes: 'safeguards', action: 'seal' },
   SetStorageLimit: { reveals: 'nothing', writes: 'account' },
   StartScrub: { reveals: 'nothing', writes: 'server' },
+  TestConnections: { reveals: 'server', writes: 'nothing' },
   Unseal: { reveals: 'server', writes: 'server' },
   UpdateAccessKey: { reveals: 'inventory', writes: 'access', action: 'credentials' },
 } as const satisfies Readonly<Record<string, Declaration>>;

@@ -30,12 +30,12 @@ export async function page<T>(
   listing: string,
   request: PageRequest,
   limits: { readonly default: number; readonly max: number },
-  fetch: (after: string | undefined, limit: number) => Promise<readonly T[]> | readonly T[],
+  load: (after: string | undefined, limit: number) => Promise<readonly T[]> | readonly T[],
   keyOf: (item: T) => string,
 ): Promise<Page<T>> {
   const limit = Math.min(request.Limit ?? limits.default, limits.max);
   const after = request.Marker === undefined ? undefined : parseMarker(listing, request.Marker);
-  const found = await fetch(after, limit + 1);
+  const found = await load(after, limit + 1);
   const { items, next } = takePage(found, limit, (last) => makePageToken(listing, keyOf(last)));
   return { items, Truncated: next !== undefined, ...(next !== undefined && { NextMarker: next }) };
 }

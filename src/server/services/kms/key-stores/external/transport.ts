@@ -1,13 +1,17 @@
 /**
  * HTTPS requests to proxies that may stall or lie. Each has one deadline and a bounded reply, and follows no
  * redirect.
+ *
+ * Tenants choose these hosts, so the connections are always direct. A forward proxy would resolve the name
+ * itself, and could reach the private addresses that `allowedAddresses` refuses.
  */
 import { constants, hash } from 'node:crypto';
-import type { OutgoingHttpHeaders } from 'node:http';
-import { Agent, type RequestOptions, request } from 'node:https';
+import type { ClientRequest, OutgoingHttpHeaders } from 'node:http';
+import type { RequestOptions } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
+import { createAgent, DIRECT, startRequest, TlsAgent } from '../../../../../base/net/outgoing.ts';
 import type { AllowedProxy } from '../../../../platform/service/platform.ts';
 import { allowedAddresses } from './addresses.ts';
 import { ProxyFailure } from './failures.ts';
@@ -43,15 +47,18 @@ export interface ProxyReply {
   readonly body: Buffer;
 }
 
-type Options = RequestOptions & { readonly pool: string; readonly secureContext: SecureContext };
+type Options = Omit<RequestOptions, 'agent'> & {
+  readonly pool: string;
+  readonly secureContext: SecureContext;
+};
 
 /** It never queues a request, so a slow proxy or key delays no other. */
-class Pools extends Agent {
+class Pools extends TlsAgent {
   readonly #maxIdle: number;
 
   constructor(maxIdle: number) {
     // A resumed TLS session would skip the check of the certificate.
-    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 });
+    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 }, DIRECT.trust, undefined);
     this.#maxIdle = maxIdle;
   }
 
@@ -103,12 +110,16 @@ export class ProxyTransport {
     const entry = this.#network.allowList().find(({ host }) => host === asked.host);
     const options = this.#options(asked, entry);
     const deadline = performance.now() + (entry?.timeoutMs ?? DEADLINE_MS);
+    const url = URL.parse(`https://${isIP(asked.host) === 6 ? `[${asked.host}]` : asked.host}`);
+    if (url === null) throw new ProxyFailure('unreachable', 'its name has no address');
+    const attempt = (agent = createAgent(url, DIRECT)) =>
+      exchange(startRequest(url, agent, options), asked.body, deadline);
     try {
-      return await exchange(options, asked.body, deadline);
+      return await attempt(asked.pool === undefined ? undefined : this.#pools);
     } catch (error) {
       if (!(error instanceof StaleConnection)) throw error;
       // No call of the specification changes anything, so a second attempt is safe.
-      return exchange({ ...options, agent: false }, asked.body, deadline);
+      return attempt();
     }
   }
 
@@ -123,14 +134,14 @@ export class ProxyTransport {
     const { id, secureContext } = this.#trustOf(entry);
     return {
       method: 'POST',
-      host,
+      // `URL` would rewrite a name such as 0x7f.1 as an address, for which Node skips `lookup`.
+      hostname: host,
       port,
       path,
       headers: sign(port === 443 ? host : `${host}:${port}`),
       lookup: this.#checkedLookup(entry),
       secureContext,
       rejectUnauthorized: true,
-      agent: pool === undefined ? false : this.#pools,
       // A connection is not reused after the entry or the CAs that allowed it have changed.
       pool: `${pool} ${host} ${id}`,
     };
@@ -172,9 +183,8 @@ export class ProxyTransport {
 }
 
 /** Makes one attempt. `deadline` is a value of `performance.now()`. */
-function exchange(options: Options, body: string, deadline: number): Promise<ProxyReply> {
+function exchange(call: ClientRequest, body: string, deadline: number): Promise<ProxyReply> {
   return new Promise((resolve, reject) => {
-    const call = request(options);
     /** The failure that an error of the connection means at this stage. */
     let stage: 'unreachable' | 'tls' | 'malformed' = 'unreachable';
     const fail = (error: Error): void => {

@@ -1,5 +1,6 @@
 /** Sealed objects in the bucket of another S3 store (docs/internals/formats/content-bucket.md). */
 import { PassThrough } from 'node:stream';
+import { type Proxies, proxiesIn } from '../../../../../base/net/proxy.ts';
 import { BucketClient } from '../../../../platform/bucket/client.ts';
 import type { BucketSettings } from '../../../../platform/bucket/settings.ts';
 import type { FileRef } from '../../../../platform/database/table.ts';
@@ -14,7 +15,7 @@ const GENERATION = /^[0-9a-f]{32}$/;
 
 export type ObjectSettings = Pick<
   ServiceSettings,
-  'objects' | 'objectsEndpoint' | 'objectsRegion' | 'objectsCa' | 'objectsCredentials'
+  'objects' | 'objectsEndpoint' | 'objectsRegion' | 'objectsCa' | 'objectsCredentials' | keyof Proxies
 >;
 
 /** Returns the bucket that the settings name for content, if any. */
@@ -27,6 +28,7 @@ export const contentBucketOf = (settings: ObjectSettings): BucketSettings | unde
         region: settings.objectsRegion,
         ca: settings.objectsCa,
         credentials: settings.objectsCredentials,
+        proxies: proxiesIn(settings),
       };
 
 /**

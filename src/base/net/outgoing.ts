@@ -1,0 +1,162 @@
+/**
+ * Creates every outgoing HTTP connection: docs/internals/decisions/outgoing-connections.md.
+ *
+ * A caller must state a `Route`: which proxies apply, and which CAs it trusts. Neither has a default, because
+ * the right answer differs between commands, buckets, token issuers and addresses that tenants choose.
+ * test/house/connections.test.ts rejects code that connects in another way.
+ */
+import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
+import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
+import type { Duplex } from 'node:stream';
+import { type ConnectionOptions, createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
+import { asConnectionError, ConnectionError } from './connection-error.ts';
+import { credentialsOf, environmentProxies, NO_PROXIES, type Proxies, proxyFor } from './proxy.ts';
+
+export interface Route {
+  readonly proxies: Proxies;
+  /**
+   * The CAs that are trusted unless `ca` is set. `public` means those that Node ships, and those in
+   * NODE_EXTRA_CA_CERTS. `system` adds the system trust store, which is read once in each process.
+   */
+  readonly trust: 'public' | 'system';
+  /** Pinned certificates in PEM. If they are given, no other CA is trusted. */
+  readonly ca?: string | undefined;
+}
+
+/** The route to Unix sockets, to Lockholm's other machines, and to addresses that tenants choose. */
+export const DIRECT: Route = { proxies: NO_PROXIES, trust: 'public' };
+
+/** Returns the route of a command: the environment's proxies, and `ca` or else the system trust store. */
+export const commandRoute = (ca: string | undefined): Route => ({
+  proxies: environmentProxies(),
+  trust: 'system',
+  ca,
+});
+
+/** How long a proxy has to open a tunnel, unless the request has a shorter `timeout`. */
+const TUNNEL_MS = 30_000;
+
+/**
+ * Returns a connection pool for the origin of `url`. It MUST NOT be used for another origin, which may have
+ * another route. `destroy` ends its requests. Throws ConnectionError if the proxy's URL is invalid.
+ */
+export function createAgent(url: URL, route: Route, options: AgentOptions = {}): Agent {
+  const proxy = proxyFor(url, route.proxies);
+  if (url.protocol !== 'https:')
+    return new Agent({ ...options, ...(proxy && { proxyEnv: { HTTP_PROXY: proxy.href } }) });
+  // Node would take an empty string to mean the public CAs.
+  const pinned = route.ca === undefined ? {} : { ca: [route.ca].filter((pem) => pem !== '') };
+  return new TlsAgent({ ...options, ...pinned }, route.trust, proxy);
+}
+
+/**
+ * Starts a request on an agent from `createAgent`. The caller ends it, and handles its `error` and `timeout`
+ * events. A `ca` in `options` pins the CAs of this request. No redirect is followed.
+ */
+export const startRequest = (url: URL, agent: Agent, options: Omit<RequestOptions, 'agent'>): ClientRequest =>
+  request(url, { ...options, agent });
+
+/** Returns a response's body. Rejects with ConnectionError if it is cut short or exceeds `maxBytes`. */
+export async function readBody(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const chunk of response) {
+      size += chunk.length;
+      if (size > maxBytes)
+        throw new ConnectionError('ETOOLARGE', `the response is too large: more than ${maxBytes} bytes`);
+      chunks.push(chunk);
+    }
+  } catch (error) {
+    throw asConnectionError(error);
+  }
+  return Buffer.concat(chunks, size);
+}
+
+/**
+ * Opens TLS connections, directly or through a proxy's tunnel (RFC 9110, section 9.3.6). It is exported only
+ * for pools that need another policy for idle connections.
+ *
+ * Node's agent can open tunnels too. But it sets no time limit for the handshake inside a tunnel, cannot
+ * cancel a tunnel that is being opened, and copies the proxy's text into its errors.
+ */
+export class TlsAgent extends HttpsAgent {
+  readonly #trust: Route['trust'];
+  readonly #proxy: URL | undefined;
+  readonly #opening = new Set<ClientRequest>();
+
+  constructor(options: AgentOptions, trust: Route['trust'], proxy: URL | undefined) {
+    super(options);
+    this.#trust = trust;
+    this.#proxy = proxy;
+  }
+
+  override createConnection(
+    given: RequestOptions,
+    done?: (error: Error | null, socket: Duplex) => void,
+  ): Duplex | null | undefined {
+    const usesSystem = this.#trust === 'system' && given.ca === undefined;
+    const options: RequestOptions & Pick<ConnectionOptions, 'secureContext' | 'socket'> = usesSystem
+      ? { ...given, secureContext: systemContext() }
+      : given;
+    if (this.#proxy === undefined) return super.createConnection(options);
+    // Node's types demand a socket even beside an error.
+    const finish = done as (error: Error | null, socket?: Duplex | null) => void;
+    this.#openTunnel(this.#proxy, options)
+      .then((socket) => super.createConnection(Object.assign({}, options, { socket })))
+      .then((socket) => finish(null, socket), finish);
+    return undefined;
+  }
+
+  override destroy(): void {
+    for (const call of this.#opening) call.destroy();
+    super.destroy();
+  }
+
+  #openTunnel(proxy: URL, { host, port, timeout }: RequestOptions): Promise<Duplex> {
+    const target = `${host?.includes(':') ? `[${host}]` : host}:${port}`;
+    const credentials = credentialsOf(proxy);
+    const headers = {
+      host: target,
+      ...(credentials && { 'proxy-authorization': `Basic ${Buffer.from(credentials).toString('base64')}` }),
+    };
+    const origin = new URL(proxy.origin);
+    const agent = createAgent(origin, { proxies: NO_PROXIES, trust: 'system' });
+    const call = startRequest(origin, agent, { method: 'CONNECT', path: target, headers });
+    const limit = Math.min(timeout || TUNNEL_MS, TUNNEL_MS);
+    const timer = setTimeout(() => call.destroy(new Error('no response in time')), limit);
+    this.#opening.add(call);
+    return new Promise<Duplex>((resolve, reject) => {
+      const fail = (problem: string, cause?: unknown) =>
+        reject(new ConnectionError('EPROXY', `the proxy ${proxy.host} ${problem}`, cause));
+      call.on('error', (error) => fail(`cannot be used: ${asConnectionError(error).message}`, error));
+      call.on('connect', ({ statusCode = 0 }, socket) => {
+        if (statusCode >= 200 && statusCode < 300) return resolve(socket);
+        socket.destroy();
+        fail(describeRefusal(statusCode, target));
+      });
+      call.end();
+    }).finally(() => {
+      clearTimeout(timer);
+      this.#opening.delete(call);
+    });
+  }
+}
+
+/** The standard status is 407, but some proxies answer a wrong password with 401. */
+const describeRefusal = (status: number, target: string): string =>
+  status === 407 || status === 401
+    ? `needs a valid user name and password in its URL, status ${status}`
+    : `did not connect to ${target}, status ${status}`;
+
+/** `getCACertificates()` returns another array after NODE_EXTRA_CA_CERTS has changed. */
+const systemContexts = new WeakMap<readonly string[], SecureContext>();
+
+/** Returns a context that trusts the public CAs and the system trust store. Parsing them is slow. */
+function systemContext(): SecureContext {
+  return systemContexts.getOrInsertComputed(getCACertificates(), (defaults) => {
+    const all = [...defaults, ...getCACertificates('system')];
+    const distinct = new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem]));
+    return createSecureContext({ ca: [...distinct.values()] });
+  });
+}

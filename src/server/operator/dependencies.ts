@@ -1,0 +1,113 @@
+/**
+ * Tests the services that the configuration names, by connecting to each with the server's own clients and
+ * routes. It writes nothing.
+ *
+ * The database, key hosts, HSM hosts and volume hosts are not among them. A running server stays connected
+ * to those, and reports their state in its status.
+ */
+import { messageOf } from '../../base/errors.ts';
+import { ConnectionError } from '../../base/net/connection-error.ts';
+import { createFetch } from '../../base/net/fetch.ts';
+import { printable } from '../../base/text/printable.ts';
+import { submissionUrl, witnessFetch } from '../log-tree/tree/witnesses.ts';
+import {
+  discoveryUrlOf,
+  ISSUER_LIMITS,
+  isSignInIssuer,
+  issuerRoute,
+  keysUrlIn,
+  withoutSlash,
+} from '../platform/auth/issuer-route.ts';
+import { BucketClient } from '../platform/bucket/client.ts';
+import type { BucketSettings } from '../platform/bucket/settings.ts';
+import { contentBucketOf } from '../services/s3/index.ts';
+import { backupBucket } from '../settings/backup.ts';
+import type { Settings } from '../settings/settings.ts';
+
+export interface Dependency {
+  /** The key of the setting that names it. */
+  readonly Setting: string;
+  /** Its address, without credentials. */
+  readonly Target: string;
+  /** Why it cannot be used. It is absent if the test passed. */
+  readonly Problem?: string;
+}
+
+export type Test = readonly [setting: string, target: string, run: () => Promise<unknown>];
+
+const TIMEOUT_MS = 10_000;
+
+/** Runs all tests at once, including `more`, and resolves within about ten seconds. It never rejects. */
+export function testDependencies(settings: Settings, more: readonly Test[] = []): Promise<Dependency[]> {
+  return Promise.all(
+    [...more, ...testsFor(settings)].map(async ([Setting, Target, run]) => {
+      const { promise: expired, reject } = Promise.withResolvers<never>();
+      using _ = setTimeout(() => reject(new Error('no response in time')), TIMEOUT_MS);
+      try {
+        await Promise.race([run(), expired]);
+        return { Setting, Target };
+      } catch (error) {
+        return { Setting, Target, Problem: printable(messageOf(error)) };
+      }
+    }),
+  );
+}
+
+function testsFor(settings: Settings): readonly Test[] {
+  const { signIn, webIdentityIssuers, witnesses } = settings;
+  const buckets = { backup: backupBucket(settings), objects: contentBucketOf(settings) };
+  const issuerTest =
+    (setting: string) =>
+    (url: string): Test => [setting, url, () => testIssuer(settings, url)];
+  return [
+    ...Object.entries(buckets).flatMap(([setting, bucket]): Test[] =>
+      bucket === undefined ? [] : [[setting, bucket.url, () => testBucket(bucket)]],
+    ),
+    ...(signIn === null ? [] : [signIn]).map(issuerTest('sign-in')),
+    ...webIdentityIssuers
+      .filter((url) => !isSignInIssuer(settings, url))
+      .map(issuerTest('web-identity-issuers')),
+    ...witnesses.map(({ url }): Test => ['witnesses', url, () => testWitness(settings, url)]),
+  ];
+}
+
+/** A listing needs the route, the CA, the credentials and the bucket. */
+async function testBucket(bucket: BucketSettings): Promise<void> {
+  const client = new BucketClient(bucket, { attempts: 2, stallMs: 4000 });
+  using _ = setTimeout(() => client.close(), TIMEOUT_MS);
+  try {
+    await client.list('probe/').next();
+  } finally {
+    client.close();
+  }
+}
+
+/** Reads both documents that a token's verification needs. The keys are often on another host. */
+async function testIssuer(settings: Settings, issuer: string): Promise<void> {
+  const send = createFetch(issuerRoute(settings, issuer), ISSUER_LIMITS);
+  const read = async (url: string): Promise<Record<string, unknown>> => {
+    const response = await send(url).catch((error: unknown) => {
+      const isUntrusted = error instanceof ConnectionError && error.code === 'EUNTRUSTED';
+      const remedy = isSignInIssuer(settings, issuer) ? 'sign-in-ca' : 'NODE_EXTRA_CA_CERTS';
+      const advice = isUntrusted ? `. The system trust store does not apply: name its CA in ${remedy}` : '';
+      throw new Error(`${url} could not be read: ${messageOf(error)}${advice}`);
+    });
+    if (response.status !== 200) throw new Error(`${url} answers with status ${response.status}`);
+    return Object(await response.json().catch(() => undefined));
+  };
+  const document = await read(discoveryUrlOf(issuer));
+  // The setting and the tokens may differ by a final slash.
+  const keys = [withoutSlash(issuer), `${withoutSlash(issuer)}/`]
+    .map((name) => keysUrlIn(document, name))
+    .find((url) => url !== undefined);
+  if (keys === undefined) throw new Error(`${discoveryUrlOf(issuer)} does not describe this issuer`);
+  if (!Array.isArray((await read(keys.href)).keys)) throw new Error(`${keys.href} has no keys`);
+}
+
+/** A witness refuses a GET, which shows that it is reachable. The status reports missing cosignatures. */
+async function testWitness(settings: Settings, url: string): Promise<void> {
+  const { status } = await witnessFetch(settings)(submissionUrl(url), {
+    signal: AbortSignal.timeout(TIMEOUT_MS),
+  });
+  if (status === 407 || status >= 500) throw new Error(`the response has status ${status}`);
+}

@@ -1,0 +1,20 @@
+import { listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { operatorOperation } from '../../platform/service/operator/operation.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { testDependencies } from '../dependencies.ts';
+
+/**
+ * Connects to each service that the settings in force name, for `lockholm doctor`. Only the server has its
+ * own user, sandbox, environment and approved settings, so a command cannot test the same thing.
+ */
+export const testConnections = (settings: () => Settings) =>
+  operatorOperation({
+    name: 'TestConnections',
+    input: structure({}),
+    output: structure({
+      Dependencies: listOf(structure({ Setting: text, Target: text, Problem: text }, ['Problem'])),
+    }),
+    readOnly: true,
+    audit: [],
+    run: async () => ({ Dependencies: await testDependencies(settings()) }),
+  });

@@ -1,0 +1,46 @@
+/** How the server reaches OpenID Connect issuers. `init` and `doctor` test them on the same route. */
+import { X509Certificate } from 'node:crypto';
+import type { Route } from '../../../base/net/outgoing.ts';
+import { type Proxies, proxiesIn } from '../../../base/net/proxy.ts';
+import type { SignInSettings } from '../service/platform.ts';
+
+export type IssuerAccess = SignInSettings & Proxies;
+
+/** The limits for each document of an issuer. */
+export const ISSUER_LIMITS = { timeoutMs: 5_000, maxBytes: 256 * 1024 };
+
+export const withoutSlash = (url: string): string => url.replace(/\/$/, '');
+
+/** OpenID Connect Discovery 1.0, section 4. */
+export const discoveryUrlOf = (issuer: string): string =>
+  `${withoutSlash(issuer)}/.well-known/openid-configuration`;
+
+/**
+ * Returns the URL of the keys in a discovery document, or undefined unless the document describes `issuer`.
+ * Keys must be fetched over TLS, unless they share the origin of a local issuer that uses plain HTTP.
+ */
+export function keysUrlIn(document: unknown, issuer: string): URL | undefined {
+  const { issuer: named, jwks_uri: keys } = Object(document);
+  const url = named === issuer && typeof keys === 'string' ? URL.parse(keys) : null;
+  return url !== null && (url.protocol === 'https:' || url.origin === new URL(issuer).origin)
+    ? url
+    : undefined;
+}
+
+/** Whether people sign in at this issuer. */
+export const isSignInIssuer = ({ signIn }: SignInSettings, issuer: string): boolean =>
+  signIn !== null && withoutSlash(signIn) === withoutSlash(issuer);
+
+/**
+ * Returns the route to an issuer. It never trusts the system trust store: a CA that can certify the issuer's
+ * name can supply its signing keys, and so impersonate every user. That store often has the CA of a
+ * TLS-inspecting proxy, and changes without the approval of custodians.
+ */
+export function issuerRoute(settings: IssuerAccess, issuer: string): Route {
+  const pinned = isSignInIssuer(settings, issuer) ? settings.signInCa : null;
+  return {
+    proxies: proxiesIn(settings),
+    trust: 'public',
+    ca: pinned === null ? undefined : new X509Certificate(Buffer.from(pinned, 'base64')).toString(),
+  };
+}

@@ -1,0 +1,48 @@
+/** The forward proxy through which the server reaches buckets, token issuers and witnesses. */
+import { PROXY_URL_FORM, parseProxyUrl } from '../../base/net/proxy.ts';
+import { list, type Parser } from './parsers.ts';
+import { NotAllowed } from './problems.ts';
+import { row, type SettingRow } from './row.ts';
+
+const proxyUrl: Parser<string | null> = (raw) => {
+  if (raw === '') return null;
+  const url = typeof raw === 'string' ? parseProxyUrl(raw) : undefined;
+  if (url === undefined) throw new NotAllowed(PROXY_URL_FORM);
+  return url.href;
+};
+
+const hosts: Parser<readonly string[]> = (raw) =>
+  list(raw, 'domains, addresses and networks, as a YAML list or separated by commas').filter(Boolean);
+
+/** A proxy cannot impersonate an issuer unless the server trusts its CA, so a change needs no approval. */
+const facts = {
+  default: '',
+  defaultText: 'none',
+  needsApproval: false,
+  isShared: false,
+  ifOutdated: 'fails',
+} as const;
+
+export const proxyRows: readonly SettingRow[] = [
+  row('httpsProxy', {
+    ...facts,
+    takes: '<url>',
+    description: 'the proxy for outgoing HTTPS to buckets, issuers and witnesses: docs/operate/proxies.md',
+    parse: proxyUrl,
+    isSecret: true,
+  }),
+  row('httpProxy', {
+    ...facts,
+    takes: '<url>',
+    description: 'the proxy for outgoing plain HTTP',
+    parse: proxyUrl,
+    isSecret: true,
+  }),
+  // The command line would read `--no-proxy` as the negation of a flag.
+  row('proxyBypass', {
+    ...facts,
+    takes: '<hosts>',
+    description: 'the domains, addresses and networks that are reached without the proxy, as in NO_PROXY',
+    parse: hosts,
+  }),
+];
