@@ -32,7 +32,7 @@ const globalClients = (text: string): readonly string[] =>
         line.match(/(?<![.#\w])fetch\b|\b(?:globalThis|global)\.fetch|new (?:WebSocket|EventSource)/g) ?? [],
     );
 
-/** Libraries that connect by themselves, and what a module must give them to prevent that. */
+/** Libraries that open their own connections, and what a module must give them to prevent that. */
 const LIBRARIES: readonly (readonly [use: RegExp, remedy: RegExp])[] = [
   [/\bcreateRemoteJWKSet\(/, /\[customFetch\]/],
   [/\.discovery\(/, /\[client\.customFetch\]/],

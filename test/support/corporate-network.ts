@@ -3,7 +3,7 @@
  * password. The company's CA is in the machine's system trust store, and nowhere else.
  *
  * The namespace has only a loopback interface. Its port 3128 is relayed to the proxy through a Unix socket,
- * so the test needs no root. Only the proxy can resolve `OUTSIDE_HOSTS`, which lead to the test's own servers.
+ * so the test needs no root. Only the proxy can resolve `OUTSIDE_HOSTS`, which are the test's servers.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';

@@ -24,7 +24,7 @@ import { lockholmMain } from '../support/environment.ts';
 import { startOidcProvider } from '../support/oidc-provider.ts';
 import { requirePrograms, skipFile } from '../support/programs.ts';
 
-// Subjects: src/base/net/ src/cli/init src/cli/login src/cli/doctor src/server/platform/bucket/ src/server/services/sts/
+// Subjects: src/base/net/ src/cli/init src/cli/login src/cli/doctor src/server/platform/bucket/
 await requirePrograms('curl', 'ip', 'nsenter', 'script', 'tinyproxy', 'unshare');
 await skipFile(!canCreateNetwork() && 'it needs user, mount and network namespaces');
 
@@ -56,7 +56,7 @@ const bucketAt = (prefix: string) =>
 writeFileSync(join(home, 'tls.crt'), certificate.cert);
 writeFileSync(join(home, 'tls.key'), certificate.key);
 const SERVER = `--public-url ${url} --tls-cert tls.crt --tls-key tls.key --law DE --provider nobody`;
-const SIGN_IN = `--sign-in ${provider.issuer} --sign-in-client lockholm --administrators admins`;
+const SIGN_IN = `--sign-in ${provider.issuer} --sign-in-client lockholm --sign-in-operator us --administrators admins`;
 const WRONG_PROXY = { HTTPS_PROXY: `http://eve:${PROXY_PASSWORD}@127.0.0.1:3128` };
 
 const words = (line: string) => [process.execPath, lockholmMain, ...line.split(' ')];
@@ -182,7 +182,7 @@ test('init with SSO and a backup bucket, login, an upload and a restore', async 
 test('a server without a proxy gets one with SSO, and init asks on a terminal whether to trust the CA', async () => {
   await lockholm(0, `init --folder old --recovery-folder old-safe ${SERVER}`, { HTTPS_PROXY: '' });
   const server = await serve('old');
-  const command = words(`init --folder old ${SIGN_IN} --sign-in-operator us`).join(' ');
+  const command = words(`init --folder old ${SIGN_IN}`).join(' ');
   const init = network.start(['script', '--quiet', '--return', '--command', command, '/dev/null']);
   await init.until(/Trust this CA/);
   init.child.stdin?.write('yes\n');

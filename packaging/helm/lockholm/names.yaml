@@ -12,6 +12,12 @@ values:
   - tls
   - tls.secret
   - tls.insecurePlainHttp
+  - proxy
+  - proxy.https
+  - proxy.http
+  - proxy.secret
+  - proxy.bypass
+  - extraCaCertificates
   - settings
   - files
   - extraSecrets
@@ -115,6 +121,9 @@ settings:
   - sign-in-claim
   - sign-in-account
   - sign-in-ca
+  - https-proxy
+  - http-proxy
+  - proxy-bypass
   - xks-allow-list
   - hsm-network
   - hsm-port

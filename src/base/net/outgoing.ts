@@ -7,10 +7,12 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { asConnectionError, ConnectionError } from './connection-error.ts';
-import { credentialsOf, environmentProxies, NO_PROXIES, type Proxies, proxyFor } from './proxy.ts';
+import { credentialsOf, environmentProxies, NO_PROXIES, type Proxies } from './proxy.ts';
+import { proxyFor } from './proxy-choice.ts';
 
 export interface Route {
   readonly proxies: Proxies;
@@ -53,8 +55,12 @@ export function createAgent(url: URL, route: Route, options: AgentOptions = {}):
  * Starts a request on an agent from `createAgent`. The caller ends it, and handles its `error` and `timeout`
  * events. A `ca` in `options` pins the CAs of this request. No redirect is followed.
  */
-export const startRequest = (url: URL, agent: Agent, options: Omit<RequestOptions, 'agent'>): ClientRequest =>
-  request(url, { ...options, agent });
+export function startRequest(url: URL, agent: Agent, options: Omit<RequestOptions, 'agent'>): ClientRequest {
+  const call = request(url, { ...options, agent });
+  // For a proxy, Node makes the path absolute and resolves its `..` segments. S3 keys may contain those.
+  if (options.path && call.path.startsWith('http://')) call.path = url.origin + options.path;
+  return call;
+}
 
 /** Returns a response's body. Rejects with ConnectionError if it is cut short or exceeds `maxBytes`. */
 export async function readBody(response: IncomingMessage, maxBytes: number): Promise<Buffer> {
@@ -103,7 +109,7 @@ export class TlsAgent extends HttpsAgent {
     // Node's types demand a socket even beside an error.
     const finish = done as (error: Error | null, socket?: Duplex | null) => void;
     this.#openTunnel(this.#proxy, options)
-      .then((socket) => super.createConnection(Object.assign({}, options, { socket })))
+      .then((tunnel) => super.createConnection(Object.assign({}, options, { socket: connectLater(tunnel) })))
       .then((socket) => finish(null, socket), finish);
     return undefined;
   }
@@ -113,7 +119,7 @@ export class TlsAgent extends HttpsAgent {
     super.destroy();
   }
 
-  #openTunnel(proxy: URL, { host, port, timeout }: RequestOptions): Promise<Duplex> {
+  #openTunnel(proxy: URL, { host, port, timeout }: RequestOptions): Promise<Socket> {
     const target = `${host?.includes(':') ? `[${host}]` : host}:${port}`;
     const credentials = credentialsOf(proxy);
     const headers = {
@@ -126,7 +132,7 @@ export class TlsAgent extends HttpsAgent {
     const limit = Math.min(timeout || TUNNEL_MS, TUNNEL_MS);
     const timer = setTimeout(() => call.destroy(new Error('no response in time')), limit);
     this.#opening.add(call);
-    return new Promise<Duplex>((resolve, reject) => {
+    return new Promise<Socket>((resolve, reject) => {
       const fail = (problem: string, cause?: unknown) =>
         reject(new ConnectionError('EPROXY', `the proxy ${proxy.host} ${problem}`, cause));
       call.on('error', (error) => fail(`cannot be used: ${asConnectionError(error).message}`, error));
@@ -141,6 +147,18 @@ export class TlsAgent extends HttpsAgent {
       this.#opening.delete(call);
     });
   }
+}
+
+/**
+ * Makes an open tunnel behave like a socket that connects in the next turn of the event loop, so that the TLS
+ * handshake starts only then. Node fails a request whose connected socket already has bytes to read, and a
+ * fast server's handshake would arrive before the request has taken the socket.
+ */
+function connectLater(tunnel: Socket): Socket {
+  setImmediate(() => {
+    if (!tunnel.destroyed) Object.assign(tunnel, { connecting: false }).emit('connect');
+  });
+  return Object.assign(tunnel, { connecting: true });
 }
 
 /** The standard status is 407, but some proxies answer a wrong password with 401. */

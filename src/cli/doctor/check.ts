@@ -155,7 +155,7 @@ async function askStatus(data: string): Promise<Pick<Checkup, 'status' | 'outage
   );
 }
 
-/** A running server connects itself. Without one, this process connects with the configured proxies and CAs. */
+/** A running server connects itself. Otherwise this process connects, on the configured routes. */
 async function askDependencies(
   settings: Settings,
   status: Status | undefined,

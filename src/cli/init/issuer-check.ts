@@ -4,7 +4,7 @@ import { getCACertificates, TLSSocket } from 'node:tls';
 import { asConnectionError, type ConnectionError } from '../../base/net/connection-error.ts';
 import { createFetch } from '../../base/net/fetch.ts';
 import { printable } from '../../base/text/printable.ts';
-import { discoveryUrlOf, ISSUER_LIMITS, issuerRoute } from '../../server/platform/auth/issuer-route.ts';
+import { discoveryUrlOf, ISSUER_LIMITS, issuerRoute } from '../../server/platform/service/issuer-route.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { ask, type Terminal } from '../hsm/prompt.ts';

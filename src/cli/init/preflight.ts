@@ -65,7 +65,10 @@ export function requireSameAnswers({ layout, settings, rules }: MachinePlan): vo
     );
 }
 
-/** Rejects if the plan would fail, but asks no key host or identity provider. A dry run writes no probe to a bucket. */
+/**
+ * Rejects if the plan would fail, but asks no key host or identity provider. A dry run writes no probe to a
+ * bucket.
+ */
 export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   const { layout, settings } = plan;
   const isNew = !existsSync(layout.settings);

@@ -10,6 +10,8 @@ import { ConnectionError } from '../../base/net/connection-error.ts';
 import { createFetch } from '../../base/net/fetch.ts';
 import { printable } from '../../base/text/printable.ts';
 import { submissionUrl, witnessFetch } from '../log-tree/tree/witnesses.ts';
+import { BucketClient } from '../platform/bucket/client.ts';
+import type { BucketSettings } from '../platform/bucket/settings.ts';
 import {
   discoveryUrlOf,
   ISSUER_LIMITS,
@@ -17,9 +19,7 @@ import {
   issuerRoute,
   keysUrlIn,
   withoutSlash,
-} from '../platform/auth/issuer-route.ts';
-import { BucketClient } from '../platform/bucket/client.ts';
-import type { BucketSettings } from '../platform/bucket/settings.ts';
+} from '../platform/service/issuer-route.ts';
 import { contentBucketOf } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
 import type { Settings } from '../settings/settings.ts';

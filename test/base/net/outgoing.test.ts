@@ -12,7 +12,8 @@ import { after, test } from 'node:test';
 import { inspect } from 'node:util';
 import { createFetch } from '../../../src/base/net/fetch.ts';
 import { createAgent, type Route, readBody, startRequest } from '../../../src/base/net/outgoing.ts';
-import { environmentProxies, proxyFor } from '../../../src/base/net/proxy.ts';
+import { environmentProxies } from '../../../src/base/net/proxy.ts';
+import { proxyFor } from '../../../src/base/net/proxy-choice.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
 
@@ -100,6 +101,15 @@ test('the proxy gets its credentials, and the server behind it does not', async 
   assert.doesNotMatch(await response.text(), /authorization/);
   const wrong = createFetch(routeWith('secret'))('https://origin.test/');
   await assert.rejects(wrong, hidesSecret('EPROXY', /user name and password/));
+});
+
+test('the handshake starts after the request has its socket, because Node refuses one with unread bytes', async () => {
+  const url = new URL('https://origin.test/');
+  const call = startRequest(url, createAgent(url, routeWith()), {}).end();
+  const [socket] = await once(call, 'socket');
+  assert.equal(socket.connecting, true);
+  const [reply] = await once(call, 'response');
+  assert.equal(reply.resume().statusCode, 200);
 });
 
 test('plain HTTP goes to the proxy with its path unchanged, because S3 signs the path', async () => {

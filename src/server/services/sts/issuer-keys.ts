@@ -17,7 +17,7 @@ import {
   issuerRoute,
   keysUrlIn,
   withoutSlash,
-} from '../../platform/auth/issuer-route.ts';
+} from '../../platform/service/issuer-route.ts';
 import type { ServiceSettings } from '../../platform/service/platform.ts';
 import { invalidToken, issuerFailed } from './errors.ts';
 

@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { Route } from '../../../base/net/outgoing.ts';
 import { type Proxies, proxiesIn } from '../../../base/net/proxy.ts';
-import type { SignInSettings } from '../service/platform.ts';
+import type { SignInSettings } from './platform.ts';
 
 export type IssuerAccess = SignInSettings & Proxies;
 
