@@ -181,24 +181,24 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   }
   const answers = await completeAnswers(given, terminal);
   if (terminal.input.isTTY) {
-    const words = Object.entries(answers).map(([key, answer = '']) =>
+    const words = Object.entries(hideProxyCredentials(answers)).map(([key, answer = '']) =>
       key === 'machines' && admissions.length > 0 ? '--machine -' : `--${key} ${quoteForShell(answer)}`,
     );
     if (codes.keyFile !== undefined) words.push(`--key-file ${quoteForShell(codes.keyFile)}`);
     const pipe = admissions.length > 0 ? 'echo CODES | ' : '';
-    const line = hideProxyCredentials(`${pipe}lockholm init ${words.join(' ')}`, answers);
-    print(`\nTo repeat this without questions:\n  ${line}\n`);
+    print(`\nTo repeat this without questions:\n  ${pipe}lockholm init ${words.join(' ')}\n`);
   }
   const detected = withDetected(answers, layout);
   const draft = planServer(detected);
   if (existsSync(settings)) requireSameAnswers(draft);
   await checkPlan(draft, isDryRun);
   const ca = await checkIssuer(draft.settings, terminal);
-  const plan = ca === undefined ? draft : planServer({ ...detected, 'sign-in-ca': ca });
+  const final = ca === undefined ? detected : { ...detected, 'sign-in-ca': ca };
+  const plan = planServer(final);
   if (!admitsKeyHost(admissions)) await checkKeyHost(plan);
   if (plan.signIn !== undefined) showAdministrators(plan.signIn);
   await runSteps(serverSteps(plan, keySteps(plan, admissions)), isDryRun);
-  if (isDryRun) print(`\n${hideProxyCredentials(plan.settingsText.trimEnd(), detected)}`);
+  if (isDryRun) print(`\n${planServer(hideProxyCredentials(final)).settingsText.trimEnd()}`);
   else showNextSteps(plan);
   showWhatToKeep(plan);
   showGrowthOfLog();

@@ -5,7 +5,7 @@ import { globSync, mkdtempDisposableSync, readFileSync, rmSync, statSync, writeF
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { createServer, rootCertificates } from 'node:tls';
 import { createFetch } from '../../src/base/net/fetch.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
@@ -57,6 +57,7 @@ writeFileSync(join(home, 'tls.crt'), certificate.cert);
 writeFileSync(join(home, 'tls.key'), certificate.key);
 const SERVER = `--public-url ${url} --tls-cert tls.crt --tls-key tls.key --law DE --provider nobody`;
 const SIGN_IN = `--sign-in ${provider.issuer} --sign-in-client lockholm --sign-in-operator us --administrators admins`;
+const LOGIN = `login ${url} --device --yes`;
 const WRONG_PROXY = { HTTPS_PROXY: `http://eve:${PROXY_PASSWORD}@127.0.0.1:3128` };
 
 const words = (line: string) => [process.execPath, lockholmMain, ...line.split(' ')];
@@ -68,8 +69,9 @@ async function lockholm(code: number, line: string, env?: NodeJS.ProcessEnv): Pr
 }
 
 /** The server gets wrong proxy variables, because only its configuration may count. */
-async function serve(folder: string) {
+async function serve(t: TestContext, folder: string) {
   const server = network.start(words(`serve --config ${folder}/lockholm.yaml`), WRONG_PROXY);
+  t.after(server.stop);
   await lockholm(0, `admin wait --timeout 240 --config ${folder}/lockholm.yaml`);
   return server;
 }
@@ -106,13 +108,32 @@ async function approveDevice(page: string, code: string): Promise<void> {
   assert.fail('the provider keeps showing forms');
 }
 
+/** Signs in, and returns a function that sends S3 requests with curl and the new session. */
+async function signIn() {
+  const login = network.start(words(LOGIN));
+  const [, page = '', code = ''] = await login.until(/Open (\S+) and enter the code (\S+)\n/);
+  await approveDevice(page, code);
+  assert.equal(await login.ended, 0, login.output());
+
+  const [state = ''] = globSync(join(home, '.local/state/lockholm/logins/*.json'));
+  const { sessions }: Login = JSON.parse(readFileSync(state, 'utf8'));
+  const { accessKeyId, secretAccessKey, sessionToken } =
+    Object.values(sessions)[0]?.credentials ?? assert.fail();
+  return (...request: readonly string[]) =>
+    network.run(0, [
+      ...['curl', '--silent', '--show-error', '--fail-with-body', '--aws-sigv4', 'aws:amz:us-east-1:s3'],
+      ...['--user', `${accessKeyId}:${secretAccessKey}`, '--header', `x-amz-security-token: ${sessionToken}`],
+      ...['--header', 'x-amz-content-sha256: UNSIGNED-PAYLOAD', ...request],
+    ]);
+}
+
 /** Returns the processes that `pid` has started, directly or not. */
 const descendantsOf = (pid: number | string | undefined): readonly string[] =>
   globSync(`/proc/${pid}/task/*/children`)
     .flatMap((file) => readFileSync(file, 'utf8').split(' ').filter(Boolean))
     .flatMap((child) => [child, ...descendantsOf(child)]);
 
-test('init with SSO and a backup bucket, login, an upload and a restore', async () => {
+test('init with SSO and a backup bucket, login, an upload and a restore', async (t) => {
   const ci = provider.issuer.replace('id.', 'ci.');
   const init = `init --folder server --recovery-folder safe ${SERVER} ${SIGN_IN} --backup ${bucketAt('server')} --web-identity-issuers ${ci}`;
   assert.match(
@@ -125,7 +146,7 @@ test('init with SSO and a backup bucket, login, an upload and a restore', async 
   const [offered = ''] = /--sign-in-ca \S+/.exec(await lockholm(2, init)) ?? assert.fail('no CA is offered');
   assert.match(await lockholm(0, `${init} ${offered} --dry-run`), /https-proxy: http:\/\/USER:PASSWORD@/);
   assert.match(await lockholm(0, `${init} ${offered}`), /lockholm login https:\S+\n/);
-  const server = await serve('server');
+  const server = await serve(t, 'server');
 
   const healthy = await doctor('server');
   assert.deepEqual(healthy('sign-in'), ['ok']);
@@ -139,23 +160,8 @@ test('init with SSO and a backup bucket, login, an upload and a restore', async 
   provider.isDown = false;
 
   writeFileSync(join(home, 'other-ca.pem'), rootCertificates[0] ?? '');
-  const line = `login ${url} --device --yes`;
-  assert.match(await lockholm(1, line, { AWS_CA_BUNDLE: 'other-ca.pem' }), /is not trusted/);
-  const login = network.start(words(line));
-  const [, page = '', code = ''] = await login.until(/Open (\S+) and enter the code (\S+)\n/);
-  await approveDevice(page, code);
-  assert.equal(await login.ended, 0, login.output());
-
-  const [state = ''] = globSync(join(home, '.local/state/lockholm/logins/*.json'));
-  const { sessions }: Login = JSON.parse(readFileSync(state, 'utf8'));
-  const { accessKeyId, secretAccessKey, sessionToken } =
-    Object.values(sessions)[0]?.credentials ?? assert.fail();
-  const s3 = (...request: readonly string[]) =>
-    network.run(0, [
-      ...['curl', '--silent', '--show-error', '--fail-with-body', '--aws-sigv4', 'aws:amz:us-east-1:s3'],
-      ...['--user', `${accessKeyId}:${secretAccessKey}`, '--header', `x-amz-security-token: ${sessionToken}`],
-      ...['--header', 'x-amz-content-sha256: UNSIGNED-PAYLOAD', ...request],
-    ]);
+  assert.match(await lockholm(1, LOGIN, { AWS_CA_BUNDLE: 'other-ca.pem' }), /is not trusted/);
+  const s3 = await signIn();
   await s3('--request', 'PUT', `${url}/papers`);
   await s3('--request', 'PUT', '--data-binary', 'the contract', `${url}/papers/contract`);
 
@@ -173,15 +179,16 @@ test('init with SSO and a backup bucket, login, an upload and a restore', async 
 
   rmSync(join(home, 'server'), { recursive: true });
   await lockholm(0, 'init --restore safe --folder server');
-  const replacement = await serve('server');
+  await serve(t, 'server');
   await lockholm(0, 'backup promote --up-to-date --config server/lockholm.yaml');
-  assert.equal(await s3(`${url}/papers/contract`), 'the contract');
-  await replacement.stop();
+  // A restore ends all sessions.
+  const download = await signIn();
+  assert.equal(await download(`${url}/papers/contract`), 'the contract');
 });
 
-test('a server without a proxy gets one with SSO, and init asks on a terminal whether to trust the CA', async () => {
+test('a server without a proxy gets one with SSO, and init asks on a terminal whether to trust the CA', async (t) => {
   await lockholm(0, `init --folder old --recovery-folder old-safe ${SERVER}`, { HTTPS_PROXY: '' });
-  const server = await serve('old');
+  const server = await serve(t, 'old');
   const command = words(`init --folder old ${SIGN_IN}`).join(' ');
   const init = network.start(['script', '--quiet', '--return', '--command', command, '/dev/null']);
   await init.until(/Trust this CA/);
@@ -190,6 +197,6 @@ test('a server without a proxy gets one with SSO, and init asks on a terminal wh
   assert.match(init.output(), /after a restart/);
   assert.match((await doctor('old'))('sign-in').join(), /^problem .*could not be read/);
   await server.stop();
-  await serve('old');
+  await serve(t, 'old');
   assert.deepEqual((await doctor('old'))('sign-in'), ['ok']);
 });

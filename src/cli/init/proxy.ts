@@ -1,6 +1,7 @@
 /** Fills a server's proxy settings from the environment of `lockholm init`: docs/operate/proxies.md. */
 import { statSync } from 'node:fs';
 import {
+  credentialsOf,
   environmentProxies,
   hasCredentials,
   hasProxy,
@@ -8,7 +9,6 @@ import {
   type Proxies,
   parseProxyUrl,
 } from '../../base/net/proxy.ts';
-import { proxyRows } from '../../server/settings/proxy.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 import type { Answers } from './questions.ts';
@@ -58,14 +58,11 @@ export function requirePrivateFile(file: string, proxies: readonly (string | nul
     );
 }
 
-/** Replaces the credentials in the URLs of `answers`, wherever `text` has those URLs, for display. */
-export function hideProxyCredentials(text: string, answers: Answers): string {
-  let shown = text;
-  for (const { key, isSecret } of proxyRows) {
-    const given = answers[key];
-    const url = isSecret && given !== undefined ? parseProxyUrl(given) : undefined;
-    if (given !== undefined && url !== undefined && (url.username || url.password))
-      shown = shown.replaceAll(given, () => `${url.protocol}//USER:PASSWORD@${url.host}`);
-  }
-  return shown;
+/** Returns the answers for display, with placeholders instead of the credentials of proxies. */
+export function hideProxyCredentials(answers: Answers): Answers {
+  const hidden = ['https-proxy', 'http-proxy'].flatMap((key) => {
+    const url = parseProxyUrl(answers[key] ?? '');
+    return url && credentialsOf(url) ? [[key, `${url.protocol}//USER:PASSWORD@${url.host}`]] : [];
+  });
+  return { ...answers, ...Object.fromEntries(hidden) };
 }

@@ -74,10 +74,12 @@ export async function runSlotProgram(
   const [file, ...args] = commandOf(slot, settings);
   // Programs obey files in their home and working folders, such as ~/.aws/config, and the front can write
   // anything in the data folder. In the container image, that is the home folder.
-  const { HOME = '/' } = process.env;
+  // The settings with the proxy's password are not for a seal's program, which may load a vendor's module.
+  const { LOCKHOLM_HTTPS_PROXY: _https, LOCKHOLM_HTTP_PROXY: _http, ...env } = process.env;
+  const { HOME = '/' } = env;
   const child = spawn(file, args, {
     ...(isWithin(process.cwd(), settings.data) && { cwd: '/' }),
-    env: { ...process.env, ...(isWithin(HOME, settings.data) && { HOME: '/' }), SEAL_SALT: slot.salt },
+    env: { ...env, ...(isWithin(HOME, settings.data) && { HOME: '/' }), SEAL_SALT: slot.salt },
     stdio: slot.kind === 'command' ? ['ignore', 'pipe', 'pipe'] : ['ignore', 'ignore', 'pipe', 'pipe'],
     detached: true,
   });

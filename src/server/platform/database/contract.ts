@@ -7,13 +7,12 @@
  * begins with the prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in
  * byte order.
  */
-import { CodedError } from '../../../base/errors.ts';
 import type { StoredTally, TallyEntry } from './tally-contract.ts';
+
+export * from './store-errors.ts';
 
 /** The number of commits that the change feed retains. */
 export const KEEP_CHANGES = 100_000;
-/** How long a command, a start or a stop waits for a database. A serving node waits for `store-wait`. */
-export const DATABASE_WAIT_MS = 5000;
 
 /** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
 export type TableName = string;
@@ -255,40 +254,3 @@ export interface Store {
   damage(): string | undefined;
   close(): Promise<void>;
 }
-
-/**
- * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are
- * damaged. `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
- * `pruned`: see `changes`. `unavailable`: anything else; the change may or may not have been applied, so
- * reread the rows.
- */
-export type StoreErrorCode =
-  | 'conflict'
-  | 'full'
-  | 'corrupt'
-  | 'earlier-schema'
-  | 'newer-schema'
-  | 'pruned'
-  | 'unavailable';
-
-/** A store failure, with a code that is the same for every database. */
-export class StoreError extends CodedError<StoreErrorCode> {
-  override readonly name = 'StoreError';
-}
-
-export const isCorruption = (error: unknown): error is StoreError =>
-  error instanceof StoreError && error.code === 'corrupt';
-
-/** Catches the error of a corrupt database, whose cause `Store.damage` keeps. */
-export function ignoreCorruption(error: unknown): undefined {
-  if (!isCorruption(error)) throw error;
-}
-
-/**
- * PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a
- * setting is wrong.
- */
-export class DatabaseDownError extends StoreError {}
-
-export const isDatabaseDown = (error: unknown): boolean =>
-  error instanceof DatabaseDownError || (error instanceof Error && isDatabaseDown(error.cause));

@@ -1,5 +1,5 @@
 /** The error for data that is older than the previous release: docs/internals/decisions/compatibility.md. */
-import { StoreError } from './contract.ts';
+import { StoreError } from './store-errors.ts';
 
 /** The oldest release whose data this one opens. Its schema is `OLDEST_SCHEMA`. */
 export const PREVIOUS_RELEASE = 'Lockholm 0.5.0 (commit 65b0df3d)';

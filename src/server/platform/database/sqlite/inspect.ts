@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
 import { pathToFileURL } from 'node:url';
-import { DATABASE_WAIT_MS } from '../contract.ts';
 import { decodeRow } from '../row-content.ts';
 import type { Rows } from '../rows-contract.ts';
+import { DATABASE_WAIT_MS } from '../store-errors.ts';
 import { Reads } from './reads.ts';
 
 /** Reads rows without checking their MACs, so they may be used for advice only. */

@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import { programFolder } from '../../../../base/program-file.ts';
-import { StoreError } from '../contract.ts';
 import { oldDataError } from '../old-data.ts';
+import { StoreError } from '../store-errors.ts';
 
 const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
 /** "LkHm": sqlite.org/fileformat2.html, section 1.2.17. */

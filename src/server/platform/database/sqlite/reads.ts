@@ -1,16 +1,9 @@
 /** The store's read-only queries. */
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import {
-  type ChangeEntry,
-  type LogBatch,
-  type Row,
-  type RowRange,
-  type ScanOptions,
-  StoreError,
-  type TableName,
-} from '../contract.ts';
+import type { ChangeEntry, LogBatch, Row, RowRange, ScanOptions, TableName } from '../contract.ts';
 import { prefixEnd } from '../prefix.ts';
+import { StoreError } from '../store-errors.ts';
 import type { BatchPage, CountPage } from './messages.ts';
 
 /** Greater than every text: SQLite sorts blobs after texts (sqlite.org/datatype3.html, section 4.1). */

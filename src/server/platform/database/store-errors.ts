@@ -1,0 +1,42 @@
+/** The errors of a store. They are part of contract.ts, but the supervisor loads only this file. */
+import { CodedError } from '../../../base/errors.ts';
+
+/** How long a command, a start or a stop waits for a database. A serving node waits for `store-wait`. */
+export const DATABASE_WAIT_MS = 5000;
+
+/**
+ * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are
+ * damaged. `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
+ * `pruned`: see `changes`. `unavailable`: anything else; the change may or may not have been applied, so
+ * reread the rows.
+ */
+export type StoreErrorCode =
+  | 'conflict'
+  | 'full'
+  | 'corrupt'
+  | 'earlier-schema'
+  | 'newer-schema'
+  | 'pruned'
+  | 'unavailable';
+
+/** A store failure, with a code that is the same for every database. */
+export class StoreError extends CodedError<StoreErrorCode> {
+  override readonly name = 'StoreError';
+}
+
+export const isCorruption = (error: unknown): error is StoreError =>
+  error instanceof StoreError && error.code === 'corrupt';
+
+/** Catches the error of a corrupt database, whose cause `Store.damage` keeps. */
+export function ignoreCorruption(error: unknown): undefined {
+  if (!isCorruption(error)) throw error;
+}
+
+/**
+ * PostgreSQL cannot be reached, is starting or is a standby. Unlike a refusal, this does not show that a
+ * setting is wrong.
+ */
+export class DatabaseDownError extends StoreError {}
+
+export const isDatabaseDown = (error: unknown): boolean =>
+  error instanceof DatabaseDownError || (error instanceof Error && isDatabaseDown(error.cause));
