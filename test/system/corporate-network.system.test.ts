@@ -181,7 +181,8 @@ test('init with SSO and a backup bucket, login, an upload and a restore', async 
   await lockholm(0, 'init --restore safe --folder server');
   await serve(t, 'server');
   await lockholm(0, 'backup promote --up-to-date --config server/lockholm.yaml');
-  // A restore ends all sessions.
+  // A restore ends all sessions, and begins a log whose key an earlier user would have to confirm.
+  rmSync(join(home, '.local/state/lockholm/logins'), { recursive: true });
   const download = await signIn();
   assert.equal(await download(`${url}/papers/contract`), 'the contract');
 });

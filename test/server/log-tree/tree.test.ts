@@ -4,7 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { HOME_REGION } from '../../../src/base/ids.ts';
@@ -189,15 +192,16 @@ it('an action waits for a checkpoint only if its rules ask for cosignatures', as
 
 it('a new leader asks the witnesses and checks a bundle at once', { timeout: 30_000 }, async (t) => {
   const { parts, tiles } = await setUp(t);
-  const start = () => new ServerTree({ ...parts, witnesses: () => [witness] });
-  const asked = Promise.withResolvers<void>();
+  await using server = createServer((_, response) => response.destroy());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const start = () => new ServerTree({ ...parts, witnesses: () => [{ ...witness, url }] });
   const checked = Promise.withResolvers<void>();
-  const request = t.mock.method(globalThis, 'fetch', outage);
   await start().publish(0);
-  request.mock.mockImplementation(() => outage().finally(asked.resolve));
+  const asked = once(server, 'request');
   t.mock.method(tiles, 'check', async () => checked.resolve());
   const stop = Leadership.sole().whileLeading(start().lead);
-  await Promise.all([asked.promise, checked.promise]).finally(stop);
+  await Promise.all([asked, checked.promise]).finally(stop);
 });
 
 it('a verification counts the entries after its checkpoint, and does not check them', async (t) => {
