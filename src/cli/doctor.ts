@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
 import { type Check, type Checkup, type DoctorParts, examine, type Finding, fault } from './doctor/check.ts';
+import { connectionChecks } from './doctor/connections.ts';
 import { dataChecks, postgresChecks } from './doctor/data.ts';
 import { checkListeners } from './doctor/listen.ts';
 import { checksOf, machineChecks } from './doctor/machine.ts';
@@ -14,6 +15,7 @@ import { addServerOptions, givenFlags } from './program.ts';
 
 const serverChecks = {
   ...operationChecks,
+  ...connectionChecks,
   ...dataChecks,
   ...accessChecks,
   listen: checkListeners,

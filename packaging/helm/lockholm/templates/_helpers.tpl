@@ -35,6 +35,19 @@ admin-listen: "[::]:4568"
 admin-peers: {{ .Release.Name }}-peers:4568
 drain-timeout: {{ .Values.shutdown.drainSeconds }}
 backup-stop-timeout: {{ .Values.shutdown.backupSeconds }}
+{{- /* `helm upgrade --reuse-values` from an earlier chart has no `proxy`. */}}
+{{- $proxy := .Values.proxy | default dict }}
+{{- range $scheme := list "https" "http" }}
+{{- with get $proxy $scheme }}
+{{- if or (contains "@" .) $proxy.secret }}
+{{- fail (printf "proxy.%s must have no password, and cannot be combined with proxy.secret: put the URL in that Secret" $scheme) }}
+{{- end }}
+{{ $scheme }}-proxy: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- with $proxy.bypass }}
+proxy-bypass: {{ join "," . | quote }}
+{{- end }}
 {{- if .Values.tls.secret }}
 tls-cert: /secrets/tls/tls.crt
 tls-key: /secrets/tls/tls.key
@@ -63,4 +76,16 @@ such a container no swap, even on a node with LimitedSwap. If the values have a 
 {{- $memory := $limits.memory | default $requests.memory | required "set resources.requests.memory, such as 2Gi" }}
 {{- $_ := set $resources "requests" (set $requests "memory" $memory) }}
 {{- toJson (set $resources "limits" (set $limits "memory" $memory)) }}
+{{- end }}
+
+{{/* The files in /etc/lockholm, as JSON. */}}
+{{- define "lockholm.files" -}}
+{{- $files := deepCopy .Values.files }}
+{{- with .Values.extraCaCertificates }}
+{{- if not (contains "-----BEGIN CERTIFICATE-----" .) }}
+{{- fail "extraCaCertificates must be the certificates in PEM: use --set-file extraCaCertificates=FILE" }}
+{{- end }}
+{{- $_ := set $files "extra-ca-certificates.pem" . }}
+{{- end }}
+{{- toJson $files }}
 {{- end }}

@@ -16,9 +16,10 @@ import { personId, personTable } from '../../platform/auth/people.ts';
 import { RemovedPersonRefusal } from '../../platform/auth/removed-person.ts';
 import { getTheft } from '../../platform/auth/theft.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import { isSignInIssuer } from '../../platform/service/issuer-route.ts';
 import { providerArn } from '../iam/index.ts';
 import { invalidToken } from './errors.ts';
-import { IssuerKeys, type IssuerSettings, isSignInIssuer } from './issuer-keys.ts';
+import { IssuerKeys, type IssuerSettings } from './issuer-keys.ts';
 import { wasRemoved } from './people.ts';
 import {
   claimsOfPerson,
