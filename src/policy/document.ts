@@ -57,10 +57,14 @@ export const LEGACY_PARSING = 'The policy failed legacy parsing';
 
 type RequiredElement = 'Statement' | 'Principal' | 'Action' | 'Resource';
 
-/** The errors in a policy that S3 reports in its own words. */
+/**
+ * The errors in a policy that a service treats specially. S3 reports the first two in its own words. IAM
+ * reports `invalid-value` only after its other checks of the document.
+ */
 export type PolicyDefect =
   | { readonly kind: 'missing-element'; readonly element: RequiredElement }
-  | { readonly kind: 'invalid-principal' };
+  | { readonly kind: 'invalid-principal' }
+  | { readonly kind: 'invalid-value' };
 
 /** Thrown for an invalid policy. The message names the offending element. */
 export class PolicyError extends Error {
@@ -79,6 +83,9 @@ export class PolicyError extends Error {
 /** Returns an error for which IAM's message is clear enough to serve as both texts. */
 const iamError = (message: string, defect?: PolicyDefect): PolicyError =>
   new PolicyError(message, message, defect);
+
+const invalidValue = (message: string): PolicyError =>
+  new PolicyError(message, LEGACY_PARSING, { kind: 'invalid-value' });
 
 /** Returns the error for a missing element. IAM's message names only a missing Action or Principal. */
 function missingElement(element: RequiredElement, message: string): PolicyError {
@@ -161,11 +168,11 @@ function readStatement(statement: unknown, index: number, attachment: Attachment
   const { Sid: sid, Effect: effect } = statement;
   if (sid !== undefined && typeof sid !== 'string')
     throw new PolicyError(`Sid of ${where} must be a string.`);
-  if (effect !== 'Allow' && effect !== 'Deny')
-    throw new PolicyError(
-      `Effect of ${where} must be Allow or Deny.`,
-      typeof effect === 'string' && /^(?:allow|deny)$/i.test(effect) ? LEGACY_PARSING : undefined,
-    );
+  if (effect !== 'Allow' && effect !== 'Deny') {
+    const message = `Effect of ${where} must be Allow or Deny.`;
+    const hasWrongCase = typeof effect === 'string' && /^(?:allow|deny)$/i.test(effect);
+    throw hasWrongCase ? invalidValue(message) : new PolicyError(message);
+  }
   return {
     id: sid === undefined || sid === '' ? String(index) : sid,
     effect,
@@ -265,10 +272,7 @@ function readConditions(value: unknown, where: string, attachment: Attachment): 
       const values = readScalars(listed, `${operator} ${key} of ${where}`);
       const invalid = values.find((each) => !known.accepts(each));
       if (invalid !== undefined)
-        throw new PolicyError(
-          `Invalid value ${JSON.stringify(invalid)} for ${operator} ${key} in ${where}.`,
-          LEGACY_PARSING,
-        );
+        throw invalidValue(`Invalid value ${JSON.stringify(invalid)} for ${operator} ${key} in ${where}.`);
       return { operator, key, values };
     });
   });

@@ -189,6 +189,7 @@ test('who-can names the action that works for an administrator, and lists uncond
   assert.equal(paths.get(conditional)?.Conditions.length, 1);
   const hasConditions = Array.from(paths.values(), ({ Conditions }) => Conditions.length > 0);
   assert.deepEqual(hasConditions, hasConditions.toSorted());
+  assert.deepEqual(await pathsTo('kms:decrypt', arn), paths);
   // No grant allows ScheduleKeyDeletion.
   assert.equal((await pathsTo('kms:ScheduleKeyDeletion', arn)).get(granter), undefined);
   await firm.must('iam:DeleteRolePolicy', { RoleName: 'iam-administrator', PolicyName: 'own' });

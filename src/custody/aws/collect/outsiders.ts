@@ -35,6 +35,8 @@ export interface Opening {
   readonly by: string;
   /** If this is set, the way may be closed. It is a phrase such as `depending on aws:SourceIp`. */
   readonly doubt?: string;
+  /** Set if it stands for a statement that could not be parsed, which may or may not be public. */
+  readonly isUnparsed?: true;
   /** Set if a service of AWS makes the calls. S3's block on public access never stops those. */
   readonly isThroughService?: true;
   /** The issuer of an EKS cluster. If an examined account has that cluster, this is not a way in. */
@@ -95,7 +97,7 @@ export function restrictPublic(openings: readonly Opening[]): readonly Opening[]
   if (openings.some(({ isPublic, doubt }) => isPublic && !doubt))
     return openings.filter(({ isThroughService }) => isThroughService);
   return openings.flatMap((opening) => {
-    if (opening.doubt === NOT_UNDERSTOOD) return toParty('other accounts', BY_POLICY, NOT_UNDERSTOOD);
+    if (opening.isUnparsed) return toParty('other accounts', BY_POLICY, NOT_UNDERSTOOD);
     return opening.isPublic ? [] : opening;
   });
 }
@@ -117,7 +119,7 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
     ...statements
       .filter(({ effect }) => effect === 'Allow')
       .flatMap((each) => delegatedOpenings(scope, each)),
-    ...(isUnderstood ? [] : [toEverybody(BY_POLICY, NOT_UNDERSTOOD)]),
+    ...(isUnderstood ? [] : [{ ...toEverybody(BY_POLICY, NOT_UNDERSTOOD), isUnparsed: true as const }]),
   ];
 }
 

@@ -127,7 +127,8 @@ export class LeaderBackup {
       const [stored] = await rows.getTogether([[progressTable, PROGRESS_ROW]]);
       // Until a new leader has opened the repository, keep the state that its predecessor published.
       const known = stored?.value.path === path ? stored.value : undefined;
-      const { problem: _, ...before } = known?.state ?? state;
+      const { problem: _, isWaiting: __, ...before } = known?.state ?? state;
+      const { problem, isWaiting } = state;
       const positions = [saved?.position, known?.position].map((each) => BigInt(each ?? 0));
       const keys = saved?.keys.length
         ? await rows.getTogether(saved.keys.map((id) => [unsavedKeyTable, id] as const))
@@ -136,7 +137,9 @@ export class LeaderBackup {
         ...own,
         position: String(positions.reduce((a, b) => (a > b ? a : b))),
         state:
-          state.id === undefined ? { ...before, ...(state.problem && { problem: state.problem }) } : state,
+          state.id === undefined
+            ? { ...before, ...(problem && { problem }), ...(isWaiting && { isWaiting }) }
+            : state,
         time: source.clock.now(),
       });
       await rows.commit(joinChanges(progress, keys.map(unsavedKeyTable.delete)));

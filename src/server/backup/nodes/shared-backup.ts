@@ -53,7 +53,11 @@ export class SharedBackup implements Backup {
   get state(): BackupState {
     const state = this.#progress?.value.state ?? NO_STATE;
     if (this.#started === undefined || !this.#isSilent) return state;
-    return { ...state, problem: 'no leader writes to it: give every node the same --backup' };
+    return {
+      ...state,
+      isWaiting: false,
+      problem: 'no leader writes to it: give every node the same --backup',
+    };
   }
 
   get writer(): BackupWriter | undefined {

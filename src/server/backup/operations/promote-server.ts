@@ -89,8 +89,9 @@ export const promoteServer = (parts: BackupParts) =>
 async function saveFirstPoint(backup: Backup): Promise<boolean> {
   for (const began = performance.now(); ; await delay(RETRY_MS)) {
     if (await backup.save()) return true;
-    const { problem = POINT_IS_WAITING } = backup.state;
-    if (performance.now() - began > (problem === POINT_IS_WAITING ? FIRST_POINT_MS : REPAIR_MS)) return false;
+    const { problem, isWaiting } = backup.state;
+    const hasFailed = problem !== undefined && !isWaiting;
+    if (performance.now() - began > (hasFailed ? REPAIR_MS : FIRST_POINT_MS)) return false;
   }
 }
 

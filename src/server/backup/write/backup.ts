@@ -22,6 +22,8 @@ export interface MeasuredSpace {
 export interface BackupState {
   /** Why the repository is not up to date. */
   readonly problem?: string;
+  /** True if `problem` is only that the next point is slow. The repository then works. */
+  readonly isWaiting?: boolean;
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
   readonly newest?: Pick<Point, 'time' | 'staleClusters'> & {

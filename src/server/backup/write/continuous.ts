@@ -70,6 +70,8 @@ export class ContinuousBackup implements Backup {
   #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It is cleared only when both the points and their content have caught up. */
   #failure: string | undefined;
+  /** Whether `#failure` is only that a point is slow. */
+  #isWaiting = false;
   #maintenanceFailure: string | undefined;
   /** Whether no point was written since the last failure. */
   #isDown = false;
@@ -84,7 +86,12 @@ export class ContinuousBackup implements Backup {
 
   get state(): BackupState {
     const { problem } = this;
-    return { ...(problem !== undefined && { problem }), incomplete: 0, ...this.#session?.describe() };
+    return {
+      ...(problem !== undefined && { problem }),
+      ...(this.#isWaiting && !this.#isStalled && { isWaiting: true }),
+      incomplete: 0,
+      ...this.#session?.describe(),
+    };
   }
 
   get writer(): BackupWriter | undefined {
@@ -156,7 +163,7 @@ export class ContinuousBackup implements Backup {
     const write = () => retry(this.#writePoint, { isTransient, attempts: 5, pauseMs: POLL_MS });
     if (await this.#wait(write, { idleMs, limitMs })) return true;
     if (performance.now() - began >= limitMs) this.#late.add(point);
-    else if (this.#isAvailable) this.#report(POINT_IS_WAITING);
+    else if (this.#isAvailable) this.#report(POINT_IS_WAITING, { isWaiting: true });
     return false;
   }
 
@@ -359,7 +366,7 @@ export class ContinuousBackup implements Backup {
     if (error instanceof BackupError && error.code === 'behind') this.#parts.behind(error);
   }
 
-  #report(problem: string | undefined): void {
+  #report(problem: string | undefined, { isWaiting = false } = {}): void {
     const { log, path } = this.#parts;
     if (problem !== undefined && this.#failure === undefined)
       log.error('the backup cannot continue', { path, problem });
@@ -369,6 +376,7 @@ export class ContinuousBackup implements Backup {
       if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
     }
     this.#failure = problem;
+    this.#isWaiting = isWaiting;
   }
 
   /**

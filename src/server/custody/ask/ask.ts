@@ -18,7 +18,7 @@ import { pathSteps } from '../words/proof-steps.ts';
 import type { Advice } from './advice.ts';
 import { noticeSentence, pathSentence } from './sentences.ts';
 
-export const NO_CHANGE = 'No change would improve this while you use the data.';
+const NO_CHANGE = 'No change would improve this while you use the data.';
 
 export interface Answer extends Rating {
   readonly because: string;
@@ -40,14 +40,15 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
     ...ratingOf(standing),
     because: pathSentence(standing, calls),
     noticed: noticeSentence(standing, calls),
-    next: advice ? `${capitalize(advice.change)}.` : withoutAdvice(standing),
+    next: advice ? `${capitalize(advice.change)}.` : (withoutAdvice(standing) ?? NO_CHANGE),
     ...(advice && { after: advice.after }),
     steps: advice?.steps ?? [],
     proof: path ? pathSteps(path.step, calls) : [],
   };
 }
 
-function withoutAdvice(standing: Standing): string {
+/** Returns what to say if no advice was found, or undefined if there is nothing specific to say. */
+export function withoutAdvice(standing: Standing): string | undefined {
   const { level, through, judged, actor } = standing;
   if (groupOfActor(judged, actor) === 'yours') return 'They act for you, so your own policies decide.';
   if (level === 'no')
@@ -65,7 +66,7 @@ function withoutAdvice(standing: Standing): string {
   if (isThroughKeyHost(standing) && ['intruder', 'thief'].includes(groupOfActor(judged, actor)))
     return 'If it happens, end it on the key host with lockholm machine cut-off.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
-  return doubt?.settle ?? NO_CHANGE;
+  return doubt?.settle;
 }
 
 /**

@@ -2,6 +2,8 @@
 import { ServiceError } from '../../../base/errors.ts';
 import { parseKeyId } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
+import { effectsByAction } from '../../platform/service/effects.ts';
+import { services } from '../../services/index.ts';
 import { findNamedKey } from '../../services/kms/index.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 import { bucketGate, diskGate, type Gate, keyGate } from '../collect/callers/gates.ts';
@@ -18,10 +20,16 @@ export interface Permitted {
   readonly paths: ReadonlyMap<string, Path>;
 }
 
+/** Policies match actions regardless of case, but grants and gates need the exact names. */
+const actionNames: ReadonlyMap<string, string> = new Map(
+  Array.from(effectsByAction(services).keys(), (action) => [action.toLowerCase(), action]),
+);
+
 /**
  * The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException.
  */
-export async function whoCan(sources: Sources, action: string, name: string): Promise<Permitted> {
+export async function whoCan(sources: Sources, given: string, name: string): Promise<Permitted> {
+  const action = actionNames.get(given.toLowerCase()) ?? given;
   const gate = await findGate(sources.rows, action, name);
   const paths = new Map(await (await Reach.open(sources)).whoCan(gate));
   if (action === 'kms:Decrypt') {

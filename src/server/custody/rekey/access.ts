@@ -9,10 +9,11 @@
 import type { ConditionValues } from '../../../base/aws/call.ts';
 import type { BucketUse } from '../../../base/aws/shapes/lockholm.ts';
 import { literalBeginning, OPEN } from '../../../policy/bounds.ts';
+import type { CompiledPolicy } from '../../../policy/compile.ts';
 import type { Condition } from '../../../policy/document.ts';
 import { bucketArn, keyValues, objectArn, type StoredBucket } from '../../services/s3/index.ts';
 import type { Gate } from '../collect/callers/gates.ts';
-import { type PrincipalNode, Steps } from '../collect/callers/steps.ts';
+import { type GatePolicy, type PrincipalNode, Steps } from '../collect/callers/steps.ts';
 
 export const KEY_CONDITION = 's3:x-amz-server-side-encryption-aws-kms-key-id';
 export const CONTEXT_CONDITION = 'kms:EncryptionContext:aws:s3:arn';
@@ -75,8 +76,19 @@ export function lostUses(before: readonly Access[], after: Access): readonly Buc
   );
 }
 
+const withoutDeny = (policy: CompiledPolicy): CompiledPolicy => ({ ...policy, deny: [] });
+
+/** Finds steps as if the gate's policy had no Deny. */
+class StepsWithoutDeny extends Steps {
+  override policyOf(gate: Gate): GatePolicy {
+    const policy = super.policyOf(gate);
+    return { ...policy, compiled: policy.compiled && withoutDeny(policy.compiled) };
+  }
+}
+
 export class AccessCheck {
   readonly #steps = new Steps([]);
+  readonly #stepsWithoutDeny = new StepsWithoutDeny([]);
   readonly #scope: Scope;
 
   constructor(scope: Scope) {
@@ -85,7 +97,7 @@ export class AccessCheck {
 
   /** `isNew` means that uploads get the key as the bucket's default, and so not by an alias. */
   accessOf(node: PrincipalNode, { bucket, key }: Setting, isNew: boolean): Access {
-    const callers = { ...node.callers, typicalValue: (each: Condition) => this.#typicalContext(each) };
+    const callers = this.#callersOf(node);
     const access = new Map<Action, readonly string[]>();
     for (const action of this.#scope.affectsWriters ? ACTIONS : needs.read) {
       const gate = action.startsWith('s3:')
@@ -95,6 +107,32 @@ export class AccessCheck {
       if (conditions !== undefined) access.set(action, conditions);
     }
     return access;
+  }
+
+  /**
+   * Returns whether the principal may use the current key only if a condition holds, such as that of an Allow
+   * or a grant. Conditions of a Deny do not count.
+   */
+  hasConditionalAllow(node: PrincipalNode, setting: Setting): boolean {
+    const { federated: _, own, ...rest } = node;
+    const callers = this.#callersOf(node);
+    const itself = { ...rest, callers, ...(own && { own }) };
+    const allows = own && {
+      ...own,
+      identity: own.identity?.map(withoutDeny),
+      boundary: own.boundary?.map(withoutDeny),
+    };
+    return keyActionsOf(this.accessOf(node, setting, false)).some((action) => {
+      const gate = this.#keyGate(setting.key, action, false);
+      if (gate === undefined) return false;
+      // If the principal has no step of its own, it has access only as a federated user.
+      if (this.#steps.find(itself, gate) === undefined) return true;
+      return !this.#stepsWithoutDeny.find({ ...itself, ...(allows && { own: allows }) }, gate)?.isCertain;
+    });
+  }
+
+  #callersOf({ callers }: PrincipalNode): PrincipalNode['callers'] {
+    return { ...callers, typicalValue: (each) => this.#typicalContext(each) };
   }
 
   #bucketGate(gate: Gate, action: Action, { arn, aliases }: Protection, isNew: boolean): Gate {

@@ -116,10 +116,8 @@ export class Losses {
   }
 
   #remedyFor(node: PrincipalNode, before: readonly Access[]): Remedy | undefined {
-    const { bucket, to } = this.#move;
-    const isConditional = before.some((access) =>
-      keyActionsOf(access).some((action) => access.get(action)?.some((each) => each.startsWith('if '))),
-    );
+    const { bucket, from, to } = this.#move;
+    const isConditional = from.some((key) => this.#check.hasConditionalAllow(node, { bucket, key }));
     const isPossible: Readonly<Record<Change, boolean>> = {
       inline: node.own !== undefined && !isConditional,
       'key policy': node.kind !== 'anonymous' && !to.isManaged && !isConditional,

@@ -18,7 +18,7 @@ import { compareLevels, isSafe } from '../../../custody/levels.ts';
 import { ANY_ACCOUNT, ANYBODY, accountAliases, deviceName, OWNER, SEAL } from '../../../custody/names.ts';
 import { setUpAssumption } from '../../../custody/set-up-words.ts';
 import { type Advice, type AdviceRequest, advise } from '../ask/advice.ts';
-import { type Answer, answerOf, NO_CHANGE } from '../ask/ask.ts';
+import { type Answer, answerOf, withoutAdvice } from '../ask/ask.ts';
 import { collectEvidence } from '../ask/evidence.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { Collector } from '../collect/collector.ts';
@@ -67,8 +67,8 @@ export async function adviseOrAsk(
   const answer = { ...answerOf(standing, calls, advice), ...aboutIssuer };
   const restsOnSetUp = !isSafe(level) && isProviderOrGovernment(ladder.judged, actor);
   const assumed = restsOnSetUp ? setUpAssumption(audience.setUp) : undefined;
-  if (answer.next === NO_CHANGE) {
-    const next = (await findOpenQuestion(request, false)) ?? NO_CHANGE;
+  if (aboutIssuer === undefined && advice === undefined && withoutAdvice(standing) === undefined) {
+    const next = (await findOpenQuestion(request, false)) ?? answer.next;
     return { ...answer, next, advice, assumed };
   }
   const hasOtherStep = aboutIssuer === undefined && (advice !== undefined || level === 'not-known');

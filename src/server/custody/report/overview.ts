@@ -86,9 +86,8 @@ export function askHint(subject: SubjectReport): readonly string[] {
 }
 
 /**
- * Returns the assumptions about single subjects that the overview's answers rest on. A report of version
- * 0.5.0
- * does not mark them, so all its notes count.
+ * Returns the assumptions about single subjects that the overview's answers rest on. A report of
+ * version 0.5.0 does not mark them, so all its notes count.
  */
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
   ...new Set(subjects.flatMap(({ notes, assumptions }) => assumptions ?? notes)),

@@ -17,7 +17,7 @@ import { ServiceError, validationError } from '../../../base/errors.ts';
 import { accountInArn, assertDefined } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import { type ApprovedAction, REQUEST_DAYS, type Statement } from '../../../verify/approvals/actions.ts';
-import { accountProblem } from '../../../verify/approvals/approved-operations.ts';
+import { accountProblem, isSingleAccount } from '../../../verify/approvals/approved-operations.ts';
 import { quorumFor, refused } from '../../../verify/approvals/quorum.ts';
 import { quorumInWords } from '../../../verify/approvals/rules.ts';
 import { ensureIdentity } from '../../log-tree/identity.ts';
@@ -67,8 +67,8 @@ export async function loadRules({ rows, sealedRules }: GateParts): Promise<Store
 }
 
 /**
- * Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request,
- * and the input member `AccountId`, which that request may add (see `Description.account`).
+ * Adds the input member `Approval`. A covered operation also gets `Request<Name>`, which drafts its request.
+ * If it concerns one account, it gets the input member `AccountId` too (see `Description.account`).
  */
 export function enforceApproval(
   declared: OperatorOperation,
@@ -82,8 +82,12 @@ export function enforceApproval(
     operation,
     coverage: operation.approval,
   };
+  // On an action for all accounts, `AccountId` would mislead approvers and fail the other tenants' log
+  // checks.
+  const hasAccount =
+    covered && isSingleAccount({ action: covered.coverage.action, operation: operation.name });
   const members = {
-    ...(covered && { AccountId: accountId }),
+    ...(hasAccount && { AccountId: accountId }),
     ...operation.input.members,
     Approval: signedFile,
   };

@@ -35,7 +35,7 @@ function readStructure(document: string): PolicyDocument | undefined {
     return parsePolicy(document, 'new-identity');
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
-    if (error.answer !== LEGACY_PARSING) throw malformedPolicy(error.answer);
+    if (error.defect?.kind !== 'invalid-value') throw malformedPolicy(error.answer);
     return undefined;
   }
 }

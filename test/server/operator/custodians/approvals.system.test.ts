@@ -158,6 +158,13 @@ for (const [name, [attempt, reason]] of Object.entries(refusals))
   test(`a request with ${name} is refused and logged`, async () =>
     assertRefused(attempt(await keyRequest()), reason));
 
+test('an action on all accounts cannot be approved for one account', async () => {
+  const { clock: _, ...actions } = rules.actions;
+  const file = await rulesRequest({ ...rules, actions });
+  const forOne = edited(file, { input: { ...file.statement.input, AccountId } });
+  await assert.rejects(runFile(data, signedBy(forOne, 'ana', 'ben', 'dee')), /call differs|AccountId/);
+});
+
 test('a request runs once, even if it is sent ten times at once', async () => {
   const file = byQuorum(await keyRequest());
   const runs = await Promise.allSettled(Array.from({ length: 10 }, () => runFile(data, file)));
