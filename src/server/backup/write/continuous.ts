@@ -69,9 +69,7 @@ export class ContinuousBackup implements Backup {
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It is cleared only when both the points and their content have caught up. */
-  #failure: string | undefined;
-  /** Whether `#failure` is only that a point is slow. */
-  #isWaiting = false;
+  #failure: { readonly problem: string; readonly isWaiting: boolean } | undefined;
   #maintenanceFailure: string | undefined;
   /** Whether no point was written since the last failure. */
   #isDown = false;
@@ -86,12 +84,9 @@ export class ContinuousBackup implements Backup {
 
   get state(): BackupState {
     const { problem } = this;
-    return {
-      ...(problem !== undefined && { problem }),
-      ...(this.#isWaiting && !this.#isStalled && { isWaiting: true }),
-      incomplete: 0,
-      ...this.#session?.describe(),
-    };
+    const waiting = this.#failure?.isWaiting && !this.#isStalled && { isWaiting: true };
+    const trouble = problem !== undefined && { problem, ...waiting };
+    return { ...trouble, incomplete: 0, ...this.#session?.describe() };
   }
 
   get writer(): BackupWriter | undefined {
@@ -117,7 +112,7 @@ export class ContinuousBackup implements Backup {
   }
 
   get problem(): string | undefined {
-    return this.#isStalled ? 'it does not respond' : (this.#failure ?? this.#maintenanceFailure);
+    return this.#isStalled ? 'it does not respond' : (this.#failure?.problem ?? this.#maintenanceFailure);
   }
 
   get #isStalled(): boolean {
@@ -375,8 +370,7 @@ export class ContinuousBackup implements Backup {
       // Maintenance may have mistaken the outage for damage. Run it again now, to end that alert.
       if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
     }
-    this.#failure = problem;
-    this.#isWaiting = isWaiting;
+    this.#failure = problem === undefined ? undefined : { problem, isWaiting };
   }
 
   /**
