@@ -69,7 +69,7 @@ export class ContinuousBackup implements Backup {
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It is cleared only when both the points and their content have caught up. */
-  #failure: string | undefined;
+  #failure: { readonly problem: string; readonly isWaiting: boolean } | undefined;
   #maintenanceFailure: string | undefined;
   /** Whether no point was written since the last failure. */
   #isDown = false;
@@ -84,7 +84,9 @@ export class ContinuousBackup implements Backup {
 
   get state(): BackupState {
     const { problem } = this;
-    return { ...(problem !== undefined && { problem }), incomplete: 0, ...this.#session?.describe() };
+    const waiting = this.#failure?.isWaiting && !this.#isStalled && { isWaiting: true };
+    const trouble = problem !== undefined && { problem, ...waiting };
+    return { ...trouble, incomplete: 0, ...this.#session?.describe() };
   }
 
   get writer(): BackupWriter | undefined {
@@ -110,7 +112,7 @@ export class ContinuousBackup implements Backup {
   }
 
   get problem(): string | undefined {
-    return this.#isStalled ? 'it does not respond' : (this.#failure ?? this.#maintenanceFailure);
+    return this.#isStalled ? 'it does not respond' : (this.#failure?.problem ?? this.#maintenanceFailure);
   }
 
   get #isStalled(): boolean {
@@ -156,7 +158,7 @@ export class ContinuousBackup implements Backup {
     const write = () => retry(this.#writePoint, { isTransient, attempts: 5, pauseMs: POLL_MS });
     if (await this.#wait(write, { idleMs, limitMs })) return true;
     if (performance.now() - began >= limitMs) this.#late.add(point);
-    else if (this.#isAvailable) this.#report(POINT_IS_WAITING);
+    else if (this.#isAvailable) this.#report(POINT_IS_WAITING, { isWaiting: true });
     return false;
   }
 
@@ -359,7 +361,7 @@ export class ContinuousBackup implements Backup {
     if (error instanceof BackupError && error.code === 'behind') this.#parts.behind(error);
   }
 
-  #report(problem: string | undefined): void {
+  #report(problem: string | undefined, { isWaiting = false } = {}): void {
     const { log, path } = this.#parts;
     if (problem !== undefined && this.#failure === undefined)
       log.error('the backup cannot continue', { path, problem });
@@ -368,7 +370,7 @@ export class ContinuousBackup implements Backup {
       // Maintenance may have mistaken the outage for damage. Run it again now, to end that alert.
       if (this.#maintenanceFailure !== undefined) this.#nextMaintenance = 0;
     }
-    this.#failure = problem;
+    this.#failure = problem === undefined ? undefined : { problem, isWaiting };
   }
 
   /**
