@@ -68,6 +68,7 @@ export class UntrustedPeer {
         return {};
       },
       isExclusive: () => ({ isExclusive: false }),
+      compare: () => ({ isSame: true }),
       caughtUp: () => ({}),
     });
     this.#link = new HsmLink(secured, peerMessages, { routes, pauseWhenBlocked: true });

@@ -2,13 +2,23 @@
  * The output of `lockholm hsm` commands: text, or with --json the form of cloudhsm-cli, `{error_code, data}`.
  */
 import type { Command, OptionValues } from 'commander';
-import { EXIT_FAILURE, Failure } from '../failure.ts';
+import { EXIT_FAILURE, EXIT_INCOMPLETE, Failure } from '../failure.ts';
 import { print, printJson } from '../output.ts';
+import { describeUnreached, UNREACHED_HELP, type Unreached } from './unreached.ts';
 
 export interface Answer {
   readonly data: unknown;
   /** The text to print, or a function that prints it. */
   readonly text: string | (() => void);
+  /** Default: 0. */
+  readonly exitCode?: number;
+}
+
+/** The result of a command that changes the cluster. */
+export interface ChangeAnswer {
+  readonly data: object;
+  readonly text: string;
+  readonly unreached: Unreached;
 }
 
 /**
@@ -25,9 +35,37 @@ export function setAnswerAction<
 ): void {
   command.action(async () => {
     const options = command.opts();
-    const run = () => work(options, ...command.processedArgs);
+    const run = async () => {
+      const answer = await work(options, ...command.processedArgs);
+      if (answer.exitCode !== undefined) process.exitCode = answer.exitCode;
+      return answer;
+    };
     if (options.json) await inJson(run);
     else show((await run()).text);
+  });
+}
+
+/**
+ * Like `setAnswerAction`, for a change that members can miss. If any did, the command names them, in JSON as
+ * `not-reached`, and exits with 3.
+ */
+export function setChangeAction<
+  Args extends unknown[],
+  Options extends OptionValues,
+  Inherited extends OptionValues,
+>(
+  command: Command<Args, Options, Inherited>,
+  work: NoInfer<(options: Options, ...args: Args) => Promise<ChangeAnswer>>,
+): void {
+  command.addHelpText('after', UNREACHED_HELP);
+  setAnswerAction(command, async (options, ...args) => {
+    const { data, text, unreached } = await work(options, ...args);
+    if (unreached.members.length === 0) return { data, text };
+    return {
+      data: { ...data, 'not-reached': unreached.members },
+      text: `${text}\n${describeUnreached(unreached)}`,
+      exitCode: EXIT_INCOMPLETE,
+    };
   });
 }
 
@@ -38,7 +76,8 @@ function show(text: Answer['text']): void {
 
 async function inJson(run: () => Promise<Answer>): Promise<void> {
   try {
-    printJson({ error_code: 0, data: (await run()).data });
+    const { data, exitCode = 0 } = await run();
+    printJson({ error_code: exitCode, data });
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     printJson({ error_code: error.exitCode || EXIT_FAILURE, data: error.message });

@@ -1,7 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
-import { setAnswerAction } from './answer.ts';
+import { setChangeAction } from './answer.ts';
 import { addLoginOptions, withUserSession } from './login.ts';
+import { offlineMembers } from './unreached.ts';
 
 export const modeDescription: Readonly<Record<Mode, string>> = {
   attended: 'A stopped HSM stays encrypted until it receives the unlock code.',
@@ -13,11 +14,16 @@ export function registerMode(hsm: Command): void {
     .command('mode')
     .argument('<mode>', modes.join(' or '), parseMode)
     .description('set how stopped HSMs are unlocked: by the tenant’s unlock code, or by the server');
-  setAnswerAction(addLoginOptions(command), async (options, mode) => {
-    await withUserSession(options, ({ connection }) =>
-      connection.call('setMode', { mode: modes.indexOf(mode as Mode) }),
-    );
-    return { data: { mode }, text: `The cluster is ${mode} now. ${modeDescription[mode as Mode]}` };
+  setChangeAction(addLoginOptions(command), async (options, mode) => {
+    const members = await withUserSession(options, async ({ connection }) => {
+      await connection.call('setMode', { mode: modes.indexOf(mode as Mode) });
+      return offlineMembers(connection);
+    });
+    return {
+      data: { mode },
+      text: `The cluster is ${mode} now. ${modeDescription[mode as Mode]}`,
+      unreached: { members, effect: 'The former mode may still apply there.' },
+    };
   });
 }
 

@@ -1,7 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { type TamperAnswer, tamperAnswers } from '../../keys/hsm/protocol/values.ts';
-import { setAnswerAction } from './answer.ts';
+import { setChangeAction } from './answer.ts';
 import { addLoginOptions, withUserSession } from './login.ts';
+import { offlineMembers } from './unreached.ts';
 
 export function registerTamperAnswer(hsm: Command): void {
   const command = hsm
@@ -11,12 +12,16 @@ export function registerTamperAnswer(hsm: Command): void {
       'set what an HSM does after it finds its store altered and clears its memory: auto erases the store where a live ' +
         'HSM or a backup holds the keys, and halts otherwise',
     );
-  setAnswerAction(addLoginOptions(command), async (options, answer) => {
+  setChangeAction(addLoginOptions(command), async (options, answer) => {
     const index = tamperAnswers.indexOf(answer as TamperAnswer);
-    await withUserSession(options, ({ connection }) => connection.call('setTamperAnswer', { answer: index }));
+    const members = await withUserSession(options, async ({ connection }) => {
+      await connection.call('setTamperAnswer', { answer: index });
+      return offlineMembers(connection);
+    });
     return {
       data: { 'tamper-answer': answer },
       text: `The response to an altered store is now ${answer}.`,
+      unreached: { members, effect: 'The former response may still apply there.' },
     };
   });
 }

@@ -246,7 +246,7 @@ test('a member that catches up has ten seconds for each batch, not for all of th
     const content = Buffer.alloc(CHANGES_MAX - CHANGE_OVERHEAD);
     const large = { ...REMOVAL, kind: kinds.user.number, id: 'alice', content };
     handlers.changesMissingFrom = () => [large, large];
-    handlers.madeSince = () => [];
+    handlers.changesSince = () => [];
     const [second, stored] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     peer.onChanges = () => {
       if (peer.came === 1) return undefined;

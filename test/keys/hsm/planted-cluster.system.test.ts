@@ -50,6 +50,7 @@ async function linkTo(
     changes: () => ({}),
     caughtUp: () => ({}),
     isExclusive: () => ({ isExclusive: false }),
+    compare: () => ({ isSame: true }),
   });
   const link = new HsmLink(socket, peerMessages, {
     routes,

@@ -118,22 +118,26 @@ test('on a full disk a key is deleted, and its record is overwritten later', () 
 test('changes before a failure are sent with the next ones', () => {
   const { vault, store } = begin('a');
   vault.put('share', '01/alice', {});
-  const told = vault.sequence('a');
+  const told = vault.revision;
   store.room = 1;
   vault.remove('share', '01/alice');
   assert.throws(() => vault.put('share', '02/alice', {}), { code: 'full' });
   store.room = 1;
   vault.put('user', 'bob', user);
   assert.deepEqual(
-    vault.madeSince(told).map(({ id, removed, sequence }) => [id, removed, sequence]),
+    vault.changesSince(told).map(({ id, removed, sequence }) => [id, removed, sequence]),
     [
       ['01/alice', true, 2],
       ['bob', false, 3],
     ],
   );
   store.room = 1;
-  vault.receive(changeOf({ id: 'other', sequence: 9 }));
-  assert.deepEqual(vault.madeSince(3), [], 'what others made is theirs to tell');
+  const received = changeOf({ id: 'other', sequence: 9 });
+  const { revision } = vault;
+  vault.receive(received);
+  assert.deepEqual(vault.changesSince(revision), [received], 'the changes of others are forwarded');
+  vault.receive(received);
+  assert.equal(vault.revision, revision + 1, 'but only once');
 });
 
 test('a store is verified in steps while it changes', () => {

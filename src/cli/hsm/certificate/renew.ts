@@ -4,7 +4,7 @@ import { type Certification, expiryOf } from '../../../keys/hsm/protocol/chain.t
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import type { OptionsOf } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
-import { setAnswerAction } from '../answer.ts';
+import { setChangeAction } from '../answer.ts';
 import { replaceSavedAnchor } from '../cluster-profile.ts';
 import { readInput, writeNewFile } from '../files.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
@@ -37,7 +37,7 @@ type Options = OptionsOf<typeof defineCommand>;
 
 /** docs/internals/decisions/cluster-key.md says who proves what. */
 export function registerRenew(certificate: Command): void {
-  setAnswerAction(defineCommand(certificate), async (options) => {
+  setChangeAction(defineCommand(certificate), async (options) => {
     const former = await readAnchor(options.trustAnchor);
     const certify = await certifierOf(options, former);
     return withUserSession({ ...options, allowExpired: true }, async ({ connection }) => {
@@ -53,12 +53,11 @@ export function registerRenew(certificate: Command): void {
             'Keep the former one for earlier receipts and backups.',
         );
       }
-      lines.push(
-        ...notReached.map(
-          (id) => `${id} was not reached. It keeps the former certificate until it reconnects.`,
-        ),
-      );
-      return { data: { expires, 'not-reached': notReached }, text: lines.join('\n') };
+      return {
+        data: { expires, 'not-reached': notReached },
+        text: lines.join('\n'),
+        unreached: { members: notReached, effect: 'The former certificate may still be in use there.' },
+      };
     });
   });
 }

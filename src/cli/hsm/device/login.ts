@@ -3,9 +3,10 @@ import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { HSM_DEVICE_PIN } from '../../../server/settings/hsm-variables.ts';
 import { Failure } from '../../failure.ts';
-import { setAnswerAction } from '../answer.ts';
+import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { readSecret } from '../secrets.ts';
+import { offlineMembers } from '../unreached.ts';
 
 export const PIN_HELP = `the PIN of the device, or - for a line of standard input (${HSM_DEVICE_PIN}; default: prompt)`;
 
@@ -36,13 +37,17 @@ export function registerDeviceLogin(device: Command): void {
     .command('login')
     .description('give a cluster the PIN of its device, which its HSMs then store')
     .option('--pin-file <file>', PIN_HELP);
-  setAnswerAction(addLoginOptions(command), async (options) => {
+  setChangeAction(addLoginOptions(command), async (options) => {
     const who = await credentials(options);
     const pin = await readPin(options.pinFile);
-    const name = await withSession(options, who, ({ connection }) => sendPin(connection, pin));
+    const { name, members } = await withSession(options, who, async ({ connection }) => ({
+      name: await sendPin(connection, pin),
+      members: await offlineMembers(connection),
+    }));
     return {
       data: { device: name },
       text: `The device ${name} accepted the PIN, and the HSMs have stored it.`,
+      unreached: { members, effect: 'The PIN may not be stored there.' },
     };
   });
 }

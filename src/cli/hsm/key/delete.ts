@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
+import { notReachedIn } from '../../../keys/hsm/protocol/receipts.ts';
 import { parsePath } from '../../path-argument.ts';
-import { setAnswerAction } from '../answer.ts';
+import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { writeReceipt } from '../receipt/file.ts';
+import { whereConfirmed } from '../unreached.ts';
 import { keyReference } from './describe.ts';
 import { filterOption, findOne } from './key-filter.ts';
 
@@ -12,16 +14,22 @@ export function registerDelete(key: Command): void {
     .description('erase a key that you own on every HSM; earlier backups still contain it')
     .addOption(filterOption('--filter').makeOptionMandatory())
     .option('--receipt <file>', 'write the signed receipt of the deletion into a new file', parsePath);
-  setAnswerAction(addLoginOptions(command), (options) =>
+  setChangeAction(addLoginOptions(command), (options) =>
     writeReceipt(options.receipt, async (write) => {
-      const handle = await withUserSession(options, async ({ connection }) => {
+      const { handle, members } = await withUserSession(options, async ({ connection }) => {
         const found = await findOne(connection, options.filter);
-        await write((await connection.call('deleteKey', { handle: found.handle })).receipt);
-        return found.handle;
+        const { receipt } = await connection.call('deleteKey', { handle: found.handle });
+        await write(receipt);
+        return { handle: found.handle, members: notReachedIn(receipt) };
       });
       return {
         data: { message: 'Key deleted successfully', 'key-reference': keyReference(handle) },
-        text: `The key ${keyReference(handle)} is erased. Earlier backups still contain it, unless it was in a device.`,
+        text: `The key ${keyReference(handle)} is erased${whereConfirmed(members)}. Earlier backups still contain it, unless it was in a device.`,
+        unreached: {
+          members,
+          effect:
+            'The key may still be stored and usable there. An HSM with a full disk needs free space to erase it.',
+        },
       };
     }),
   );

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
-import { setAnswerAction } from '../answer.ts';
+import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';
+import { offlineMembers, whereConfirmed } from '../unreached.ts';
 import { keyReference } from './describe.ts';
 import { filterOption, findOne } from './key-filter.ts';
 
@@ -19,17 +20,21 @@ export function registerSharing(key: Command, { name, message, description, done
     .addOption(filterOption('--filter').makeOptionMandatory())
     .requiredOption('--username <name>', 'the other user')
     .addOption(roleOption());
-  setAnswerAction(addLoginOptions(command), async (options) => {
+  setChangeAction(addLoginOptions(command), async (options) => {
     const { username, filter } = options;
-    const handle = await withUserSession(options, async ({ connection }) => {
+    const { handle, members } = await withUserSession(options, async ({ connection }) => {
       await requireRole(connection, username, options.role);
       const found = await findOne(connection, filter);
       await connection.call(message, { handle: found.handle, user: username });
-      return found.handle;
+      return { handle: found.handle, members: await offlineMembers(connection) };
     });
     return {
       data: { message: `Key ${name}d successfully`, 'key-reference': keyReference(handle), username },
-      text: `${username} ${done} ${keyReference(handle)}.`,
+      text: `${username} ${done} ${keyReference(handle)}${whereConfirmed(members)}.`,
+      unreached: {
+        members,
+        effect: `${username} may ${name === 'share' ? 'not' : 'still'} be able to use the key there.`,
+      },
     };
   });
 }

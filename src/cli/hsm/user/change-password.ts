@@ -1,10 +1,12 @@
 import type { Command } from 'commander';
-import { setAnswerAction } from '../answer.ts';
+import { notReachedIn } from '../../../keys/hsm/protocol/receipts.ts';
+import { setChangeAction } from '../answer.ts';
 import { ADMIN, updateClusterProfile } from '../cluster-profile.ts';
 import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { addNewPasswordOptions, newPassword } from '../new-password.ts';
 import { ownPasswordAdvice } from '../quorum/state.ts';
 import { requireRole, roleOption } from '../roles.ts';
+import { whereConfirmed } from '../unreached.ts';
 
 export function registerChangePassword(user: Command): void {
   const command = user
@@ -14,20 +16,25 @@ export function registerChangePassword(user: Command): void {
     )
     .option('--username <name>', 'the user to change (default: the one that logs in)')
     .addOption(roleOption());
-  setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
+  setChangeAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
     const who = await credentials(options);
     const username = options.username ?? who.user;
     const password = await newPassword(options, username);
-    const advice = await withSession(options, who, async ({ connection }) => {
+    const { advice, members } = await withSession(options, who, async ({ connection }) => {
       await requireRole(connection, username, options.role);
-      await connection.call('changePassword', { user: username, password });
+      const { receipt } = await connection.call('changePassword', { user: username, password });
       if (username === ADMIN)
         await updateClusterProfile(connection.peer.clusterId, { passwordFile: undefined });
-      return username === who.user ? '' : ownPasswordAdvice(connection, username);
+      return {
+        advice: username === who.user ? '' : await ownPasswordAdvice(connection, username),
+        members: notReachedIn(receipt),
+      };
     });
+    const where = whereConfirmed(members) || ' on all HSMs';
     return {
       data: { username },
-      text: `The password of ${username} is changed on all HSMs; its other sessions ended.${advice}`,
+      text: `The password of ${username} is changed${where}; its other sessions ended.${advice}`,
+      unreached: { members, effect: 'The former password and its sessions may still work there.' },
     };
   });
 }

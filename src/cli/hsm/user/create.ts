@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander';
 import { userRoles } from '../../../keys/hsm/protocol/values.ts';
-import { setAnswerAction } from '../answer.ts';
+import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { addNewPasswordOptions, newPassword } from '../new-password.ts';
 import { ownPasswordAdvice } from '../quorum/state.ts';
 import { assignableRoles } from '../roles.ts';
+import { offlineMembers } from '../unreached.ts';
 
 export function registerCreate(user: Command): void {
   const command = user
@@ -14,14 +15,21 @@ export function registerCreate(user: Command): void {
     .addOption(
       new Option('--role <role>', 'the new user’s role').choices([...assignableRoles]).makeOptionMandatory(),
     );
-  setAnswerAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
+  setChangeAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
     const { username, role } = options;
     const who = await credentials(options);
     const password = await newPassword(options, username);
-    const advice = await withSession(options, who, async ({ connection }) => {
+    const { advice, members } = await withSession(options, who, async ({ connection }) => {
       await connection.call('createUser', { user: username, role: userRoles.indexOf(role), password });
-      return ownPasswordAdvice(connection, username);
+      return {
+        advice: await ownPasswordAdvice(connection, username),
+        members: await offlineMembers(connection),
+      };
     });
-    return { data: { username, role }, text: `${username} was created with the role ${role}.${advice}` };
+    return {
+      data: { username, role },
+      text: `${username} was created with the role ${role}.${advice}`,
+      unreached: { members, effect: `${username} may not be able to log in there.` },
+    };
   });
 }

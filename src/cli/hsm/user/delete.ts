@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
-import { setAnswerAction } from '../answer.ts';
+import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';
+import { offlineMembers, whereConfirmed } from '../unreached.ts';
 
 export function registerDelete(user: Command): void {
   const command = user
@@ -9,12 +10,17 @@ export function registerDelete(user: Command): void {
     .description('delete a user that owns no keys')
     .requiredOption('--username <name>', 'the user to delete')
     .addOption(roleOption());
-  setAnswerAction(addLoginOptions(command), async (options) => {
+  setChangeAction(addLoginOptions(command), async (options) => {
     const { username } = options;
-    await withUserSession(options, async ({ connection }) => {
+    const members = await withUserSession(options, async ({ connection }) => {
       await requireRole(connection, username, options.role);
       await connection.call('deleteUser', { user: username });
+      return offlineMembers(connection);
     });
-    return { data: { username }, text: `${username} is deleted.` };
+    return {
+      data: { username },
+      text: `${username} is deleted${whereConfirmed(members)}.`,
+      unreached: { members, effect: `${username} may still be able to log in there.` },
+    };
   });
 }

@@ -3,17 +3,19 @@
  * the store's log before it is applied, and a start replays that log.
  *
  * Two members can change the same object concurrently, and must still end with the same value. So each change
- * has a logical clock, and the change with the highest clock wins. It also has the id of the HSM that made
- * it, and a sequence number, from which a member can work out which changes another lacks.
+ * has a logical clock, which decides conflicts (conflicts.ts). It also has the id of the HSM that made it,
+ * and a sequence number, from which a member can work out which changes another lacks.
  *
  * A log that only grew would keep deleted keys for ever, so their records are overwritten in place.
  * Replication and rollback marks are left to the caller (UnlockedHsm.commit).
  */
 
+import { createHash } from 'node:crypto';
 import { type FieldType, list, Reader, struct, Writer } from '../../../base/wire/codec.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { change } from '../protocol/peer-messages.ts';
 import { quorumStatusOf } from '../quorum/administrators.ts';
+import { nextClock, type Priority, removalPriority, wins } from './conflicts.ts';
 import type { LogRecord, RecordRef } from './log.ts';
 import {
   decodeValue,
@@ -36,6 +38,8 @@ interface StoredObject {
   readonly meta: Omit<Change, 'content'>;
   /** Undefined if the object was removed. */
   readonly value: unknown;
+  /** The vault's revision at this change; 0 if the change was replayed or drafted. */
+  readonly revision: number;
   ref: RecordRef | undefined;
 }
 
@@ -53,7 +57,9 @@ export class Vault {
   readonly #toErase: RecordRef[] = [];
   /** Whether one of those records may be the only trace of its origin's position. */
   #mustSaveSequences = false;
+  /** The greatest clock of any change. */
   #clock = 0;
+  #revision = 0;
   /** Called after each change of an object. */
   changed: (kind: KindName, id: string) => void = () => undefined;
 
@@ -107,17 +113,22 @@ export class Vault {
     return [...this.#sequences].map(([origin, sequence]) => ({ origin, sequence }));
   }
 
+  /** Counts the changes that were stored since the vault was opened, whichever member made them. */
+  get revision(): number {
+    return this.#revision;
+  }
+
   /** The number of deleted keys whose records are not overwritten yet, because the disk is full. */
   get unerased(): number {
     return this.#toErase.length;
   }
 
-  put<K extends KindName>(kind: K, id: string, value: ValueOf<K>): void {
-    this.#appendLocal(kind, id, encodeValue(kind, value), false);
+  put<K extends KindName>(kind: K, id: string, value: ValueOf<K>, priority: Priority = 'ordinary'): void {
+    this.#append(this.#changeOf(kind, id, encodeValue(kind, value), priority));
   }
 
   remove(kind: KindName, id: string): void {
-    this.#appendLocal(kind, id, NOTHING, true);
+    this.#append(this.#changeOf(kind, id, undefined, removalPriority(kind)));
   }
 
   /** Applies a change of another member. Throws `refused`, `full`. */
@@ -125,20 +136,35 @@ export class Vault {
     const kind = kindOf(received.kind);
     if (kind === undefined || received.kind >= OWN_KINDS)
       throw new HsmError('refused', 'a change has an unknown kind');
-    if (received.sequence <= this.sequence(received.origin)) return;
     const isNewer = wins(received, this.#objectsOf(kind).get(received.id)?.meta);
+    // The position alone does not prove that the change is stored: see `digest`.
+    if (!isNewer && received.sequence <= this.sequence(received.origin)) return;
     // Store a superseded change without its content, which may be a key that has since been deleted.
     this.#append(isNewer ? received : { ...received, clock: 0, removed: true, content: NOTHING });
   }
 
   /** The changes that another member does not have, in the order in which they were made. */
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[] {
-    return this.#changes(({ origin, sequence }) => sequence > (held.get(origin) ?? 0));
+    return this.#changes(({ meta }) => meta.sequence > (held.get(meta.origin) ?? 0));
   }
 
-  /** Changes that this HSM made after `sequence`, unless a newer change replaced them. */
-  madeSince(sequence: number): readonly Change[] {
-    return this.#changes((meta) => meta.origin === this.hsmId && meta.sequence > sequence);
+  /** The changes that were stored after a `revision`, unless a newer change replaced them. */
+  changesSince(revision: number): readonly Change[] {
+    return revision === this.#revision ? [] : this.#changes((stored) => stored.revision > revision);
+  }
+
+  /**
+   * Returns a SHA-256 hash that is equal on two members if they have the same last change of every object.
+   *
+   * Equal positions do not prove that. A sender leaves out a change that a newer one has replaced. If the
+   * transfer is interrupted before the newer one is stored, the receiver's position can have passed a change
+   * of which it has neither version.
+   */
+  digest(): Buffer {
+    const lines = this.#replicated().map(({ meta }) =>
+      JSON.stringify([meta.kind, meta.id, meta.origin, meta.sequence]),
+    );
+    return createHash('sha256').update(lines.sort().join('\n')).digest();
   }
 
   /**
@@ -156,11 +182,18 @@ export class Vault {
     }
   }
 
-  #changes(wanted: (meta: StoredObject['meta']) => boolean): readonly Change[] {
+  #replicated(): readonly StoredObject[] {
+    return [...this.#objects].flatMap(([kind, map]) =>
+      kinds[kind].number < OWN_KINDS ? [...map.values()] : [],
+    );
+  }
+
+  #changes(wanted: (stored: StoredObject) => boolean): readonly Change[] {
     const out: Change[] = [];
     for (const map of this.#objects.values()) {
-      for (const { kind, meta, value } of map.values()) {
-        if (meta.kind >= OWN_KINDS || !wanted(meta)) continue;
+      for (const stored of map.values()) {
+        const { kind, meta, value } = stored;
+        if (meta.kind >= OWN_KINDS || !wanted(stored)) continue;
         out.push({ ...meta, content: value === undefined ? NOTHING : encodeValue(kind, value as never) });
       }
     }
@@ -172,11 +205,10 @@ export class Vault {
    * replacing its storage key.
    */
   draft<K extends KindName>(kind: K, id: string, value: ValueOf<K>): void {
-    const origin = kinds[kind].number >= OWN_KINDS ? '' : this.hsmId;
-    this.#apply(this.#changeOf(kind, id, encodeValue(kind, value), false, origin), undefined);
+    this.#apply(this.#changeOf(kind, id, encodeValue(kind, value)), undefined);
   }
   draftRemoval(kind: 'user' | 'member', id: string): void {
-    this.#apply(this.#changeOf(kind, id, NOTHING, true, this.hsmId), undefined);
+    this.#apply(this.#changeOf(kind, id, undefined), undefined);
   }
   draftReceived(received: Change): void {
     this.#apply(received, undefined);
@@ -196,14 +228,23 @@ export class Vault {
     for (const content of contents) content.fill(0);
   }
 
-  #appendLocal(kind: KindName, id: string, content: Buffer, removed: boolean): void {
-    const own = kinds[kind].number >= OWN_KINDS;
-    this.#append(this.#changeOf(kind, id, content, removed, own ? '' : this.hsmId));
-  }
-
-  #changeOf(kind: KindName, id: string, content: Buffer, removed: boolean, origin: string): Change {
-    const sequence = origin === '' ? 0 : this.sequence(origin) + 1;
-    return { kind: kinds[kind].number, id, origin, sequence, clock: this.#clock + 1, removed, content };
+  /** Returns a new change of this HSM. Without `content`, it is a removal. */
+  #changeOf(
+    kind: KindName,
+    id: string,
+    content: Buffer | undefined,
+    priority: Priority = 'ordinary',
+  ): Change {
+    const origin = kinds[kind].number >= OWN_KINDS ? '' : this.hsmId;
+    return {
+      kind: kinds[kind].number,
+      id,
+      origin,
+      sequence: origin === '' ? 0 : this.sequence(origin) + 1,
+      clock: nextClock(priority, this.#objectsOf(kind).get(id)?.meta.clock ?? 0, this.#clock),
+      removed: content === undefined,
+      content: content ?? NOTHING,
+    };
   }
 
   #append(made: Change): void {
@@ -221,7 +262,8 @@ export class Vault {
     const encoded = encodeChange(made);
     const ref = this.store.append(encoded);
     encoded.fill(0);
-    if (this.#observe(made)) this.#setObject(made, value, ref);
+    this.#revision += 1;
+    if (this.#observe(made)) this.#setObject(made, value, ref, this.#revision);
   }
 
   /**
@@ -233,12 +275,12 @@ export class Vault {
     try {
       if (this.#mustSaveSequences) {
         const held = encodeValue('sequences', { clock: this.#clock, held: this.sequences });
-        this.#write(this.#changeOf('sequences', 'held', held, false, ''));
+        this.#write(this.#changeOf('sequences', 'held', held));
         this.#mustSaveSequences = false;
       }
       for (let ref = this.#toErase[0]; ref !== undefined; ref = this.#toErase[0]) {
         const erased = encodeValue('erased', {});
-        this.#write(this.#changeOf('erased', String(ref.offset), erased, false, ''));
+        this.#write(this.#changeOf('erased', String(ref.offset), erased));
         this.store.log.overwrite(ref);
         this.#toErase.shift();
       }
@@ -262,7 +304,7 @@ export class Vault {
   }
 
   #apply(made: Change, ref: RecordRef | undefined): void {
-    if (this.#observe(made)) this.#setObject(made, readValue(made), ref);
+    if (this.#observe(made)) this.#setObject(made, readValue(made), ref, 0);
   }
 
   /**
@@ -275,11 +317,16 @@ export class Vault {
     return wins(meta, this.#objectsOf(knownKind(meta.kind)).get(meta.id)?.meta);
   }
 
-  #setObject({ content: _, ...meta }: Change, value: unknown, ref: RecordRef | undefined): void {
+  #setObject(
+    { content: _, ...meta }: Change,
+    value: unknown,
+    ref: RecordRef | undefined,
+    revision: number,
+  ): void {
     const kind = knownKind(meta.kind);
     const map = this.#objectsOf(kind);
     const before = map.get(meta.id);
-    map.set(meta.id, { kind, meta, value, ref });
+    map.set(meta.id, { kind, meta, value, revision, ref });
     if ((kind === 'key' || kind === 'device') && before?.ref !== undefined && before.value !== undefined) {
       this.#toErase.push(before.ref);
       this.#mustSaveSequences ||= before.meta.origin !== meta.origin;
@@ -306,14 +353,6 @@ function readValue({ kind, removed, content }: Change): unknown {
   } catch {
     throw new HsmError('refused', 'a change that cannot be read');
   }
-}
-
-/** The last writer wins. Ties go to a removal, then to the greater HSM id, so that all members agree. */
-function wins(next: Omit<Change, 'content'>, before: Omit<Change, 'content'> | undefined): boolean {
-  if (before === undefined) return true;
-  if (next.clock !== before.clock) return next.clock > before.clock;
-  if (next.removed !== before.removed) return next.removed;
-  return next.origin === before.origin ? next.sequence >= before.sequence : next.origin > before.origin;
 }
 
 /** Returns the plaintext of a log record. It may contain key material, so the caller erases it. */

@@ -6,10 +6,15 @@
  * and an HSM sends changes only to a peer whose public key was approved for the cluster. Each end first
  * states which changes it has. The other sends the missing ones, and from then on every new one, in order. If
  * a change cannot be applied, the link closes, and the next link starts again from that comparison.
+ *
+ * A member also forwards the changes that it receives. Otherwise a deletion that reached only some members
+ * before its author was lost would never reach the others. Forwarding ends because a member does not store,
+ * and so does not forward, a change that it already has.
  */
-import type { KeyObject, X509Certificate } from 'node:crypto';
+import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { connect, TLSSocket } from 'node:tls';
+import type { TLSSocket } from 'node:tls';
+import { repeat } from '../../../base/scheduling/repeat.ts';
 import { routesOf } from '../../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { Change } from '../files/vault.ts';
@@ -19,12 +24,12 @@ import { HsmLink } from '../protocol/link.ts';
 import {
   CHANGE_OVERHEAD,
   CHANGES_MAX,
-  PEER_ALPN,
+  OLDEST_PEER_VERSION,
   PEER_VERSION,
   peerMessages,
 } from '../protocol/peer-messages.ts';
+import { type PeerIdentity, secure } from './peer-tls.ts';
 
-const HANDSHAKE_MS = 10_000;
 /**
  * The time for each batch of the changes that a member lacks when it connects. With one deadline for all of
  * them, a large cluster or a slow link could never add an HSM.
@@ -35,6 +40,8 @@ const CATCH_UP_MS = 10_000;
  * instead of giving up on this HSM too.
  */
 const DEADLINE_MS = 8_000;
+/** How often a member that does not forward changes is asked for them. */
+const POLL_MS = 2_000;
 
 /** The sequence number of the last stored change from each originating HSM. */
 export type ReplicationPositions = readonly { readonly origin: string; readonly sequence: number }[];
@@ -52,8 +59,7 @@ export interface Sender {
 export interface PeerLinkHandlers {
   readonly clusterId: string;
   readonly hsmId: string;
-  /** Key and certificate (PEM) that authenticate this HSM. */
-  identity(): { readonly key: KeyObject; readonly certificate: string };
+  identity(): PeerIdentity;
   /** Whether the sender's identity is that of a member, or has taken over its approval. */
   isApproved(sender: Sender): boolean;
   /** The sender's identity once these changes are applied. A member replaces its own when it has joined. */
@@ -63,8 +69,12 @@ export interface PeerLinkHandlers {
   readonly joining: () => boolean;
   held(): ReplicationPositions;
   changesMissingFrom(held: ReadonlyMap<string, number>): readonly Change[];
-  /** Changes that this HSM made after `sequence`. */
-  madeSince(sequence: number): readonly Change[];
+  /** The vault's revision, which grows with each stored change. */
+  revision(): number;
+  /** The changes of any member that this HSM has stored after that revision. */
+  changesSince(revision: number): readonly Change[];
+  /** A hash of the last changes of all objects. */
+  digest(): Buffer;
   /**
    * Resolves when the changes are stored; while joining, when they are in memory. Throws if a change is not
    * valid.
@@ -86,14 +96,19 @@ type PeerLink = HsmLink<typeof peerMessages>;
 interface Peer extends Sender {
   identity: Buffer;
   readonly link: PeerLink;
+  /** Whether this HSM was joining when the link opened, and so showed no certificate of the cluster. */
+  readonly wasJoining: boolean;
   /** New changes are sent as soon as they are made. */
   following: boolean;
-  /** The last change of this HSM that was sent. */
+  /** The revision up to which changes were sent. */
   lastSent: number;
   /** Resolves when the other end has stored everything that was sent until now. */
   stored: Promise<unknown>;
   sentAll: boolean;
   gotAll: boolean;
+  /** Resolves with the next `caughtUp` of the other end. */
+  catchUp: PromiseWithResolvers<void>;
+  stopPolling?: () => void;
 }
 
 /** Maintains one mutually authenticated TLS link to each member, and replicates changes over it. */
@@ -150,7 +165,7 @@ export class PeerLinks {
     const sends = [...this.#peers].map(async ([hsmId, peer]) => {
       if (!peer.following || !this.#handlers.isApproved(peer)) return;
       try {
-        await this.#send(peer, this.#handlers.madeSince(peer.lastSent), DEADLINE_MS);
+        await this.#send(peer, notMadeBy(peer, this.#handlers.changesSince(peer.lastSent)), DEADLINE_MS);
         if (this.isLive(hsmId)) reached.add(hsmId);
       } catch (error) {
         // The member receives the missing changes when it reconnects.
@@ -171,27 +186,8 @@ export class PeerLinks {
   }
 
   async #tls(socket: Socket, server: boolean): Promise<TLSSocket> {
-    const { key, certificate } = this.#handlers.identity();
-    const common = {
-      key: key.export({ type: 'pkcs8', format: 'pem' }),
-      cert: certificate,
-      minVersion: 'TLSv1.3',
-      ALPNProtocols: [PEER_ALPN],
-      // `#accept` compares the public keys.
-      rejectUnauthorized: false,
-    } as const;
     const wasJoining = this.#handlers.joining();
-    const secured = server
-      ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true })
-      : connect({ ...common, socket });
-    await new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error('the handshake timed out')), HANDSHAKE_MS);
-      secured.once(server ? 'secure' : 'secureConnect', () => resolve());
-      secured.once('error', reject);
-      secured.once('close', () => reject(new Error('closed in the handshake')));
-      secured.once('secure', () => clearTimeout(timer));
-      secured.once('close', () => clearTimeout(timer));
-    });
+    const secured = await secure(socket, this.#handlers.identity(), server);
     // The server can delay a handshake. The approved identity must not speak for the cluster that was joined.
     if (wasJoining && !this.#handlers.joining()) throw new Error('this HSM has joined during the handshake');
     return secured;
@@ -217,7 +213,8 @@ export class PeerLinks {
           throw new HsmError('refused', 'the peer has joined another cluster');
         }
         this.#check(request, hsmId);
-        setImmediate(() => this.#follow(peer, new Map(request.held.map((h) => [h.origin, h.sequence]))));
+        const held = new Map(request.held.map(({ origin, sequence }) => [origin, sequence]));
+        setImmediate(() => this.#follow(peer, held, request.version));
         return {};
       },
       changes: async ({ changes }) => {
@@ -232,9 +229,11 @@ export class PeerLinks {
       caughtUp: async ({ held }) => {
         await this.#applyOrClose(peer, () => this.#caughtUp(held, peer));
         peer.gotAll = true;
+        peer.catchUp.resolve();
         return {};
       },
       isExclusive: () => ({ isExclusive: this.isExclusive }),
+      compare: ({ digest }) => ({ isSame: this.#handlers.digest().equals(digest) }),
     });
     const link: PeerLink = new HsmLink(socket, peerMessages, {
       routes,
@@ -246,18 +245,24 @@ export class PeerLinks {
     const peer: Peer = {
       ...sender,
       link,
+      wasJoining: this.#handlers.joining(),
       following: false,
       lastSent: 0,
       stored: Promise.resolve(),
       sentAll: false,
       gotAll: false,
+      catchUp: Promise.withResolvers(),
     };
     this.#peers.set(hsmId, peer);
     replaced?.link.close();
-    const { clusterId, hsmId: own } = this.#handlers;
-    const joining = this.#handlers.joining();
+    this.#meet(peer);
+  }
+
+  /** Tells the peer which changes this HSM has. The peer then sends the others, and `caughtUp`. */
+  #meet({ link, wasJoining: joining }: Peer): void {
+    const { clusterId, hsmId } = this.#handlers;
     link
-      .call('meet', { version: PEER_VERSION, clusterId, hsmId: own, joining, held: this.#handlers.held() })
+      .call('meet', { version: PEER_VERSION, clusterId, hsmId, joining, held: this.#handlers.held() })
       .catch((error: Error) => link.close(error));
   }
 
@@ -269,7 +274,7 @@ export class PeerLinks {
     hello: { version: number; clusterId: string; hsmId: string; held: ReplicationPositions },
     hsmId: string,
   ): void {
-    if (hello.version < PEER_VERSION)
+    if (hello.version < OLDEST_PEER_VERSION)
       throw new HsmError('refused', `version ${hello.version} of the member protocol is not supported`);
     if (hello.clusterId !== this.#handlers.clusterId || hello.hsmId !== hsmId)
       throw new HsmError('refused', 'the peer is not the expected HSM');
@@ -307,7 +312,7 @@ export class PeerLinks {
   }
 
   /** Changes are sent in order on each link: first the missing ones, then new ones. */
-  #follow(peer: Peer, held: ReadonlyMap<string, number>): void {
+  #follow(peer: Peer, held: ReadonlyMap<string, number>, version: number): void {
     if (!this.#handlers.joining() && !this.#handlers.isApproved(peer)) {
       peer.link.close();
       return;
@@ -318,12 +323,35 @@ export class PeerLinks {
     // A joining HSM stores all batches only now, which gets as much time again.
     const deadlineMs = CATCH_UP_MS * (2 * batches(missing).length + 1);
     const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() }, deadlineMs);
-    Promise.all([sent, caughtUp]).then(
-      () => {
+    Promise.all([sent, caughtUp])
+      .then(async () => {
         peer.sentAll = true;
-      },
-      (error: Error) => peer.link.close(error),
-    );
+        await peer.catchUp.promise;
+        if (version === OLDEST_PEER_VERSION) this.#poll(peer);
+        else await this.#compare(peer);
+      })
+      .catch((error: Error) => peer.link.close(error));
+  }
+
+  /** Sends all objects if the peer's still differ after both ends have caught up (files/vault.ts, `digest`). */
+  async #compare(peer: Peer): Promise<void> {
+    const { isSame } = await peer.link.call('compare', { digest: this.#handlers.digest() }, CATCH_UP_MS);
+    if (!isSame && this.#handlers.isApproved(peer))
+      await this.#send(peer, notMadeBy(peer, this.#handlers.changesMissingFrom(new Map())), CATCH_UP_MS);
+  }
+
+  /** Asks a member on 0.5.0 for the changes that it has received from others, one request at a time. */
+  #poll(peer: Peer): void {
+    if (peer.link.closed) return;
+    let isWaiting = false;
+    peer.stopPolling ??= repeat(POLL_MS, async () => {
+      if (isWaiting) return;
+      isWaiting = true;
+      peer.catchUp = Promise.withResolvers();
+      this.#meet(peer);
+      await peer.catchUp.promise;
+      isWaiting = false;
+    });
   }
 
   /** Sends changes in batches that fit into frames. Each is due `batchMs` after the one before it. */
@@ -331,8 +359,8 @@ export class PeerLinks {
     const sends = batches(changes).map((batch, index) =>
       peer.link.call('changes', { changes: batch }, batchMs * (index + 1)),
     );
-    peer.lastSent = this.#ownSequence(this.#handlers.held());
-    peer.stored = Promise.all([peer.stored, ...sends]);
+    peer.lastSent = this.#handlers.revision();
+    peer.stored = Promise.all([peer.stored, ...sends]).then(() => undefined);
     return peer.stored;
   }
 
@@ -341,12 +369,17 @@ export class PeerLinks {
   }
 
   #lost(hsmId: string, peer: Peer): void {
+    peer.stopPolling?.();
     this.#handlers.gone(peer);
     if (this.#peers.get(hsmId) !== peer) return;
     this.#peers.delete(hsmId);
     this.#handlers.lost(hsmId);
   }
 }
+
+/** A member that lacks its own changes was rolled back. Sending them would hide that from `#check`. */
+const notMadeBy = ({ hsmId }: Peer, changes: readonly Change[]): readonly Change[] =>
+  changes.filter(({ origin }) => origin !== hsmId);
 
 function batches(changes: readonly Change[]): readonly (readonly Change[])[] {
   const out: Change[][] = [];

@@ -71,7 +71,9 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
     joining: () => hooks.isJoining(),
     held: () => hooks.hsm()?.vault.sequences ?? [],
     changesMissingFrom: (held) => unlocked().vault.changesMissingFrom(held),
-    madeSince: (sequence) => unlocked().vault.madeSince(sequence),
+    revision: () => hooks.hsm()?.vault.revision ?? 0,
+    changesSince: (revision) => unlocked().vault.changesSince(revision),
+    digest: () => unlocked().vault.digest(),
     receive(changes, from) {
       requireActivated(changes);
       if (hooks.isJoining()) {
@@ -79,15 +81,18 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
         return Promise.resolve();
       }
       const hsm = unlocked();
-      const before = hsm.vault.unerased;
       try {
         for (const change of changes) hsm.vault.receive(change);
       } finally {
+        // The other members may have no link to the sender.
+        void hsm.parts.peers.broadcast();
         hooks.received();
       }
       // Do not acknowledge a deletion that is not erased on disk, or its receipt would list this HSM as
-      // erased.
-      if (hsm.vault.unerased > before) throw new HsmError('full', 'the disk is too full to erase a key');
+      // erased. Another member may have forwarded the same deletion before.
+      const deletesKey = changes.some(({ kind, removed }) => kind === kinds.key.number && removed);
+      if (deletesKey && hsm.vault.unerased > 0)
+        throw new HsmError('full', 'the disk is too full to erase a key');
       if (changes.some(({ kind }) => kind === kinds.member.number)) spendApproval(hsm);
       return hsm.parts.flushMark();
     },

@@ -41,8 +41,9 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
   };
 
   /**
-   * A user who keeps changing its password on another member can undo its own deletion or reset. That member
-   * sends its changes before it acknowledges this one, so the winner is known after the commit.
+   * A deletion or reset can lose against a concurrent one by another administrator, or against a change on a
+   * member that runs 0.5.0. A connected member sends its changes before it acknowledges this one, so the
+   * winner is known after the commit.
    */
   const requireStillAt = (user: string, version: string | undefined): void => {
     if (vault.get('user', user)?.version !== version)
@@ -131,7 +132,8 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
       const entry = audit.write('CHANGE_PASSWORD', { user: session.user, details: { name: user } });
       // The session that changes its own password continues. All other sessions of the user end.
       if (user === session.user) session.version = changed.version;
-      const missed = await hsm.commit(() => vault.put('user', user, changed));
+      const priority = user === session.user ? 'ordinary' : 'revocation';
+      const missed = await hsm.commit(() => vault.put('user', user, changed, priority));
       if (user !== session.user) requireStillAt(user, changed.version);
       return receiptOf(session, user, false, entry, missed);
     },
@@ -139,7 +141,9 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
     async discardPassword(_, session) {
       const { user } = session;
       const entry = audit.write('DISCARD_PASSWORD', { user });
-      const missed = await hsm.commit(() => vault.put('user', user, withoutPassword(users.get(user))));
+      const missed = await hsm.commit(() =>
+        vault.put('user', user, withoutPassword(users.get(user)), 'discard'),
+      );
       return receiptOf(session, user, true, entry, missed);
     },
   };

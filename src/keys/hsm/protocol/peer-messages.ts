@@ -25,12 +25,18 @@ export const change = {
   content: bytes,
 } as const;
 
-/** The version of this protocol. A member with a lower one is refused. */
-export const PEER_VERSION = 2;
+/** The newest version of this protocol. */
+export const PEER_VERSION = 3;
+/**
+ * The version of Lockholm 0.5.0, which neither forwards the changes of other members nor knows `compare`. A
+ * member with a lower version is refused.
+ */
+export const OLDEST_PEER_VERSION = 2;
 
 export const peerMessages = {
   /**
-   * The first message from each end. Its encoding is the same in every version.
+   * The first message from each end. Its encoding is the same in every version. The recipient answers each
+   * `meet`, including a repeated one, with the missing changes and `caughtUp`.
    * - `version`: the newest version that the sender supports. Both ends use the lower of the two.
    * - `held`: the last change that the sender has stored from each HSM. If the recipient lacks some of its
    *   own changes, it was rolled back, and halts.
@@ -56,6 +62,8 @@ export const peerMessages = {
   caughtUp: define(3, struct({ held }), empty),
   /** Whether the other end is making a change that excludes others (unlocked-hsm.ts, `exclusively`). */
   isExclusive: define(4, empty, struct({ isExclusive: flag })),
+  /** Whether the other end has this digest of all objects (files/vault.ts, `digest`). Since version 3. */
+  compare: define(5, struct({ digest: bytes }), struct({ isSame: flag })),
 } as const;
 
 export const CHANGES_MAX = 256 * 1024;

@@ -159,6 +159,15 @@ function readSigned(
   return { stated, chain, cluster };
 }
 
+/**
+ * Returns the members that a receipt names as not reached. It does not verify the receipt, which MUST come
+ * from an authenticated HSM. Throws `untrusted` if the form is wrong.
+ */
+export function notReachedIn(encoded: Uint8Array): readonly string[] {
+  const stated = parseStatement(decodeReceipt(encoded).statement);
+  return stated?.type === 'deletion' || stated?.type === 'password' ? stated.notReached : [];
+}
+
 function parseStatement(statement: string): Statement | null {
   try {
     return JSON.parse(statement);

@@ -122,6 +122,7 @@ async function poseAsPeer(
       return {};
     },
     isExclusive: () => ({ isExclusive: false }),
+    compare: () => ({ isSame: true }),
   });
   const link = new HsmLink(secured, peerMessages, { routes, pauseWhenBlocked: false });
   await link.call('meet', { version: PEER_VERSION, clusterId: CLUSTER, hsmId: as, joining: true, held: [] });

@@ -1,0 +1,62 @@
+/**
+ * Decides which of two changes of one object wins (docs/internals/decisions/hsm-replication.md).
+ *
+ * The change with the greater logical clock wins. All versions of Lockholm must apply this same rule, or the
+ * members of a cluster would diverge during an upgrade. A revocation therefore gets its priority from the
+ * clock that its author assigns, and not from a rule of the receiver.
+ *
+ * An ordinary change adds 1 to the clock of its object, however far the HSM's other objects have advanced. A
+ * revocation adds more than a user can reach with ordinary changes: a store's log is full after fewer than
+ * 2^22 records (log.ts, MAX_CHAIN), and only an administrator can cause it to be rewritten.
+ *
+ * For example, a user has the clock 7. She changes her password twice on an isolated member, which gives 9.
+ * Her deletion on another member has at least 7 + 2^26, and wins when the members reconnect.
+ */
+import type { KindName } from './objects.ts';
+
+/**
+ * - `ordinary`: any change that revokes nothing. That includes a user's change of their own password.
+ * - `discard`: a user invalidates their own password. This wins over the user's concurrent password changes.
+ *   It cannot be repeated to overtake a revocation, because the user can no longer log in.
+ * - `revocation`: wins over both.
+ */
+export type Priority = 'ordinary' | 'discard' | 'revocation';
+
+const DISCARD_STEP = 2 ** 24;
+/** Clocks end at 2^53, which leaves room for 2^27 revocations. */
+const REVOCATION_STEP = 2 ** 26;
+
+/**
+ * Returns the clock of a new change. `ofObject` is the clock of the object's last change, or 0. `highest` is
+ * the greatest clock that the HSM has seen. A revocation starts from `highest`, because members on 0.5.0
+ * give each of their changes that clock plus 1.
+ */
+export function nextClock(priority: Priority, ofObject: number, highest: number): number {
+  if (priority === 'revocation') return highest + REVOCATION_STEP;
+  return ofObject + (priority === 'discard' ? DISCARD_STEP : 1);
+}
+
+/**
+ * Returns the priority of a removal. The deletion of a key needs no step, because a key is written only once.
+ * Attributes and receipts grant no access.
+ */
+export const removalPriority = (kind: KindName): Priority =>
+  kind === 'user' || kind === 'share' || kind === 'member' ? 'revocation' : 'ordinary';
+
+interface Version {
+  readonly clock: number;
+  readonly removed: boolean;
+  readonly origin: string;
+  readonly sequence: number;
+}
+
+/**
+ * Whether `next` replaces `before`. Ties go to a removal, then to the greater HSM id, so that all members
+ * agree. A change does not replace itself.
+ */
+export function wins(next: Version, before: Version | undefined): boolean {
+  if (before === undefined) return true;
+  if (next.clock !== before.clock) return next.clock > before.clock;
+  if (next.removed !== before.removed) return next.removed;
+  return next.origin === before.origin ? next.sequence > before.sequence : next.origin > before.origin;
+}
