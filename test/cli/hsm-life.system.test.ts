@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { after, before, test } from 'node:test';
+import { newKey, spkiOfKey } from '../../src/keys/hsm/certificates.ts';
 import { identityFingerprint } from '../../src/keys/hsm/protocol/chain.ts';
+import { keyUsages } from '../../src/keys/hsm/protocol/values.ts';
 import { formatCode } from '../../src/keys/hsm/unlock/code.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { ADMIN, TestCluster } from '../support/hsm-cluster.ts';
@@ -253,6 +255,48 @@ test("commands connect only to HSMs certified by the customer's CA", async () =>
     ...login.slice(0, -2),
     ...cluster,
   );
+});
+
+test('a change that a member has not confirmed is stored, names the member, and exits with 3', async () => {
+  const password = commands.write('dora.txt', 'd'.repeat(32));
+  const asAdmin = ['--user', 'admin', '--password-file', 'admin.txt'];
+  const asDora = ['--user', 'dora', '--password-file', password];
+  const create = (name: string) => [
+    'user',
+    'create',
+    '--username',
+    name,
+    '--role',
+    'crypto-user',
+    '--new-password-file',
+    password,
+  ];
+  const admin = await cluster.login(hsm, ADMIN);
+  await commands.admin(...create('dora'));
+  const dora = await cluster.login(hsm, { user: 'dora', password: 'd'.repeat(32) });
+  await dora.call('generateKey', { label: 'doomed', usage: keyUsages.indexOf('data'), extractable: false });
+  const hsmId = 'hsm-absent234567';
+  await admin.call('approveMember', { hsmId, identity: spkiOfKey(newKey()) });
+
+  const key = ['--filter', 'attr.label=doomed', ...asDora];
+  for (const args of [
+    [...create('erin'), ...asAdmin],
+    ['user', 'change-password', '--username', 'erin', '--new-password-file', password, ...asAdmin],
+    ['key', 'share', '--username', 'erin', ...key],
+    ['key', 'unshare', '--username', 'erin', ...key],
+    ['key', 'delete', ...key],
+    ['user', 'delete', '--username', 'erin', ...asAdmin],
+  ]) {
+    const { code, stdout, stderr } = await commands.run(args);
+    assert.equal(code, 3, stdout + stderr);
+    assert.match(stdout, new RegExp(`Not confirmed by: ${hsmId}`));
+    assert.doesNotMatch(stdout, /on all HSMs|is erased\./);
+  }
+  const { code, stdout } = await commands.run(['user', 'delete', '--username', 'dora', ...asAdmin, '--json']);
+  assert.equal(code, 3);
+  assert.deepEqual(JSON.parse(stdout), { error_code: 3, data: { username: 'dora', 'not-reached': [hsmId] } });
+  await hsm.asked.call('removeMember', { hsmId });
+  assert.doesNotMatch(await commands.admin('user', 'list'), /dora|erin/);
 });
 
 test('a joining HSM is approved only by its identity', async () => {

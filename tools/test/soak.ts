@@ -60,6 +60,11 @@ const soaks: NamedPrograms = {
     about: 'lives through 400 days with tenants and disasters: [--seed N] [--days N] [--nodes]',
     needsBuild: true,
   },
+  replication: {
+    file: 'test/keys/hsm/simulation/soak.ts',
+    about:
+      'simulates HSM clusters with 10,000 seeds: [--seeds N] [--first N] [--members current|mixed|0.5.0]',
+  },
   pkcs11: {
     file: 'test/cli/hsm-bridge/conformance.ts',
     about: 'runs a PKCS#11 conformance suite against a cluster and SoftHSM',

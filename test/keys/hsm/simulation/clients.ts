@@ -22,6 +22,8 @@ const userNames = Object.keys(USERS) as UserName[];
 export class Clients {
   /** The errors of calls that were not refusals by the HSM. */
   readonly defects: unknown[] = [];
+  /** The keys that a client has tried to delete. That can happen before their creation is acknowledged. */
+  readonly #doomed = new Set<string>();
   readonly #random: Random;
   readonly #history: History;
   readonly #trace: (line: string) => void;
@@ -78,7 +80,6 @@ export class Clients {
 
   async changePassword(member: Member, user: string): Promise<void> {
     if (!this.#history.hasPassword(member, user)) return;
-    // An administrator's new password is compared with the given one, which takes scrypt unless they are equal.
     await this.#change(member, 'change the own password of', { kind: 'user', id: user }, 'grant', () =>
       member.operations.changePassword({ user, password: PASSWORD }, member.login(user)),
     );
@@ -97,9 +98,6 @@ export class Clients {
       if (member.state === 'active' && !this.#doomed.has(key.handle)) this.#history.keys.add(key.handle);
     });
   }
-
-  /** The keys that a client has tried to delete. That can happen before their creation is acknowledged. */
-  readonly #doomed = new Set<string>();
 
   deleteKey(member: Member, handle: string): Promise<void> {
     this.#doomed.add(handle);
@@ -140,7 +138,7 @@ export class Clients {
       [...vault.entries('key')].find(([, key]) => key.label === WRAPPING_KEY.label) ?? [];
     const isSet = this.#random.below(2) === 0;
     const template = toTemplate(attributesOf({ ENCRYPT: isSet }));
-    const mechanism = wrapMechanisms.findIndex((name) => name.startsWith('aes'));
+    const mechanism = wrapMechanisms.indexOf('AES_KWP');
     return this.#callOneOf(member, {
       'set an attribute': () => operations.setAttributes({ handle, template }, member.login(OWNER)),
       'export a key': () => operations.wrapKey({ handle, wrappingHandle, mechanism }, member.login(OWNER)),

@@ -2,10 +2,13 @@
  * Connections between simulated HSMs. Bytes arrive in order, but only when the simulation delivers them. The
  * ends exchange their real certificates instead of running TLS, which would cost most of a seed's time.
  */
+import crypto from 'node:crypto';
 import { Socket } from 'node:net';
 import tls from 'node:tls';
 import { splitChain } from '../../../../src/keys/hsm/protocol/chain.ts';
 import { replaceBuiltin } from '../../../support/replace-builtin.ts';
+
+const MAX_CACHED_CERTIFICATES = 200;
 
 interface ShownCertificate {
   readonly raw: Buffer;
@@ -93,6 +96,21 @@ export class Endpoint extends Socket {
   #send(input: Buffer | 'handshake' | 'close'): void {
     if (this.#other !== undefined) this.#other.#inbox.push(input);
   }
+}
+
+/** Parses each certificate only once, until the result is disposed of. Every handshake would repeat that. */
+export function useCertificateCache(): Disposable {
+  const parsed = new Map<string, crypto.X509Certificate>();
+  const cached = new Proxy(crypto.X509Certificate, {
+    construct(Certificate, [encoded]: [string | Buffer]) {
+      const name = encoded.toString('latin1');
+      if (parsed.size === MAX_CACHED_CERTIFICATES) parsed.clear();
+      const certificate = parsed.get(name) ?? new Certificate(encoded);
+      parsed.set(name, certificate);
+      return certificate;
+    },
+  });
+  return replaceBuiltin(crypto, 'X509Certificate', cached);
 }
 
 /** Makes `node:tls` hand Endpoints back unencrypted, until the result is disposed of. */

@@ -13,7 +13,7 @@ import { Cluster } from './cluster.ts';
 import { useMemoryDisks } from './disk.ts';
 import { History, Violation } from './invariants.ts';
 import { Member, NOTHING_SAVED, type Saved } from './member.ts';
-import { useSimulatedTls } from './network.ts';
+import { useCertificateCache, useSimulatedTls } from './network.ts';
 import { currentRelease, type Release } from './release.ts';
 
 const STEPS = 60;
@@ -26,6 +26,7 @@ export function useSimulatedMachines(): Disposable {
   const stack = new DisposableStack();
   stack.use(useMemoryDisks());
   stack.use(useSimulatedTls());
+  stack.use(useCertificateCache());
   mock.timers.enable({ apis: ['setInterval'] });
   stack.defer(() => mock.timers.reset());
   return stack;
