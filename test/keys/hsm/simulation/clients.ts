@@ -39,8 +39,10 @@ export class Clients {
     const random = this.#random;
     // Most calls concern one user, because conflicts are what matters.
     const user = random.pick(['alice', 'alice', ...userNames] as const);
-    const handles = [...member.vault.entries('key')].filter(([, key]) => key.label === DATA_KEY.label);
-    const [handle = ''] = random.pick(handles.length === 0 ? [[]] : [...handles.slice(0, 1), ...handles]);
+    const handles = [...member.vault.entries('key')].flatMap(([handle, { label }]) =>
+      label === DATA_KEY.label ? handle : [],
+    );
+    const handle = handles.length === 0 ? '' : random.pick([...handles.slice(0, 1), ...handles]);
     return random.pick([
       () => this.createUser(member, user),
       () => this.deleteUser(member, user),

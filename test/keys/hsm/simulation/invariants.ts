@@ -122,7 +122,8 @@ export class History {
       [...new Set(connected.flat())].map((member) => [member, this.#objectsOf(member)]),
     );
     for (const [one, other] of connected) {
-      const [difference] = objects.get(one)?.symmetricDifference(objects.get(other) ?? new Set()) ?? [];
+      const [difference] =
+        objects.get(one)?.symmetricDifference(objects.get(other) ?? new Set<string>()) ?? [];
       if (difference !== undefined)
         throw new Violation('convergence', `${one.id} and ${other.id} differ in ${difference.slice(0, 80)}`);
     }
