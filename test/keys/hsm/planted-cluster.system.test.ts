@@ -74,8 +74,8 @@ test('an HSM that joins one cluster while another sends it keys takes no more fr
   const vault = copyVault(hostile);
   const real = await linkTo(lured, 'hsm-real2345678', realKey);
   const forged = await linkTo(lured, hostile.plan.hsmId, vault.get('identity', 'identity')?.key ?? realKey);
-  // This clock overflows when the HSM stores the positions, just after it has joined.
-  const clock = Number.MAX_SAFE_INTEGER - 1;
+  // This clock overflows when the HSM records its new identity, just after it has joined.
+  const clock = Number.MAX_SAFE_INTEGER;
   const changes = vault.changesMissingFrom(new Map()).map((change) => ({ ...change, clock }));
   await forged.call('changes', { changes });
   const held = [{ origin: 'hsm-other234567', sequence: 1 }];

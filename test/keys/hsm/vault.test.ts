@@ -199,6 +199,13 @@ test('a removal wins over a concurrent change, in any order and after a restart'
   }
 });
 
+test('a change whose clock would overflow is refused, and the store still opens', () => {
+  const { vault, reopen } = begin('a');
+  vault.receive(changeOf({ clock: Number.MAX_SAFE_INTEGER - 1 }));
+  assert.throws(() => vault.remove('user', 'bob'), { code: 'refused' });
+  assert.equal(reopen().count('user'), 1);
+});
+
 test('a change that lost a conflict does not remove the newer one', () => {
   const { vault, reopen } = begin('a');
   vault.receive(changeOf({ origin: 'c', content: encodeValue('user', { ...user, version: 'c' }) }));

@@ -12,6 +12,7 @@
  * For example, a user has the clock 7. She changes her password twice on an isolated member, which gives 9.
  * Her deletion on another member has at least 7 + 2^26, and wins when the members reconnect.
  */
+import { HsmError } from '../protocol/errors.ts';
 import type { KindName } from './objects.ts';
 
 /**
@@ -29,11 +30,17 @@ const REVOCATION_STEP = 2 ** 26;
 /**
  * Returns the clock of a new change. `ofObject` is the clock of the object's last change, or 0. `highest` is
  * the greatest clock that the HSM has seen. A revocation starts from `highest`, because members on 0.5.0
- * give each of their changes that clock plus 1.
+ * give each of their changes that clock plus 1. Throws `refused` if the clock would overflow, because the
+ * record would look like tampering at the next start.
  */
 export function nextClock(priority: Priority, ofObject: number, highest: number): number {
-  if (priority === 'revocation') return highest + REVOCATION_STEP;
-  return ofObject + (priority === 'discard' ? DISCARD_STEP : 1);
+  const clock = {
+    ordinary: ofObject + 1,
+    discard: ofObject + DISCARD_STEP,
+    revocation: highest + REVOCATION_STEP,
+  }[priority];
+  if (!Number.isSafeInteger(clock)) throw new HsmError('refused', "the cluster's logical clock is exhausted");
+  return clock;
 }
 
 /**

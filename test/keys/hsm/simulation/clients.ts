@@ -97,13 +97,14 @@ export class Clients {
   generateKey(member: Member): Promise<void> {
     return this.#call(member, 'generate a key', async () => {
       const { key } = await member.operations.generateKey(DATA_KEY, member.login(OWNER));
-      if (member.state === 'active' && !this.#doomed.has(key.handle)) this.#history.keys.add(key.handle);
+      if (member.state === 'active' && !this.#doomed.has(key.handle))
+        this.#history.created(member, key.handle);
     });
   }
 
   deleteKey(member: Member, handle: string): Promise<void> {
     this.#doomed.add(handle);
-    this.#history.keys.delete(handle);
+    this.#history.forgetKey(handle);
     return this.#change(member, 'delete', { kind: 'key', id: handle }, 'revoke', () =>
       member.operations.deleteKey({ handle }, member.login(OWNER)),
     );

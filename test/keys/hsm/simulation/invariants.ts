@@ -2,7 +2,7 @@
  * Records what clients were told, and checks the invariants of replication against it:
  *
  * 1. Connected members converge.
- * 2. An acknowledged key is never lost.
+ * 2. An acknowledged key is never lost: every member has it, and so does every HSM that connects to one.
  * 3. A revocation is not undone on a member that has stored it, or on a member connected to one.
  *
  * The third is stated without clocks. Each version of an object descends from a *grant*: an administrator's
@@ -46,18 +46,28 @@ const INITIAL = 'initial';
 
 const nameOf = ({ origin, sequence }: Change): string => `${origin}#${sequence}`;
 
+type Pair = readonly [Member, Member];
+
+/** Adds the ids of all members that have a path to one of the given ones. */
+function addConnected(ids: Set<string>, connected: readonly Pair[]): void {
+  // Iterating over a set also visits the elements that are added meanwhile.
+  for (const id of ids)
+    for (const pair of connected)
+      if (pair.some((each) => each.id === id)) for (const each of pair) ids.add(each.id);
+}
+
 export class History {
   readonly #initialPositions: ReadonlyMap<string, number>;
   /** The grant of each version. Keys and members are granted only once, so theirs is INITIAL. */
   readonly #grants = new Map<string, string>();
   readonly #discards = new Set<string>();
   readonly #revocations: Revocation[] = [];
-  /** The acknowledged keys that no client has tried to delete. */
-  readonly keys = new Set<string>();
+  /** The members that must have each acknowledged key, by handle. */
+  readonly #keys = new Map<string, Set<string>>();
 
   constructor(first: Member) {
     this.#initialPositions = new Map(first.vault.sequences.map(({ origin, sequence }) => [origin, sequence]));
-    for (const [handle] of first.vault.entries('key')) this.keys.add(handle);
+    for (const [handle] of first.vault.entries('key')) this.created(first, handle);
   }
 
   /** Returns the name of the object's version on a member; undefined if the object does not exist there. */
@@ -91,20 +101,30 @@ export class History {
     });
   }
 
-  /** Throws a Violation unless every member has every acknowledged key. */
-  checkDurability(members: readonly Member[]): void {
-    for (const { id, vault } of members)
-      for (const handle of this.keys)
-        if (vault.get('key', handle) === undefined)
+  /** Records an acknowledged key. */
+  created(member: Member, handle: string): void {
+    this.#keys.set(handle, new Set(member.machine.unlocked.hsm.members));
+  }
+
+  /** Stops expecting a key, because a client has tried to delete it. */
+  forgetKey(handle: string): void {
+    this.#keys.delete(handle);
+  }
+
+  /** Throws a Violation if a member lacks an acknowledged key. `connected` MUST have exchanged all messages. */
+  checkDurability(members: readonly Member[], connected: readonly Pair[] = []): void {
+    for (const [handle, holders] of this.#keys) {
+      addConnected(holders, connected);
+      for (const { id, vault } of members)
+        if (holders.has(id) && vault.get('key', handle) === undefined)
           throw new Violation('durability', `${id} lacks the acknowledged key ${handle}`);
+    }
   }
 
   /** Throws a Violation if a revocation is not in effect. `connected` MUST have exchanged all messages. */
-  checkRevocations(members: readonly Member[], connected: readonly (readonly [Member, Member])[]): void {
+  checkRevocations(members: readonly Member[], connected: readonly Pair[]): void {
     for (const { kind, id, grant, isDiscard, witnesses } of this.#revocations) {
-      for (const _ of members)
-        for (const pair of connected)
-          if (pair.some((each) => witnesses.has(each.id))) for (const each of pair) witnesses.add(each.id);
+      addConnected(witnesses, connected);
       for (const member of members.filter((each) => witnesses.has(each.id))) {
         // A removed member is not told of its removal.
         if (kind === 'member' && id === member.id) continue;
@@ -117,7 +137,7 @@ export class History {
   }
 
   /** Throws a Violation unless the members of each pair have the same objects. */
-  checkConvergence(connected: readonly (readonly [Member, Member])[]): void {
+  checkConvergence(connected: readonly Pair[]): void {
     const objects = new Map(
       [...new Set(connected.flat())].map((member) => [member, this.#objectsOf(member)]),
     );

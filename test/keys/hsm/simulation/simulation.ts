@@ -156,7 +156,7 @@ export class Simulation implements AsyncDisposable {
       .pairs()
       .filter((pair) => pair.every(({ state }) => state === 'active'))
       .filter(([one, other]) => one.online.includes(other.id) && other.online.includes(one.id));
-    history.checkDurability(cluster.active);
+    history.checkDurability(cluster.active, connected);
     // A member on 0.5.0 forwards nothing to another one, and its clocks give revocations no priority.
     if (isMixed)
       history.checkConvergence(
