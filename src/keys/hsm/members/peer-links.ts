@@ -333,7 +333,7 @@ export class PeerLinks {
       .catch((error: Error) => peer.link.close(error));
   }
 
-  /** Sends all objects if the peer's still differ after both ends have caught up (files/vault.ts, `digest`). */
+  /** Sends all objects if the digests differ although both ends have caught up. */
   async #compare(peer: Peer): Promise<void> {
     const { isSame } = await peer.link.call('compare', { digest: this.#handlers.digest() }, CATCH_UP_MS);
     if (!isSame && this.#handlers.isApproved(peer))

@@ -111,7 +111,7 @@ export class History {
     this.#keys.delete(handle);
   }
 
-  /** Throws a Violation if a member lacks an acknowledged key. `connected` MUST have exchanged all messages. */
+  /** Throws a Violation if a member lacks a key. `connected` MUST have exchanged all messages. */
   checkDurability(members: readonly Member[], connected: readonly Pair[] = []): void {
     for (const [handle, holders] of this.#keys) {
       addConnected(holders, connected);
@@ -126,7 +126,7 @@ export class History {
     for (const { kind, id, grant, isDiscard, witnesses } of this.#revocations) {
       addConnected(witnesses, connected);
       for (const member of members.filter((each) => witnesses.has(each.id))) {
-        // A removed member is not told of its removal.
+        // A removed member does not receive its own removal.
         if (kind === 'member' && id === member.id) continue;
         const version = this.versionOf(member, { kind, id });
         if (version === undefined || (isDiscard && this.#discards.has(version))) continue;

@@ -1,4 +1,4 @@
-/** A simulated HSM: the real state machine and operations, on a disk in memory, with a host that can kill it. */
+/** A simulated HSM: the real state machine and operations, on a disk in memory. */
 import { createSecretKey, randomBytes } from 'node:crypto';
 import type { RollbackMark } from '../../../../src/keys/hsm/client/host-link.ts';
 import type { Vault } from '../../../../src/keys/hsm/files/vault.ts';
