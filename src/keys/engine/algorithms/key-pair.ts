@@ -47,15 +47,18 @@ export const publicBytes = (key: KeyObject): Buffer => key.export({ format: 'der
 /**
  * Validates and re-encodes an imported key pair, because PKCS #8 has optional members and equal keys must get
  * the same material id. Returns undefined if the key does not parse, `fits` rejects it, or it is invalid.
+ * A reimport is not validated: see `Family.import`.
  */
 export function importKeyPair(
   der: Buffer,
   spec: SupportedRow,
+  isReimport: boolean,
   fits: (key: KeyObject, spec: SupportedRow) => boolean,
 ): Buffer | undefined {
   try {
     const { privateKey } = parseKeyPair(der);
-    return fits(privateKey, spec) && isValidPrivateKey(privateKey) ? privateBytes(privateKey) : undefined;
+    if (!fits(privateKey, spec)) return undefined;
+    return isReimport || isValidPrivateKey(privateKey) ? privateBytes(privateKey) : undefined;
   } catch {
     return undefined;
   }

@@ -153,7 +153,7 @@ export function slowLane(
       const binding = readBinding(request.binding);
       const spec = newMaterialSpec(binding, 'EXTERNAL');
       const found = unwrapMaterial(domain, request, binding);
-      const material = families[spec.family].import?.(found, spec);
+      const material = families[spec.family].import?.(found, spec, request.existing);
       if (material !== found) found.fill(0);
       if (material === undefined) throw incorrect(found, 'the material is not a key of this spec');
       const id = materialIdIn(domain.state, binding.keyId, material, request.known);

@@ -5,9 +5,10 @@ import { importKeyPair } from '../key-pair.ts';
  * Accepts only an RSA private key with the spec's modulus length (KMS developer guide, "Importing key
  * material").
  */
-export const importRsaKey = (material: Buffer, spec: SupportedRow): Buffer | undefined =>
+export const importRsaKey = (material: Buffer, spec: SupportedRow, isReimport = false): Buffer | undefined =>
   importKeyPair(
     material,
     spec,
+    isReimport,
     (key, { size }) => key.asymmetricKeyType === 'rsa' && key.asymmetricKeyDetails?.modulusLength === size,
   );
