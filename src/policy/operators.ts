@@ -66,7 +66,8 @@ const ignoringCase: OperatorRow = {
       const filled = fillIn(pattern, evaluation);
       if (filled === undefined) return undefined;
       evaluation.budget.spend(filled.plain.length + value.length);
-      if (ignoresAsciiCase) return lowerCase(filled.plain) === lowerCase(value);
+      // The Kelvin sign, U+212A, has the lower case of K but not its upper case. It makes another address.
+      if (ignoresAsciiCase && filled.plain.toUpperCase() !== value.toUpperCase()) return false;
       return filled.plain.toLowerCase() === value.toLowerCase();
     };
   },

@@ -245,7 +245,7 @@ export interface Call<Change = unknown> {
  * are the default of a parameter that the request left out: `Null` finds the key absent, and other operators
  * compare them. A single value can have `otherNames`, such as the alias by which the request named a key: a
  * value in a policy then matches if it matches any of the names. Values with `ignoresAsciiCase` are email
- * addresses: every string operator then ignores the case of ASCII letters, and of no others.
+ * addresses: the case-sensitive string operators then ignore the case of ASCII letters, and of no others.
  */
 export type ConditionValues =
   | (readonly string[] & {

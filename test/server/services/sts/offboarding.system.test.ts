@@ -141,13 +141,14 @@ test('a search by any address of a person finds the calls under all of them', as
   }
 });
 
-test('trust policies match email addresses regardless of ASCII case, and of no other case', async () => {
+test('trust policies match email addresses regardless of ASCII case, but match no look-alikes', async () => {
   const email = `${NAME}:email`;
   await createRole('named', [
     trustOf({ 'ForAnyValue:StringEquals': { [email]: 'Kay@Example.com' } }),
     trustOf({ StringEqualsIgnoreCase: { [email]: 'ken@example.com' } }),
     trustOf({ StringLike: { [email]: '*@Partner.example' } }),
     trustOf({ StringEquals: { [email]: 'eve@partner.example' } }, 'Deny'),
+    trustOf({ StringEqualsIgnoreCase: { [email]: 'özlem@partner.example' } }, 'Deny'),
     trustOf({ StringEquals: { [`${NAME}:sub`]: 'Sub@example.com' } }),
     inStaff,
   ]);
@@ -157,6 +158,7 @@ test('trust policies match email addresses regardless of ASCII case, and of no o
     assert.equal(await codeOf({ email }), '', email);
   for (const email of ['\u212aay@example.com', '\u212aen@example.com', 'EVE@Partner.example'])
     assert.equal(await codeOf({ email }), 'AccessDenied', email);
+  assert.equal(await codeOf({ email: 'Özlem@partner.example' }), 'AccessDenied');
   assert.equal(await codeOf({ sub: 'sub@example.com', email: 'sub@example.com' }), 'AccessDenied');
 });
 
@@ -184,8 +186,12 @@ test('the printed steps end a self-renewing session from a key that the removed 
     'lockholm:RemovePerson',
     'iam:UpdateAccessKey',
   ]);
+  const region = 'eu-west-1';
+  succeeded(await send('xks:CreateProxy', { Name: 'aws' }, { region }));
+  succeeded(await send('xks:CreateProxyCredential', { Name: 'aws' }, { region }));
   const output = await run(administrator, 'account remove-person lea@example.com --yes');
   assert.ok(!output.includes(her.accessKeyId));
+  assert.match(output, /xks revoke .*aws XKSA\w+ --region eu-west-1$/m);
   assert.match(output, /role\/worker: .*:root/);
 
   const deactivation = new RegExp(

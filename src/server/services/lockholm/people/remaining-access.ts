@@ -12,6 +12,7 @@ import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
 import { parsePolicy } from '../../../../policy/document.ts';
 import { entityArn, userOrRoleTable, userTable } from '../../../platform/auth/directory/entity.ts';
+import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import type { Parts } from '../operation.ts';
 import { accountOfPrincipal, rolesOf } from '../theft/outside-rights.ts';
@@ -26,20 +27,38 @@ export const REMAINING_SESSIONS: TheftItem = {
   Steps: ['lockholm admin domain revoke-sessions --yes'],
 };
 
-/** Describes active keys that do not derive from the person, each with the commands that revoke it. */
+/** Each key costs reads of the audit log, for which the removal waits. An account can have thousands. */
+const MAX_USER_KEYS = 100;
+
+const isOfUser = (key: LastingKey): boolean => 'accessKey' in key && key.accessKey.value.user !== undefined;
+
+/**
+ * Describes active keys that do not derive from the person, each with the commands that revoke it. Root
+ * access keys and XKS credentials come first. One last item stands for the users' keys beyond the limit.
+ */
 export async function describeOtherKeys(
   { rows, lastUse }: Pick<Parts, 'rows' | 'lastUse'>,
   keys: readonly LastingKey[],
 ): Promise<readonly TheftItem[]> {
   const items: TheftItem[] = [];
-  for (const key of keys) {
+  const ofUsers = keys.filter(isOfUser);
+  for (const key of [...keys.filter((each) => !isOfUser(each)), ...ofUsers.slice(0, MAX_USER_KEYS)]) {
     await yieldIfDue();
     const { Principal, Created } = await originOf(rows, key);
-    const use = await lastUse(key.id, Created);
-    const used = use ? `last used ${dayOf(use.time)}` : 'no use recorded';
+    const used = await lastUse(key.id, Created).then(
+      (use) => (use ? `last used ${dayOf(use.time)}` : 'no use recorded'),
+      (error: unknown) => ignoreDamage(error) ?? 'last use unknown',
+    );
     const Why = `Active key of ${Principal}, created ${dayOf(Created)}, ${used}.`;
     items.push({ Kind: 'access-key', Name: key.id, Why, Steps: await revocationSteps(rows, key) });
   }
+  if (ofUsers.length > MAX_USER_KEYS)
+    items.push({
+      Kind: 'access-key',
+      Name: 'Further access keys of IAM users',
+      Why: `This list omits ${ofUsers.length - MAX_USER_KEYS} of them. The credential report has the keys of all users.`,
+      Steps: ['aws iam generate-credential-report', 'aws iam get-credential-report'],
+    });
   return items;
 }
 
@@ -47,8 +66,8 @@ const dayOf = (time: number): string => new Date(time).toISOString().slice(0, 10
 
 async function revocationSteps(rows: Rows, key: LastingKey): Promise<readonly string[]> {
   if ('credential' in key) {
-    const { name } = key.credential.value;
-    return [sh`lockholm xks revoke ${name} ${key.id}`];
+    const { name, region } = key.credential.value;
+    return [sh`lockholm xks revoke ${name} ${key.id} --region ${region}`];
   }
   const { user, account } = key.accessKey.value;
   // The root access key is the way in while the identity provider is down, so its replacement comes first.
