@@ -33,6 +33,8 @@ jobs:
       - name: Install micromamba
         run: |
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba=2.9.0
+      # The test machines see the runner's swap and cannot set a swap limit, so `doctor` would report a problem.
+      - run: sudo swapoff --all
       # The tests need Debian's packages, and privileges for loop devices, FUSE and namespaces.
       - name: Run .ci/run
         env:

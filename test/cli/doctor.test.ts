@@ -164,6 +164,8 @@ for (const [settings, expected] of [
   ['public-url: https://192.0.2.1\nlisten: "[::]:443"', 'ok'],
   ['public-url: https://localhost\nlisten: 127.0.0.1:443', 'ok'],
   ['public-url: https://[2001:db8::1]\nlisten: 127.0.0.1:443\ntrusted-proxies: 127.0.0.1', 'skipped'],
+  ['public-url: https://[2001:db8::1]\nlisten: 127.0.0.1:443', 'skipped'],
+  ['public-url: https://[::1]\nlisten: 127.0.0.1:443', 'problem'],
   ['tls: auto\nconsole-url: https://[2001:db8::1]:4567\nconsole-listen: 0.0.0.0:4567', 'problem'],
   [
     'as: volume-host\nlisten: 0.0.0.0:4573\nmachines: [{kind: server, allow: [192.0.2.1], address: "2001:db8::2"}]',

@@ -75,6 +75,7 @@ for (const [name, change, message] of [
   ['a signature by a revoked key', REVOKE, /revoked key|no valid signature/],
   ['unavailable checksums', `rm dist/v*/${SIGNED}`, /Cannot download/],
   ['an unavailable index', 'rm dist/index.json', /Cannot download/],
+  ['an empty index', ': > dist/index.json', /does not list/],
   ['an outdated index', 'echo [] > dist/index.json', /does not list/],
   [
     'a Node without security releases',

@@ -32,10 +32,10 @@ download() {
 # Writes the signed checksums of a version to $work/checksums. Text outside the signed part is left out.
 fetch_checksums() {
   local version=$1 signer
-  download "$dist/v$version/SHASUMS256.txt.asc" checksums.asc
+  download "$dist/v$version/SHASUMS256.txt.asc" signed.asc
   rm -f "$work/checksums"
   gpgv --homedir "$work" --keyring "$work/keyring.kbx" --status-fd 3 --output "$work/checksums" \
-    "$work/checksums.asc" 3> "$work/status" ||
+    "$work/signed.asc" 3> "$work/status" ||
     fail "The checksums of Node $version have no valid signature."
   # The status lines are specified in GnuPG's doc/DETAILS. VALIDSIG ends with the primary key's fingerprint.
   if grep -q '^\[GNUPG:\] REVKEYSIG ' "$work/status"; then
@@ -61,7 +61,8 @@ compare_with_official() {
 
 require_security_releases() {
   local package=$1 version=$2 missing
-  jq --exit-status --arg version "v$version" 'any(.version == $version)' "$work/index.json" > /dev/null ||
+  # --exit-status is not enough, because jq 1.6 exits with 0 if its input is empty.
+  [ "$(jq --arg version "v$version" 'any(.version == $version)' "$work/index.json")" = true ] ||
     fail "Node's release index does not list $version, so its security releases are not known."
   missing=$(jq --raw-output --arg version "$version" '
     def numbers: ltrimstr("v") | split(".") | map(tonumber);

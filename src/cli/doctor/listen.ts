@@ -49,6 +49,9 @@ async function checkListener(
   if (isIP(name) === 0 && !isLoopback(address.host) && resolved.every((each) => isLoopback(each.address)))
     return skipped(`${name} resolves to a loopback address here, so its address for clients is not known.`);
   if (resolved.some(({ family }) => families.includes(family))) return false;
+  // A local proxy or tunnel forwards the connections, so the listener must not be opened to the network.
+  if (isLoopback(address.host) && !resolved.every((each) => isLoopback(each.address)))
+    return skipped(`The setting ${setting} is a loopback address, so clients of ${name} need a proxy.`);
   const [listening, other] = families.includes(4) ? ['IPv4', 'IPv6'] : ['IPv6', 'IPv4'];
   const mismatch = `Clients cannot connect: ${name} has only an ${other} address`;
   const cause = setting === 'listen' ? undefined : setting;
@@ -59,10 +62,8 @@ async function checkListener(
       cause,
     );
   return problem(
-    `${mismatch}, but the setting ${setting} accepts only ${listening}. To listen on all addresses, run this command and restart the service:`,
-    checkup.set(
-      `${setting}=${isLoopback(address.host) && isLoopback(name) ? 'localhost' : '[::]'}:${address.port}`,
-    ),
+    `${mismatch}, but the setting ${setting} accepts only ${listening}. To accept both, run this command and restart the service:`,
+    checkup.set(`${setting}=${isLoopback(address.host) ? 'localhost' : '[::]'}:${address.port}`),
     cause,
   );
 }

@@ -112,7 +112,7 @@ export function writeValues(changes: object = {}): void {
     settings: { ...values.settings, ...more.settings },
     files: { 'ca.pem': ca },
     replicas: PODS.length,
-    resources: { requests: { cpu: '100m', memory: '1Gi' } },
+    resources: { requests: { cpu: '100m' } },
   };
   writeFileSync(join(folder, 'values.yaml'), stringify({ ...merged, ...changes }));
 }
