@@ -1,9 +1,9 @@
 /** Explains why an answer is "Not known", and names the fact or step that would settle it. */
 
 import type { FactOf } from './facts.ts';
-import { exposuresToFormerParties } from './former-parties.ts';
 import type { Judged } from './judge.ts';
-import { ANYBODY, OBJECT_KEY, UNENCRYPTED } from './names.ts';
+import { decryptsSubject, exposuresTo } from './kept-secrets.ts';
+import { ANYBODY, encryptedCopyName, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
 /**
@@ -19,9 +19,10 @@ export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.
  * is one whenever a verdict of that coalition is `not known`.
  */
 export function doubtOf(
-  { world, materials }: Judged,
+  judged: Judged,
   parties: readonly string[],
 ): (Doubt & { readonly party: string }) | undefined {
+  const { world, materials } = judged;
   if (materials.length === 0)
     return { party: ANYBODY, because: 'may have a key that this report cannot see', settle: ASK_OPERATOR };
   const unproven = doubtAbout(world, parties);
@@ -33,13 +34,24 @@ export function doubtOf(
       settle:
         'Use a new key, or have the operator name who has the only copy, with lockholm custody declare --only-copy.',
     };
-  const pastExposures = exposuresToFormerParties((name) => world.each(name)).filter(({ party }) =>
-    parties.includes(party),
-  );
-  const worst = pastExposures.find(({ material }) => material !== OBJECT_KEY) ?? pastExposures[0];
-  return worst && { party: worst.party, ...(keptDoubts[worst.material] ?? KEPT_KEYS) };
+  const exposures = exposuresTo(judged, parties);
+  const decrypting = exposures.filter(({ material }) => decryptsSubject(judged, material));
+  const worst = decrypting.find(({ material }) => material !== OBJECT_KEY) ?? decrypting[0];
+  if (worst !== undefined) return { party: worst.party, ...(keptDoubts[worst.material] ?? KEPT_MATERIAL) };
+  const isCopy = ({ material }: FactOf<'ever'>) => materials.map(encryptedCopyName).includes(material);
+  const other = exposures.find((each) => !isCopy(each)) ?? exposures[0];
+  return other && { party: other.party, ...(isCopy(other) ? KEPT_COPY : KEPT_KEYS) };
 }
 
+const KEPT_MATERIAL: Doubt = {
+  because: 'could once copy the key material, and may have kept it',
+  settle:
+    'Encrypt the data again under a new key. Deleting the key or replacing a machine does not erase a copy.',
+};
+const KEPT_COPY: Doubt = {
+  because: 'may have kept an encrypted copy of the key material, which the seal decrypts',
+  settle: 'Rotate the seal, and encrypt the data again under a new key.',
+};
 const KEPT_KEYS: Doubt = {
   because: 'once had access to the server, and may have kept keys',
   settle: 'Rotate the seal, replace the access keys, and encrypt the data again under a new key.',
@@ -48,6 +60,11 @@ const keptDoubts: Readonly<Record<string, Doubt>> = {
   [OBJECT_KEY]: {
     because: 'may have kept the keys of single objects, which a change of KMS key does not replace',
     settle: 'Upload the objects again, so that they get new keys, and erase the earlier copies.',
+  },
+  [VOLUME_KEY]: {
+    because: 'could once copy the volume’s data key, which never changes, and may have kept it',
+    settle:
+      'Copy a snapshot under another KMS key, which creates a new data key, and delete the earlier volumes and snapshots.',
   },
   [UNENCRYPTED]: {
     because: 'could once read this content, which was stored unencrypted',

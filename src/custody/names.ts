@@ -11,7 +11,7 @@ export const VOLUME_HOST = 'volume-host';
 /** The process and the files of the volume host on a machine. */
 export const volumeHostName = (host: string): string => `${VOLUME_HOST}:${host}`;
 export const volumesName = (host: string): string => `volumes:${host}`;
-/** The data key of an attached volume, which the volume host has in memory. */
+/** The data key of a volume or snapshot. The volume host has it in memory while the volume is attached. */
 export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
@@ -50,6 +50,8 @@ export const BEFORE_KEY_HOST = 'before-key-host';
 export const SESSION_KEY = 'session-key';
 /** The key of one of the subject's objects, which opens it without any key material. */
 export const OBJECT_KEY = 'object-key';
+/** The ciphertext of a key material, from the database or a backup. The seal decrypts it. */
+export const encryptedCopyName = (material: string): string => `encrypted-copy:${material}`;
 /** The command `lockholm`, run as the server's user. */
 export const COMMAND = 'command';
 /** Any access key of the account that is active. */

@@ -9,9 +9,8 @@ import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import type { FactOf, Facts } from './facts.ts';
-import { keptSecrets } from './former-parties.ts';
 import { goal, type Judged, materialsOf, type Question, type Solution, type Subject } from './judge.ts';
-import { OBJECT_KEY } from './names.ts';
+import { createKeptSecretsCheck } from './kept-secrets.ts';
 import { has, World } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
@@ -31,8 +30,9 @@ export function exposuresOfSubject(facts: Facts, subject: Subject): readonly Fac
 
 /** Returns a function that computes the cell for an actor and a question. */
 export function verdictsOf(judged: Judged): (actor: Actor, question: Question) => Cell {
-  const now = verdictsFrom(judged, judged.now);
-  const next = judged.nextStart === judged.now ? now : verdictsFrom(judged, judged.nextStart);
+  const mayHaveKept = createKeptSecretsCheck(judged);
+  const now = verdictsFrom(judged, judged.now, mayHaveKept);
+  const next = judged.nextStart === judged.now ? now : verdictsFrom(judged, judged.nextStart, mayHaveKept);
   return (actor, question) => {
     const today = now(actor, question);
     const later = next(actor, question);
@@ -42,7 +42,11 @@ export function verdictsOf(judged: Judged): (actor: Actor, question: Question) =
   };
 }
 
-function verdictsFrom(judged: Judged, solution: Solution): (actor: Actor, question: Question) => Verdict {
+function verdictsFrom(
+  judged: Judged,
+  solution: Solution,
+  mayHaveKept: (actor: Actor, question: Question) => boolean,
+): (actor: Actor, question: Question) => Verdict {
   const all = solution.ways;
   const detect = createDetection(judged, solution);
   const isDestroyed = judged.materials.every((material) =>
@@ -52,17 +56,14 @@ function verdictsFrom(judged: Judged, solution: Solution): (actor: Actor, questi
     if (judged.materials.length === 0) return { answer: 'not known' };
     const needed = partiesNeededBy(judged, all, actor, question);
     const needsHelp = needed.every(({ others }) => others.some((count) => count > 0));
-    if (question === 'U' && needsHelp && doubtAbout(judged.world, actor.parties))
-      return { answer: 'not known' };
-    if (needed.length === 0 || (question === 'M' && isDestroyed))
-      return {
-        answer: keptSecrets(judged, actor, question).includes(OBJECT_KEY) ? 'not known' : 'nobody on record',
-      };
+    const isInDoubt = () =>
+      (question === 'U' && doubtAbout(judged.world, actor.parties) !== undefined) ||
+      mayHaveKept(actor, question);
+    if (needsHelp && isInDoubt()) return { answer: 'not known' };
+    if (needed.length === 0 || (question === 'M' && isDestroyed)) return { answer: 'nobody on record' };
     const coalition = judged.classes.of(actor.parties);
     const ways = needed.map(toWay(judged, actor, coalition, question, detect));
     if (ways.every(isUnknown)) return { answer: 'not known' };
-    if (!ways.some(({ needs }) => needs.length === 0) && keptSecrets(judged, actor, question).length > 0)
-      return { answer: 'not known' };
     return { answer: ways.some(({ needs }) => needs.length === 0) ? 'alone' : 'needs', ways };
   };
 }

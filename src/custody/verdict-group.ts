@@ -4,13 +4,10 @@
  */
 import { createHash } from 'node:crypto';
 import { type Fact, factsOfKind } from './facts.ts';
-import { exposuresToFormerParties } from './former-parties.ts';
 import type { Subject } from './judge.ts';
+import { encryptedCopyName } from './names.ts';
 
-/**
- * Facts that differ for each key and are left out of the hash. Exposures to former parties are added
- * separately.
- */
+/** Facts that differ for each key and are left out of the hash. Exposures are added without their times. */
 const history = new Set<Fact['fact']>(['ever', 'handed']);
 
 /** Returns a hash that is equal for subjects with equivalent facts. */
@@ -21,11 +18,10 @@ export function verdictGroupOf(facts: readonly Fact[], subject: Subject): string
     if (history.has(fact.fact)) continue;
     hash.update(JSON.stringify(fact, (key, value) => (key === 'entry' ? '' : (names.get(value) ?? value))));
   }
-  const former = exposuresToFormerParties((name) => factsOfKind(facts, name));
-  for (const name of new Set(
-    former.map(({ party, material }) => `${party} ${names.get(material) ?? material}`),
-  ))
-    hash.update(name);
+  const exposures = factsOfKind(facts, 'ever').map(({ party, material }) =>
+    JSON.stringify([party, names.get(material) ?? material]),
+  );
+  for (const exposure of [...new Set(exposures)].sort()) hash.update(exposure);
   return hash.digest('hex').slice(0, DIGITS);
 }
 
@@ -38,7 +34,11 @@ function ownNames(facts: readonly Fact[], subject: Subject): ReadonlyMap<unknown
   const names = [
     ...Object.values(subject),
     ...factsOfKind(facts, 'object').flatMap(({ object, material }) => [object, material]),
-    ...factsOfKind(facts, 'material').flatMap(({ key, material }) => [key, material]),
+    ...factsOfKind(facts, 'material').flatMap(({ key, material }) => [
+      key,
+      material,
+      encryptedCopyName(material),
+    ]),
   ];
   return new Map([...new Set(names)].map((name, index) => [name, `#${index}`]));
 }

@@ -97,8 +97,8 @@ export const backupAt = (time: number, more: Partial<KnownBackup> = {}): KnownBa
   ...more,
 });
 
-/** The ARN of a key in a custom key store on cluster-1, whose rows are as KMS writes them. */
-export async function hsmKey({ kms, rows, clock, call }: TestKms): Promise<string> {
+/** The ARN of a key in a custom key store on the cluster, whose rows are as KMS writes them. */
+export async function hsmKey({ kms, rows, clock, call }: TestKms, clusterId = 'cluster-1'): Promise<string> {
   const { KeyMetadata } = await call('CreateKey');
   const place = { account: ACCOUNT, region: REGION as Region };
   const made = await kms.keys.get(place, KeyMetadata.KeyId);
@@ -109,7 +109,7 @@ export async function hsmKey({ kms, rows, clock, call }: TestKms): Promise<strin
   const lineage = recordGeneratedInHsm(
     { ...place, id },
     KeyMetadata.CurrentKeyMaterialId,
-    { clusterId: 'cluster-1', lineage: 'lineage-1' },
+    { clusterId, lineage: 'lineage-1' },
     when,
   );
   await rows.commit(joinChanges(untypedTable('key').insert(keyRowId(place, id), value), lineage));

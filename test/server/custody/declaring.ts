@@ -14,11 +14,17 @@ import { type Given, HOST, machine } from './collected.ts';
 export class Operator {
   readonly #file = new DeclarationsFile('lockholm.yaml', undefined);
   readonly #history: DeclaredSince[] = [{ from: 0, event: '', facts: [], host: HOST, user: machine.user }];
-  readonly #since: number;
+  #since: number;
 
   /** The answers are given just after `since`, in milliseconds since the epoch. */
   constructor(since: number) {
     this.#since = since;
+  }
+
+  /** Later answers are given just after `time`, in milliseconds since the epoch. */
+  at(time: number): this {
+    this.#since = time - this.#history.length + 1;
+    return this;
   }
 
   declare(answers: Answers, host = HOST, known = new DeclaredNames()): this {

@@ -173,7 +173,7 @@ async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise
   request.collectedAfter.set(name, collected);
   // Your own machine has no hosting company, even if the question supposes one for this server.
   const supposed = found.supposed?.isOnOwnServer ? [] : request.supposed;
-  const { facts, factsInUse } = withFacts(collected, (all) =>
+  const { facts, ...inUse } = withFacts(collected, (all) =>
     remedies.reduce((before, { changeFacts }) => changeFacts?.(before) ?? before, [
       ...all,
       ...supposed,
@@ -181,7 +181,7 @@ async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise
   );
   await request.pause();
   return new Ladder(
-    { facts: { ...facts, facts: await collected.checkSoleHolders(facts.facts) }, factsInUse },
+    { facts: { ...facts, facts: await collected.checkSoleHolders(facts.facts) }, ...inUse },
     found.subject,
   );
 }

@@ -15,6 +15,7 @@ import { supposeKeyHost } from '../suppose/key-host.ts';
 import { factsOnOwnServer } from '../suppose/own-server.ts';
 import { factsWhileStopped } from '../suppose/stopped-server.ts';
 import {
+  awaitsImport,
   heldByTenant,
   isWithdrawn,
   NEW_MATERIAL,
@@ -58,7 +59,8 @@ export async function collectEvidence(
   const collected = await collectAs(found, found.supposed?.isDisconnected ? 'disconnected' : undefined);
   if (!isWithdrawn(found, collected)) return collected;
   const inUse = await collectAs(supposeImported(found, sources.now()), 'connected');
-  return { ...collected, factsInUse: inUse.facts, pathsInUse: inUse.paths };
+  const resumedBy = found.keys.some(awaitsImport) ? 'reimport' : 'reconnect';
+  return { ...collected, resumedBy, factsInUse: inUse.facts, pathsInUse: inUse.paths };
 }
 
 function supposeFacts(given: Facts, { supposed }: FoundSubject): Facts {

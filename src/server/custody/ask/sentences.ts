@@ -37,12 +37,12 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   if (level === 'not-known') return reasonForDoubt(standing, calls);
   if (through === 'order') return `${name} would have to order you. Nobody else under its law can read it.`;
   const path = pathOf(standing);
-  if (path === undefined || (through === 'reconnect' && !isYes(levelOf(cells))))
-    return `${name} cannot read it now, but that may change when you reconnect the key.`;
+  if (path === undefined || (through !== undefined && !isYes(levelOf(cells))))
+    return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
   const agent = agentWords(judged, actor, path.step);
   const can = `${agent} ${pathPhrase(judged, path.step, calls)}`;
   const canUseIt = `${agent} ${pathPhrase(judged, path.step, calls, 'it')}`;
-  if (through === 'reconnect') return `Once you reconnect the key, ${canUseIt}.`;
+  if (through !== undefined) return `Once you ${through} the key, ${canUseIt}.`;
   if (level === 'only-through') {
     const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
     return place === undefined

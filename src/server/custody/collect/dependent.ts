@@ -8,7 +8,7 @@ import { filesTogetherFacts } from './copies/files-together.ts';
 import { withMigrationSources } from './copies/migrated.ts';
 import { dependentFactsOfMachines } from './machines/kinds.ts';
 import { stolenPlaceFacts } from './machines/thief.ts';
-import { formerFacts } from './parties/exposures.ts';
+import { formerFacts } from './parties/former.ts';
 import { sessionKeyFacts } from './secrets/secrets.ts';
 import { settingFileFacts } from './secrets/setting-files.ts';
 import { theftFacts } from './secrets/theft.ts';
@@ -29,14 +29,15 @@ export async function withDependentFacts(
   const thiefFacts = stolenPlaceFacts([...facts, ...inFiles]);
   const together = filesTogetherFacts(context, [...facts, ...inFiles]);
   const accounts = [...owners, ...outsiders];
+  const objectKeys = objectKeyFacts(question, context, [...facts, ...thiefFacts, ...together]);
   const all = [
     ...(await withUntracedImports(sources, keys, facts)),
     ...inFiles,
     ...thiefFacts,
     ...together,
     ...sessionKeyFacts(machine, facts),
-    ...objectKeyFacts(question, context, [...facts, ...thiefFacts, ...together]),
-    ...formerFacts(context.accessPeriods, facts, callers.undeclaredSuppliers),
+    ...objectKeys,
+    ...formerFacts(context.accessPeriods, [...facts, ...objectKeys], callers.undeclaredSuppliers),
     ...(stolen ? await theftFacts(stolen, { rows, machine, disks, related, secrets, accounts }) : []),
     ...(context.hasNotices ? await disclosureFacts(rows, related) : []),
     ...callers.questionFacts(question, facts),

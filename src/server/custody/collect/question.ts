@@ -41,6 +41,11 @@ export interface Question {
    * received its blocks, or undefined if that is not recorded yet.
    */
   readonly deletedSources?: readonly (number | undefined)[];
+  /**
+   * The collector adds the earliest time at which a data key of the content of `disk` can have existed, in
+   * milliseconds since the epoch. It is infinite if there is no such key.
+   */
+  readonly dataKeysSince?: number;
 }
 
 /** The caller that a question is about. It becomes a party, even if it has no access. */

@@ -59,7 +59,7 @@ export async function findContext(
   const { question, keys, ownKeys } = related;
   const now = sources.now();
   const owners = [...new Set(keys.map(({ account }) => account))].map((id) => ownAccount(common, id));
-  const { holdings, known, hsmExports } = await findHoldings(sources, common, keys);
+  const { holdings, formerHoldings, known, hsmExports } = await findHoldings(sources, common, keys);
   const present = new Set(keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)));
   const keyOutputs = await keyOutputsOf(sources, ownKeys);
   const access = new Map(
@@ -85,6 +85,7 @@ export async function findContext(
     tenants: [...new Set(owners.map(({ tenant }) => tenant))],
     outsiders,
     holdings,
+    formerHoldings,
     hsmExports,
     keyOutputs,
     secrets,
@@ -132,6 +133,7 @@ function otherAccount({ callers, credentials, proxies }: Common, id: string): Ac
  */
 async function findHoldings({ hsm, rows }: Sources, { people }: Common, keys: readonly KeyHistory[]) {
   const holdings: ClusterWithMaterial[] = [];
+  const formerHoldings: ClusterWithMaterial[] = [];
   const known = new Set<string>();
   const hsmExports = new Map<string, readonly HsmExport[]>();
   for (const key of keys)
@@ -144,7 +146,7 @@ async function findHoldings({ hsm, rows }: Sources, { people }: Common, keys: re
           if (clusters !== undefined) known.add(name.lineage);
         }
         for (const cluster of withDeclaredKeepers(clusters ?? [], people))
-          holdings.push({ key, material, cluster });
+          (cluster.hasNoCopy ? formerHoldings : holdings).push({ key, material, cluster });
       }
-  return { holdings, known, hsmExports };
+  return { holdings, formerHoldings, known, hsmExports };
 }

@@ -6,7 +6,8 @@
  *    "Only through you". A government that cannot order you keeps those of your people who are declared under
  *    its law, because it can order them without you.
  * 2. A "No" must hold while the data is in use. A disconnected key store keeps everybody out, but only until
- *    you need the data again. If reconnecting would change a "No", it becomes "Only through you".
+ *    you need the data again. If reconnecting the key store or reimporting the key would change a "No",
+ *    it becomes "Only through you".
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -24,6 +25,7 @@ import {
   levelOf,
   levelOfVerdict,
 } from '../../../custody/levels.ts';
+import { doubtAbout } from '../../../custody/rules/unknown.ts';
 import { verdictsOf } from '../../../custody/table.ts';
 import type { RowReport } from '../model/report.ts';
 import { sameActorIn } from './main-parties.ts';
@@ -33,21 +35,26 @@ export interface Evidence {
   readonly facts: Facts;
   /** The facts once its keys are connected, unlocked or imported again. Absent if they are in use now. */
   readonly factsInUse?: Facts | undefined;
+  /** The owner's action that leads to `factsInUse`. The default is `reconnect`. */
+  readonly resumedBy?: Resumption | undefined;
 }
+
+type Resumption = 'reconnect' | 'reimport';
 
 /** Applies a change to both sets of facts. */
 export const withFacts = (
-  { facts, factsInUse }: Evidence,
+  { facts, factsInUse, resumedBy }: Evidence,
   change: (facts: readonly Fact[]) => readonly Fact[],
 ): Evidence => ({
   facts: { ...facts, facts: change(facts.facts) },
   factsInUse: factsInUse && { ...factsInUse, facts: change(factsInUse.facts) },
+  resumedBy,
 });
 
 export interface Standing {
   readonly level: Level;
   /** Your part, if the level rests on one of the two rules. */
-  readonly through?: 'order' | 'reconnect';
+  readonly through?: 'order' | Resumption;
   /** The facts, the coalition and the verdicts that the level rests on. They depend on `through`. */
   readonly judged: Judged;
   readonly actor: Actor;
@@ -65,14 +72,16 @@ export class Ladder {
   readonly judged: Judged;
   readonly #verdicts: ReturnType<typeof verdictsOf>;
   readonly #factsInUse: Facts | undefined;
+  readonly #resumedBy: Resumption;
   readonly #cells = new Map<string, RowReport['cells']>();
   #inUse: Ladder | undefined;
 
   /** Evaluates the facts. Throws TooManyWays, and so may `place`. */
-  constructor({ facts, factsInUse }: Evidence, subject: Subject) {
+  constructor({ facts, factsInUse, resumedBy = 'reconnect' }: Evidence, subject: Subject) {
     this.judged = judge(facts, subject);
     this.#verdicts = verdictsOf(this.judged);
     this.#factsInUse = factsInUse;
+    this.#resumedBy = resumedBy;
   }
 
   /** Returns the standing of an actor under both rules. `only` selects one question. */
@@ -85,10 +94,13 @@ export class Ladder {
         isYes(ordered?.level ?? 'no') || isYes(this.#placeInUse(actor, only)?.level ?? 'no');
       return { ...own, isAlsoThroughYou };
     }
-    if (ordered?.level === 'not-known') return ordered;
+    // If only your own parties may have kept a secret, the government still needs an order to you.
+    if (ordered?.level === 'not-known' && doubtAbout(this.judged.world, actor.parties)) return ordered;
     if (ordered && ordered.level !== 'no') return { ...ordered, level: 'only-through', through: 'order' };
     const inUse = this.#placeInUse(actor, only);
-    return inUse && inUse.level !== 'no' ? { ...inUse, level: 'only-through', through: 'reconnect' } : own;
+    return inUse && inUse.level !== 'no'
+      ? { ...inUse, level: 'only-through', through: this.#resumedBy }
+      : own;
   }
 
   /** Returns the actor that is the most able, with its standing. `actors` MUST NOT be empty. */

@@ -41,7 +41,7 @@ export function rateEverybody(ladder: Ladder): readonly RatedParty[] {
 
 function howWords(standing: Standing): string {
   const { level, through, by, judged, actor, ways } = standing;
-  if (through !== undefined) return through === 'order' ? 'by an order to you' : 'when you reconnect';
+  if (through !== undefined) return through === 'order' ? 'by an order to you' : `when you ${through}`;
   if (level === 'not-known') return 'count it as yes';
   if (level === 'only-through')
     return ways.some(({ brings }) => brings === 'locked copy')

@@ -97,7 +97,7 @@ const connect = (cluster: HsmCluster): HsmCluster => ({
 });
 
 /** Whether the key was imported, and its owner has deleted the material and can import it again. */
-const awaitsImport = ({ record, materials }: KeyHistory): boolean =>
+export const awaitsImport = ({ record, materials }: KeyHistory): boolean =>
   record?.origin === 'EXTERNAL' && materials.some((each) => each.backend === 'engine' && !isPresent(each));
 
 /** Whether the owner must connect, unlock or import a key before the data can be used. */

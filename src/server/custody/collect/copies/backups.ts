@@ -23,7 +23,7 @@ import type { KnownBackup, Machine } from '../sources.ts';
  * Whether the storage period overlaps the writing of the backup. An unknown completion time counts as
  * unbounded.
  */
-const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: KnownBackup): boolean =>
+export const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: KnownBackup): boolean =>
   begin.time <= (completed ?? Number.POSITIVE_INFINITY) && (end === undefined || end.time >= created);
 
 export interface BackupGroup {

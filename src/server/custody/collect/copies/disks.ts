@@ -26,7 +26,7 @@ import {
 import type { ObjectsUnder } from '../found-subject.ts';
 import { type AccessPeriod, exposures } from '../parties/exposures.ts';
 import type { DiskSubject, Question } from '../question.ts';
-import { type KeyHistory, kmsKeyHistory } from '../secrets/key-history.ts';
+import { type KeyHistory, kmsKeyHistory, type StoragePeriod } from '../secrets/key-history.ts';
 import type { MaterialContext } from '../secrets/materials.ts';
 import type { KnownBackup } from '../sources.ts';
 import { type BackupGroup, backupExists } from './backups.ts';
@@ -132,6 +132,14 @@ export class Disks {
       copies.map((each) => [`${each.dataKey?.keyArn} ${each.dataKey?.materialId}`, each]),
     );
     const found = await Array.fromAsync(distinct.values(), (each) => protectionOf(this.#rows, disk, each));
+    // If the first image of a pool was deleted, its data key is still no older than its KMS key.
+    const createdAt = ({ pool, dataKey }: Provenance) =>
+      this.#firstOfPool.get(pool)?.created ??
+      found.find(({ history }) => history?.nameInFacts === dataKey?.keyArn)?.history?.record?.created ??
+      0;
+    const dataKeysSince = copies
+      .filter(({ dataKey }) => dataKey !== undefined)
+      .reduce((first, each) => Math.min(first, createdAt(each)), Infinity);
     // A new key does not change what the volume host sees of an attached volume.
     const isAttached = disk.willBeAttached || disk.attachment !== undefined;
     const isOpen = relatives.some(hasOpenKey) || (disk.supposed === 'replaced' && isAttached);
@@ -149,6 +157,7 @@ export class Disks {
       ...question,
       relatives,
       deletedSources,
+      dataKeysSince,
       keys: [...new Map(keys.map((key) => [key.nameInFacts, key])).values()],
       materials: [...new Set(materials)],
     };
@@ -177,6 +186,19 @@ export class Disks {
 const hasOpenKey = ({ attachment, dataKey }: Disk): boolean =>
   dataKey !== undefined && holdsDataKey(VOLUME_KEY_LIFETIME, attachment !== undefined);
 
+/**
+ * Returns the periods in which a volume host could get a data key of the subject's content. Past attachments
+ * and copies are not all on record, so a data key counts from its creation. A supposed replacement gets its
+ * data key `now`.
+ */
+export function dataKeyPeriods(
+  { disk, dataKeysSince = Infinity }: Question,
+  now: number,
+): readonly StoragePeriod[] {
+  const time = Math.min(dataKeysSince, disk?.supposed === 'replaced' ? now : Infinity);
+  return time === Infinity ? [] : [{ begin: { time, entry: '' } }];
+}
+
 /** Returns the relatives whose content is behind this key. */
 export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonly Disk[] =>
   relatives.filter((disk) => {
@@ -185,18 +207,25 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
   });
 
 /**
- * Returns facts about the volume host's memory, and about content that is stored without encryption, for a
+ * Returns facts about the volume host's memory, now and in the past, and about content that is stored without encryption, for a
  * question that `Disks.widen` has returned.
  */
 export function diskFacts(
-  { machine, accessPeriods }: MaterialContext,
-  { subject, keys, relatives = [] }: Question,
+  { machine, accessPeriods, now }: MaterialContext & { readonly now: number },
+  question: Question,
   backups: readonly BackupGroup[],
 ): readonly Fact[] {
+  const { subject, keys, relatives = [] } = question;
   const { host, user } = machine;
+  const exposed = exposures(
+    VOLUME_KEY,
+    dataKeyPeriods(question, now),
+    accessPeriods,
+    ({ server }) => server.memory,
+  );
   const own = keys.filter(isVolumeKey);
   const served = 'key' in subject && relatives.length > 0 ? keys : own;
-  if (served.length === 0) return [];
+  if (served.length === 0) return exposed;
   const materials = own.flatMap((key) => key.materials);
   const clear = materials.find(({ id }) => id === UNENCRYPTED);
   const copies = backups
@@ -217,12 +246,13 @@ export function diskFacts(
     ...(clear ? [{ place: DATA_FOLDER, under: CLEAR }, ...copies] : []).flatMap((copy) =>
       withBasis(recorded('store'), { fact: 'stored', secret: UNENCRYPTED, ...copy }),
     ),
-    ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods.map(withReaders)),
+    ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods, readersOfContent),
+    ...exposed,
   ];
 }
 
 /** Unencrypted content needs no seal, so whoever could read a backup could have kept it. */
-const withReaders = (period: AccessPeriod): AccessPeriod => ({
-  ...period,
-  partiesWithAccess: [...period.partiesWithAccess, ...period.people.each('reader').map(({ party }) => party)],
-});
+const readersOfContent = ({ partiesWithAccess, people }: AccessPeriod): readonly string[] => [
+  ...partiesWithAccess,
+  ...people.each('reader').map(({ party }) => party),
+];

@@ -56,7 +56,7 @@ export function objectKeyFacts(
       ...(isOpen ? factsOfKind(facts, 'reader') : []),
     ];
     return [
-      ...periods.flatMap(({ partiesWithAccess }) => partiesWithAccess),
+      ...periods.flatMap(({ partiesWithAccess, server }) => [...partiesWithAccess, ...server.disks]),
       ...readers.map(({ party }) => party),
     ];
   });

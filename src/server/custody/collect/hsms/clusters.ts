@@ -55,7 +55,15 @@ import { backupExists } from '../copies/backups.ts';
 import { hsmHostUser, namesOfMachines } from '../machines/kinds.ts';
 import { claimedMachines } from '../machines/tenant-machines.ts';
 import type { KnownBackup, Machine } from '../sources.ts';
-import { fileName, filesOf, type HostOf, imagesIn, remoteImagesIn } from './hsm-copies.ts';
+import {
+  fileName,
+  filesOf,
+  type HostOf,
+  imagesIn,
+  lastToClose,
+  remoteImagesIn,
+  untilUnattendedBackupsExpire,
+} from './hsm-copies.ts';
 import type {
   HsmCluster,
   HsmFacts,
@@ -151,53 +159,56 @@ export class Clusters implements HsmFacts {
     // An exported key outlasts the HSMs and their backups.
     const mayBeOutside =
       mayHaveUnknownExports && material.storeId === undefined && material.erased === undefined;
-    return family
-      .map((row): HsmCluster => {
-        const cluster = this.#asReported(row);
-        const isErased = isErasedInDevice || (cluster.id === own.id && material.erased !== undefined);
-        const holders = [...cluster.hsms, ...(cluster.lost ?? [])].filter(
-          (hsm) => !isErased || (!isErasedInDevice && missedErasure(hsm, material)),
-        );
-        const members = this.#members(cluster, holders, machine, hostOf);
-        const ownBackups = backups.filter((backup) => backup.clusterId === cluster.id);
-        return {
-          id: cluster.id,
-          mode: cluster.start,
-          ...(cluster.device !== undefined && {
-            device: { name: cluster.device, host: hostOf(cluster.elsewhere), isErased },
-          }),
-          members,
-          ...(claimed.length > 0 && { claimed }),
-          hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
-          sharing: cluster.id === own.id ? sharing : [],
-          savedSecrets: this.#savedSecrets(cluster, all, hostOf),
-          backups: ownBackups
-            .filter((backup) => mayHold(backup, material))
-            .flatMap((backup) => filesOf(backup, cluster, copied.has(backup.id), hostOf))
-            .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
-            .concat(serverBackups.flatMap((backup) => remoteImagesIn(backup, cluster, material, hostOf)))
-            .filter(() => !isErasedInDevice),
-          isRemoteAtLocalAddress: machinesOf(cluster).some(({ id }) => this.#parts.isOtherHere(id)),
-          open: {
-            machines: pastMachines,
-            from: Math.max(Math.min(...clustersWithHsms.map(({ created }) => created)), material.made ?? 0),
-            to:
-              isErased && members.length === 0
-                ? material.erased
-                : this.#closedSince(cluster, members, ownBackups),
-          },
-          extractable: material.storeId === undefined,
-          ...(quorum && { quorum }),
-          mayHaveUnknownExports,
-          store: store?.clusterId === cluster.id ? storeFacts(store, cluster) : undefined,
-        };
-      })
-      .filter(
-        ({ id, members, backups: ownBackups, device, sharing: shares = [] }) =>
-          device !== undefined ||
-          members.length + ownBackups.length + shares.length > 0 ||
-          (mayBeOutside && id === own.id),
+    const found = family.map((row): HsmCluster => {
+      const cluster = this.#asReported(row);
+      const isErased = isErasedInDevice || (cluster.id === own.id && material.erased !== undefined);
+      const holders = [...cluster.hsms, ...(cluster.lost ?? [])].filter(
+        (hsm) => !isErased || (!isErasedInDevice && missedErasure(hsm, material)),
       );
+      const members = this.#members(cluster, holders, machine, hostOf);
+      const ownBackups = backups.filter((backup) => backup.clusterId === cluster.id);
+      return {
+        id: cluster.id,
+        mode: cluster.start,
+        ...(cluster.device !== undefined && {
+          device: { name: cluster.device, host: hostOf(cluster.elsewhere), isErased },
+        }),
+        members,
+        ...(claimed.length > 0 && { claimed }),
+        hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
+        sharing: cluster.id === own.id ? sharing : [],
+        savedSecrets: this.#savedSecrets(cluster, all, hostOf),
+        backups: ownBackups
+          .filter((backup) => mayHold(backup, material))
+          .flatMap((backup) => filesOf(backup, cluster, copied.has(backup.id), hostOf))
+          .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
+          .concat(serverBackups.flatMap((backup) => remoteImagesIn(backup, cluster, material, hostOf)))
+          .filter(() => !isErasedInDevice),
+        isRemoteAtLocalAddress: machinesOf(cluster).some(({ id }) => this.#parts.isOtherHere(id)),
+        open: {
+          machines: pastMachines,
+          from: Math.max(Math.min(...clustersWithHsms.map(({ created }) => created)), material.made ?? 0),
+          to: untilUnattendedBackupsExpire(
+            isErased && members.length === 0
+              ? material.erased
+              : this.#closedSince(cluster, members, ownBackups),
+            isErasedInDevice ? [] : ownBackups.filter((backup) => mayHold(backup, material)),
+          ),
+        },
+        extractable: material.storeId === undefined,
+        ...(quorum && { quorum }),
+        mayHaveUnknownExports,
+        store: store?.clusterId === cluster.id ? storeFacts(store, cluster) : undefined,
+      };
+    });
+    const hasCopy = ({ id, members, backups: files, device, sharing: shares = [] }: HsmCluster) =>
+      device !== undefined ||
+      members.length + files.length + shares.length > 0 ||
+      (mayBeOutside && id === own.id);
+    const former = found.filter(
+      (each) => !hasCopy(each) && clustersWithHsms.some(({ id }) => id === each.id),
+    );
+    return [...found.filter(hasCopy), ...lastToClose(former)];
   }
 
   async #mayHaveUnknownExports(family: readonly ClusterRecord[]): Promise<boolean> {

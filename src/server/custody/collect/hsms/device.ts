@@ -14,7 +14,7 @@ import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../.
 import { DEVICE_ROLE, deviceName, devicePinName } from '../../../../custody/names.ts';
 import { THIEF } from '../machines/thief.ts';
 import { declaredFacts, THIS } from '../parties/declared.ts';
-import { type AccessPeriod, accessPeriodsAt } from '../parties/exposures.ts';
+import { type AccessPeriod, accessToHsmHost } from '../parties/exposures.ts';
 import type { People } from '../parties/people.ts';
 import type { Machine, Sources } from '../sources.ts';
 import type { HsmCluster } from './hsm-facts.ts';
@@ -92,8 +92,8 @@ export function deviceFacts(context: DeviceContext, held: KeyInDevice): readonly
   const place = deviceName(device.name);
   const administrators = [context.tenant, ...context.people.of('hsm-administrator')];
   // The PIN was in the memory of the HSMs.
-  const everAtMachine = accessPeriodsAt([host], context).flatMap(
-    ({ partiesWithAccess }) => partiesWithAccess,
+  const everAtMachine = context.accessPeriods.flatMap(
+    (period) => accessToHsmHost(period, [host], context.machine.host).disks,
   );
   const copy: readonly FactWithoutBasis[] = [
     { fact: 'stored', secret: material, place, under: secret },

@@ -5,7 +5,7 @@
 
 import { type BackupRecord, type ClusterRecord, remoteCopiesOf } from '../../../services/cloudhsm/index.ts';
 import type { KnownBackup, Machine } from '../sources.ts';
-import type { HsmMaterialName } from './hsm-facts.ts';
+import type { HsmCluster, HsmMaterialName } from './hsm-facts.ts';
 
 /**
  * Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is
@@ -67,4 +67,30 @@ export function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied
     // worst.
     sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
   }));
+}
+
+/**
+ * Extends the time until which a material was accessible on the machine of its HSMs. The machine's seal opens
+ * a backup that was created in unattended mode, for as long as that backup exists. Times are milliseconds
+ * since the epoch, and undefined means that the material is still accessible.
+ */
+export function untilUnattendedBackupsExpire(
+  closed: number | undefined,
+  backups: readonly BackupRecord[],
+): number | undefined {
+  const last = backups
+    .filter(({ content }) => content?.hostOpens)
+    .map(({ state, deletion = Infinity }) => (state === 'DELETED' ? deletion : Infinity))
+    .reduce((latest, each) => Math.max(latest, each), closed ?? Infinity);
+  return last === Infinity ? undefined : last;
+}
+
+/**
+ * Returns the one of these clusters that had the material longest, marked as having no copy. The clusters of
+ * a family differ only in the end of that period, so the exposures of that one include those of the others.
+ */
+export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluster[] {
+  const closed = ({ open }: HsmCluster) => open?.to ?? Number.MAX_SAFE_INTEGER;
+  const last = clusters.toSorted((a, b) => closed(a) - closed(b)).at(-1);
+  return last ? [{ ...last, hasNoCopy: true }] : [];
 }

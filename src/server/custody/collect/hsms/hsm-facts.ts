@@ -146,6 +146,8 @@ export interface HsmCluster {
   readonly claimed?: readonly ClaimedMachine[];
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
+  /** Set if no HSM, backup or device of the cluster has the material any more. Only `open` counts then. */
+  readonly hasNoCopy?: true;
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];
   /** The existing backups that contain the material. */
@@ -223,8 +225,8 @@ export interface HsmFacts {
    */
   askExports(again: boolean): Promise<UnreachableClusters>;
   /**
-   * Returns the clusters that hold the material, even if only in backups. Returns undefined if the material's
-   * cluster is not on this server, in which case its holders are unknown.
+   * Returns the clusters that hold the material, even if only in backups. Of those that once held it, the
+   * result has the last one, marked with `hasNoCopy`. Returns undefined if the material's cluster is not on this server, in which case its holders are unknown.
    */
   clustersWithMaterial(material: HsmMaterialName): Promise<readonly HsmCluster[] | undefined>;
   /**

@@ -34,7 +34,7 @@ import {
 } from '../../../../custody/names.ts';
 import { claimFacts, supposedPastHosting } from '../machines/tenant-machines.ts';
 import { KEPT_COPY } from '../machines/thief.ts';
-import { type AccessPeriod, accessPeriodsAt, exposures } from '../parties/exposures.ts';
+import { type AccessPeriod, accessToHsmHost, exposures } from '../parties/exposures.ts';
 import { buildFacts, type People } from '../parties/people.ts';
 import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
 import type { Machine } from '../sources.ts';
@@ -99,10 +99,10 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
       people: period.people.with([...past, ...hosting]),
     })),
   };
+  const machines = [...supposed, ...claimed, ...hosting.filter(({ fact }) => fact === 'party')];
+  if (cluster.hasNoCopy) return [...machines, ...openedFacts(context, holding)];
   return [
-    ...supposed,
-    ...claimed,
-    ...hosting.filter(({ fact }) => fact === 'party'),
+    ...machines,
     ...usersOf(context, holding).facts,
     ...approvalFacts(context, cluster),
     ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
@@ -144,16 +144,21 @@ function factsOfDevice(
 }
 
 /** Facts about the parties who had access to the machine while the material was open there. */
-function openedFacts(
-  context: HsmContext,
-  { material, cluster: { id, open } }: ClusterWithMaterial,
-): readonly Fact[] {
+function openedFacts(context: HsmContext, { material, cluster }: ClusterWithMaterial): readonly Fact[] {
+  const { id, open, mode, backups, savedSecrets = [] } = cluster;
   if (open === undefined) return [];
   const entry = material.lineage[0]?.eventId ?? id;
   const end = open.to === undefined ? {} : { end: { time: open.to, entry } };
   const period = { begin: { time: open.from, entry }, ...end };
+  // Sealed memory keeps a provider out only if nothing on the machine's disks opens the HSMs.
+  const isOpenOnDisk =
+    mode === 'unattended' || backups.some(({ sealOpens }) => sealOpens) || savedSecrets.length > 0;
   // Each machine is judged alone, so that one with a declared root user cannot hide one without.
-  return open.machines.flatMap((names) => exposures(material.id, [period], accessPeriodsAt(names, context)));
+  return exposures(material.id, [period], context.accessPeriods, (each) =>
+    open.machines.flatMap(
+      (names) => accessToHsmHost(each, names, context.machine.host)[isOpenOnDisk ? 'disks' : 'memory'],
+    ),
+  );
 }
 
 /**
@@ -171,6 +176,7 @@ function savedSecretsFacts(
   const place = `${isThere ? SECRETS_FOLDER : SECRETS_COPY}:${id} on ${host}`;
   const secrets = [unlockName(id), administratorName(id)];
   const period = { begin: { time: from, entry: id }, ...(!isThere && { end: { time: to, entry: id } }) };
+  const readers = (each: AccessPeriod) => accessToHsmHost(each, [host], context.machine.host).disks;
   const remote = members.filter((member) => hostOf(context, member.host) !== host);
   return [
     ...withBasis(
@@ -184,7 +190,7 @@ function savedSecretsFacts(
       ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
     ),
     ...secrets
-      .flatMap((secret) => exposures(secret, [period], accessPeriodsAt([host], context)))
+      .flatMap((secret) => exposures(secret, [period], context.accessPeriods, readers))
       .map((fact) => ({ ...fact, basis: recorded('store') })),
   ];
 }

@@ -175,21 +175,39 @@ function existedBefore({ record, isSupposed }: KeyHistory, material: MaterialHis
   return Math.min(created, material.storagePeriods[0]?.begin.time ?? 0) <= time;
 }
 
-/**
- * Puts a copy of the material on each machine that had the root key while it existed, but has no engine now.
- */
-function earlierMachineFacts(
+/** Returns the present and former key hosts that have had a root key under which the material was stored. */
+export const keyHostsWith = (
+  machine: Machine,
+  key: KeyHistory,
+  material: MaterialHistory,
+): readonly KeyHost[] =>
+  machine.keyHosts?.all.filter(({ until }) => until === undefined || existedBefore(key, material, until)) ??
+  [];
+
+/** Whether a machine of the server has had a root key under which the material was stored. */
+export function wasOnServer(
   { machine, people }: Context,
   key: KeyHistory,
   material: MaterialHistory,
-): readonly Fact[] {
-  const { all = [], since } = machine.keyHosts ?? {};
-  const former = all.filter(({ until }) => until !== undefined && existedBefore(key, material, until));
-  const wasOnServer =
+): boolean {
+  const since = machine.keyHosts?.since;
+  return (
     since === undefined ||
     existedBefore(key, material, since) ||
-    former.some((each) => !isApart(each, machine, people));
-  const servers = machinesOf(machine).filter((each) => wasOnServer && hasEnginesElsewhere(each, people));
+    !machinesOf(machine).every((each) => hasEnginesElsewhere(each, people)) ||
+    keyHostsWith(machine, key, material).some((each) => !isApart(each, machine, people))
+  );
+}
+
+/**
+ * Puts a copy of the material on each machine that had the root key while it existed, but has no engine now.
+ */
+function earlierMachineFacts(context: Context, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
+  const { machine, people } = context;
+  const former = keyHostsWith(machine, key, material).filter(({ until }) => until !== undefined);
+  const servers = wasOnServer(context, key, material)
+    ? machinesOf(machine).filter((each) => hasEnginesElsewhere(each, people))
+    : [];
   const copy = (place: string, kind: string, host: string): readonly FactWithoutBasis[] => [
     { fact: 'place', place, kind, host },
     { fact: 'stored', secret: material.id, place, under: CLEAR },
@@ -206,8 +224,8 @@ function earlierMachineFacts(
 }
 
 /**
- * A party that has left a key host, but still has access to the server, is not a former party to rule 22. So
- * it counts as a keeper of the seal.
+ * A party that has left a key host, but still has access to the server, gets no exposure of the seal from
+ * ../secrets/secrets.ts. So it counts as a keeper of the seal.
  */
 function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly Fact[] {
   const atKeyHosts = ({ people }: AccessPeriod) =>

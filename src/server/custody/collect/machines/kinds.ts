@@ -18,7 +18,7 @@ import {
 import { type KindName, kindNames } from '../../../platform/machines/names.ts';
 import type { RegisteredMachine } from '../../../platform/machines/register.ts';
 import type { Callers } from '../callers/callers.ts';
-import { type Disks, isVolumeKey } from '../copies/disks.ts';
+import { type Disks, dataKeyPeriods, isVolumeKey } from '../copies/disks.ts';
 import type { Related } from '../copies/related.ts';
 import { type ClusterWithMaterial, claimsOf, hsmFacts } from '../hsms/hsm.ts';
 import type { MaterialContext } from '../secrets/materials.ts';
@@ -32,6 +32,8 @@ export interface MachineContext extends MaterialContext {
   readonly now: number;
   readonly related: Related;
   readonly holdings: readonly ClusterWithMaterial[];
+  /** The clusters that once had a material, but have neither HSMs nor backups with it now. */
+  readonly formerHoldings: readonly ClusterWithMaterial[];
   readonly callers: Callers;
   readonly disks: Disks;
 }
@@ -121,7 +123,10 @@ export const machineCustody = {
       const { question } = context.related;
       const { keys } = question;
       if (!context.disks.concern(question)) return [];
-      return hosts.flatMap((host) => volumeMachineFacts(context, host, keys, keys.filter(isVolumeKey)));
+      const periods = dataKeyPeriods(question, context.now);
+      return hosts.flatMap((host) =>
+        volumeMachineFacts(context, host, keys, keys.filter(isVolumeKey), periods),
+      );
     },
     dependentFacts: none,
     presharedKey: {
@@ -192,7 +197,7 @@ type HsmLocation = 'server' | 'hsm-host' | 'tenant-hsm-host';
 
 /** Returns the facts about the clusters in one location. Each cluster is in exactly one. */
 export const clusterFacts = (context: MachineContext, location: HsmLocation): readonly Fact[] =>
-  context.holdings
+  [...context.holdings, ...context.formerHoldings]
     .filter((holding) => locationOf(holding, context.machine) === location)
     .flatMap((holding) => hsmFacts({ ...context, tenant: context.tenantOf(holding.key.account) }, holding));
 

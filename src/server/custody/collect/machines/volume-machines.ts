@@ -2,21 +2,22 @@
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
-import { UNENCRYPTED, volumeHostName, volumesName } from '../../../../custody/names.ts';
-import { type AccessPeriod, exposures } from '../parties/exposures.ts';
+import { UNENCRYPTED, VOLUME_KEY, volumeHostName, volumesName } from '../../../../custody/names.ts';
+import { type AccessPeriod, accessToHost, exposures } from '../parties/exposures.ts';
 import { buildFacts, type People } from '../parties/people.ts';
-import type { KeyHistory } from '../secrets/key-history.ts';
+import type { KeyHistory, StoragePeriod } from '../secrets/key-history.ts';
 
 /**
  * Returns the facts about one such machine. `keys` protect the content, which passes through the machine
  * unencrypted whenever it is read. `own` are the pseudo-keys of attached volumes and of unencrypted content,
- * which the machine holds now.
+ * which the machine holds now. `dataKeyPeriods` are the times at which it could get a data key of the content.
  */
 export function volumeMachineFacts(
   { people, accessPeriods }: { readonly people: People; readonly accessPeriods: readonly AccessPeriod[] },
   host: string,
   keys: readonly KeyHistory[],
   own: readonly KeyHistory[],
+  dataKeyPeriods: readonly StoragePeriod[],
 ): readonly Fact[] {
   const process = volumeHostName(host);
   const place = volumesName(host);
@@ -26,6 +27,7 @@ export function volumeMachineFacts(
     { fact: 'place', place, kind: 'data', host },
     { fact: 'stored', secret: UNENCRYPTED, place, under: CLEAR },
   ];
+  const accessIn = (period: AccessPeriod) => accessToHost(period.people, host);
   return [
     ...withBasis(
       enforced('the volume host, which gets the data key of whatever is attached, read or copied', host),
@@ -35,15 +37,7 @@ export function volumeMachineFacts(
     ),
     ...buildFacts(people, host, [process]),
     ...(clear ? withBasis(assumed('whoever has the files reads them'), ...stored) : []),
-    ...exposures(
-      UNENCRYPTED,
-      clear?.storagePeriods ?? [],
-      accessPeriods.map((period) => withPartiesAt(host, period)),
-    ),
+    ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods, (period) => accessIn(period).disks),
+    ...exposures(VOLUME_KEY, dataKeyPeriods, accessPeriods, (period) => accessIn(period).memory),
   ];
-}
-
-function withPartiesAt(host: string, period: AccessPeriod): AccessPeriod {
-  const there = [...period.people.each('root'), ...period.people.each('provider')];
-  return { ...period, partiesWithAccess: there.flatMap((each) => (each.host === host ? each.party : [])) };
 }

@@ -25,6 +25,8 @@ import { HOLDERS_ARE_YOURS, plainBackupHolders } from '../hsms/device.ts';
 import { isQuorum } from '../machines/machine.ts';
 import { machinesOf } from '../machines/nodes.ts';
 import type { Machine } from '../sources.ts';
+import type { AccessPeriod } from './exposures.ts';
+import { earlierLawFacts } from './former.ts';
 import type { People } from './people.ts';
 
 export interface Owners {
@@ -35,6 +37,7 @@ export interface Owners {
 }
 
 interface Context {
+  readonly accessPeriods: readonly AccessPeriod[];
   readonly people: People;
   readonly machine: Machine;
   readonly accounts: ReadonlyMap<string, Owners['accounts'][number]>;
@@ -49,7 +52,8 @@ export function withSetUp(given: readonly Fact[], context: Context, owners: Owne
     .filter(({ fact }) => fact !== 'selfhosted')
     .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...outsiderParty(fact.party) } : fact));
   const owned = selfHosted ? withOwnAccounts(runByOwner(facts, context, owners, selfHosted), context) : facts;
-  return withInheritedLaws([...owned, ...hostingFacts(owned, context)], context, owners);
+  const withLaws = withInheritedLaws([...owned, ...hostingFacts(owned, context)], context, owners);
+  return [...withLaws, ...earlierLawFacts(context.accessPeriods, withLaws)];
 }
 
 /** A declared tenant is an outsider for the data of other tenants. */

@@ -1,4 +1,10 @@
-/** Finds the parties who could have taken a copy of a material, by who had access at the time: rule 22. */
+/**
+ * Finds the parties who could have copied a secret, from the declarations of that time: rule 22.
+ *
+ * The history of declarations divides time into access periods. A later declaration changes only later
+ * periods, with one exception: the first declaration about a machine also replaces the worst-case defaults of
+ * the periods before it.
+ */
 import { assumed, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
 import {
@@ -7,15 +13,14 @@ import {
   type FactOf,
   type FactWithoutBasis,
   factsOfKind,
-  OPERATOR,
 } from '../../../../custody/facts.ts';
 import { DATA_FOLDER, SEAL } from '../../../../custody/names.ts';
 import type { DeclaredSince } from '../../records/declarations.ts';
 import type { StoragePeriod } from '../secrets/key-history.ts';
 import { checkDeclarations, declaredFacts, type KnownNames, THIS } from './declared.ts';
-import { People, SERVER_ROLES } from './people.ts';
+import { People } from './people.ts';
 
-/** The parties that had access, until the next such period begins. */
+/** A time span in which the declarations did not change, with the parties that had access. */
 export interface AccessPeriod {
   /** Milliseconds since the epoch. */
   readonly from: number;
@@ -26,183 +31,222 @@ export interface AccessPeriod {
    * a quorum counts as the whole secret.
    */
   readonly keepersAtWorst: readonly FactOf<'keeper'>[];
-  /** The parties that could read the memory and the data folder of the server, or of a key host. */
+  /** The declared parties that could read the memory or the data folder of the server, or of a key host. */
   readonly partiesWithAccess: readonly string[];
+  /** The parties of the server and its nodes, including an assumed hosting company. */
+  readonly server: MachineAccess;
+  /** The parties of each key host, by host name, including an assumed hosting company. */
+  readonly keyHosts: ReadonlyMap<string, MachineAccess>;
 }
 
-/**
- * Returns the access periods of root users and providers of a machine, under any name that it had. If no root
- * user was declared there, the parties of the server's machine count instead.
- */
-export const accessPeriodsAt = (
-  hosts: readonly string[],
-  {
-    accessPeriods,
-    machine,
-  }: { readonly accessPeriods: readonly AccessPeriod[]; readonly machine: { readonly host: string } },
-): readonly AccessPeriod[] =>
-  accessPeriods.map((period) => {
-    const there = hosts.filter((host) => host !== machine.host);
-    const roots = there.flatMap((host) => partiesAt(period.people, 'root', host));
-    const providers = there.flatMap((host) => partiesAt(period.people, 'provider', host));
-    const runners = roots.length === 0 ? period.partiesWithAccess : roots;
-    return { ...period, partiesWithAccess: [...new Set([...runners, ...providers])] };
-  });
+export interface MachineAccess {
+  /** The parties that could read the machine's memory. */
+  readonly memory: readonly string[];
+  /** The parties that could read its disks. These include the provider of a machine with sealed memory. */
+  readonly disks: readonly string[];
+}
+
+const distinct = (...lists: readonly (readonly string[])[]): readonly string[] => [...new Set(lists.flat())];
+
+const joinAccess = (all: readonly MachineAccess[]): MachineAccess => ({
+  memory: distinct(...all.map(({ memory }) => memory)),
+  disks: distinct(...all.map(({ disks }) => disks)),
+});
+
+const fullAccess = (parties: readonly string[]): MachineAccess => ({ memory: parties, disks: parties });
 
 const partiesAt = (people: People, fact: 'root' | 'provider', host: string): readonly string[] =>
   people.each(fact).flatMap((known) => (known.host === host ? [known.party] : []));
 
+function providerAccess(people: People, host: string): MachineAccess {
+  const providers = partiesAt(people, 'provider', host);
+  const isSealed = people.each('sealedmem').some((fact) => fact.host === host);
+  return { memory: isSealed ? [] : providers, disks: providers };
+}
+
+/** Returns the parties of one of the operator's machines. Its default administrators are the operator's. */
+export function accessToHost(people: People, host: string): MachineAccess {
+  const roots = partiesAt(people, 'root', host);
+  return joinAccess([
+    fullAccess(roots.length === 0 ? people.of('root') : roots),
+    providerAccess(people, host),
+  ]);
+}
+
+/**
+ * Returns the parties of a machine with HSMs, under any name that it had. If no root user was declared there,
+ * the machine counts as the server.
+ */
+export function accessToHsmHost(
+  { people, server }: AccessPeriod,
+  names: readonly string[],
+  serversHost: string,
+): MachineAccess {
+  const there = names.filter((host) => host !== serversHost);
+  const roots = there.flatMap((host) => partiesAt(people, 'root', host));
+  return joinAccess([
+    roots.length === 0 ? server : fullAccess(roots),
+    ...there.map((host) => providerAccess(people, host)),
+  ]);
+}
+
+/** The checked declarations of one entry in the history. */
+interface Declarations {
+  readonly from: number;
+  /** The machines of the server. The first is the one that the name `this` stood for. */
+  readonly servers: readonly [ServerHost, ...ServerHost[]];
+  readonly facts: readonly Fact[];
+  readonly atWorst: readonly Fact[];
+}
+type ServerHost = Pick<DeclaredSince, 'host' | 'user'>;
+
+function checkEntry({ from, facts, host, user }: DeclaredSince, known: KnownNames): Declarations {
+  // Nodes record no host with their declarations, so every host that ever had a node counts.
+  const ever = host === THIS ? (known.nodes?.ever ?? []) : [];
+  const [own = { host, user }, ...others] = ever;
+  const namesAtThatTime = {
+    ...known,
+    host: own.host,
+    user: own.user,
+    nodes: { present: ever, ever },
+    users: [own.user, ...known.users],
+    present: [],
+  };
+  return { from, servers: [own, ...others], ...checkDeclarations(declaredFacts(facts), namesAtThatTime) };
+}
+
 /** Returns one access period for each entry in the history of declarations. */
-export const accessPeriodsOf = (
+export function accessPeriodsOf(
   history: readonly DeclaredSince[],
   known: KnownNames,
-): readonly AccessPeriod[] =>
-  history
-    .map(({ from, facts, host, user }, index) => {
-      // Nodes record no host with their declarations, so every host that ever had a node counts.
-      const ever = host === THIS ? (known.nodes?.ever ?? []) : [];
-      const [own = { host, user }] = ever;
-      const nodes = { present: ever, ever };
-      const namesAtThatTime = {
-        ...known,
-        host: own.host,
-        user: own.user,
-        nodes,
-        users: [own.user, ...known.users],
-        present: [],
-      };
-      const { facts: declared, atWorst } = checkDeclarations(declaredFacts(facts), namesAtThatTime);
-      const people = new People([...declared, ...factsOfKind(atWorst, 'law')]);
-      const machines = [own, ...ever, ...(known.keyHosts ?? []).map((name) => ({ ...own, host: name }))];
-      const partiesWithAccess = [
-        ...new Set(machines.flatMap((each) => partiesWithAccessTo(people, each.host, each.user))),
-        ...partiesIn(atWorst.filter(({ fact }) => fact !== 'law')),
-      ];
-      return {
-        from,
-        to: history[index + 1]?.from,
-        people,
-        keepersAtWorst: factsOfKind(atWorst, 'keeper'),
-        partiesWithAccess,
-      };
-    })
-    .map(withFormerReaders);
-
-const secretHolders = (people: People) => [...people.each('keeper'), ...people.each('share')];
+): readonly AccessPeriod[] {
+  const entries = fillUndeclaredPeriods(history.map((entry) => checkEntry(entry, known)));
+  const present = new People(entries.at(-1)?.facts ?? []);
+  return entries.map(({ from, servers, facts, atWorst }, index) => {
+    const people = new People([...facts, ...factsOfKind(atWorst, 'law')]);
+    const keyHosts = known.keyHosts ?? [];
+    const users = servers.flatMap(({ user }) => people.each('account').filter((each) => each.user === user));
+    const onServer = [
+      fullAccess(distinct(people.serversUser, partiesIn(users))),
+      ...servers.map(({ host }) => accessToHost(people, host)),
+      fullAccess(partiesIn(atWorst.filter(({ fact }) => fact !== 'law'))),
+      fullAccess(formerReaders(people, present)),
+    ];
+    const assumedAt = (host: string) =>
+      fullAccess(partiesAt(people, 'provider', host).length === 0 ? assumedProviders(present) : []);
+    return {
+      from,
+      to: entries[index + 1]?.from,
+      people,
+      keepersAtWorst: factsOfKind(atWorst, 'keeper'),
+      partiesWithAccess: joinAccess([...onServer, ...keyHosts.map((host) => accessToHost(people, host))])
+        .disks,
+      server: joinAccess([...onServer, ...servers.map(({ host }) => assumedAt(host))]),
+      keyHosts: new Map(
+        keyHosts.map((host) => [host, joinAccess([accessToHost(people, host), assumedAt(host)])]),
+      ),
+    };
+  });
+}
 
 /**
- * Adds former readers to the parties with access, in two cases. A reader of the data folder may have found
- * the seal there. A reader who also kept the seal could open the copy that it read.
+ * Returns the companies that count as the provider of a machine whose provider is still not declared. These
+ * are the same as in `hostingFacts` of allegiance.ts, which explains the condition.
  */
-function withFormerReaders(period: AccessPeriod, _index: number, all: readonly AccessPeriod[]): AccessPeriod {
-  const { people, partiesWithAccess } = period;
-  const present = all.at(-1)?.people.each('reader') ?? [];
+function assumedProviders(present: People): readonly string[] {
+  if (present.each('law').length === 0 && present.each('selfhosted').length === 0) return [];
+  const withMachine = partiesIn(present.each('provider'));
+  return distinct(
+    ['host-provider'],
+    present.of('host-provider').filter((party) => !withMachine.includes(party)),
+  );
+}
+
+/**
+ * Applies the next declaration of a machine's provider to each period that has none. If a declaration was
+ * removed before that period, the removed one counts too. The same applies to the administrators of other
+ * machines than the server. The server's default administrators remain, as the placeholder `root`.
+ *
+ * The server counts as one machine even if its host name changes, as it does in a container.
+ */
+function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Declarations[] {
+  const nameOf = ({ servers: [own] }: Declarations, machine: string) =>
+    machine === THIS ? own.host : machine;
+  const machineOf = ({ servers: [own] }: Declarations, host: string) => (host === own.host ? THIS : host);
+  const added = entries.map((): Fact[] => []);
+  for (const kind of ['provider', 'root'] as const) {
+    const byMachine = entries.map((entry) =>
+      Map.groupBy(factsOfKind(entry.facts, kind), ({ host }) => machineOf(entry, host)),
+    );
+    for (const machine of new Set(byMachine.flatMap((each) => [...each.keys()]))) {
+      if (kind === 'root' && machine === THIS) continue;
+      const declared = entries.flatMap((entry, index) => {
+        const facts = byMachine[index]?.get(machine);
+        const sealed = factsOfKind(entry.facts, 'sealedmem').filter(({ host }) => host === facts?.[0]?.host);
+        return facts ? { index, facts: [...facts, ...(kind === 'provider' ? sealed : [])] } : [];
+      });
+      for (const [index, entry] of entries.entries()) {
+        const next = declared.find((each) => each.index >= index);
+        if (next === undefined || next.index === index || machineOf(entry, machine) !== machine) continue;
+        const removed = declared.findLast((each) => each.index < index)?.facts ?? [];
+        const host = nameOf(entry, machine);
+        added[index]?.push(...[...removed, ...next.facts].map((fact) => ({ ...fact, host })));
+      }
+    }
+  }
+  return entries.map((entry, index) => ({ ...entry, facts: [...entry.facts, ...(added[index] ?? [])] }));
+}
+
+export const secretHolders = (people: People) => [...people.each('keeper'), ...people.each('share')];
+
+/**
+ * Returns the readers that are no longer declared and count as having had access to the server. A reader of
+ * the data folder may have found the seal there. A reader who also kept the seal could open the copy that it
+ * read.
+ */
+function formerReaders(people: People, present: People): readonly string[] {
   const keepers = secretHolders(people).flatMap(({ party, secret }) => (secret === SEAL ? party : []));
-  const former = people
+  const remaining = present.each('reader');
+  return people
     .each('reader')
     .filter(({ party, place }) => place === DATA_FOLDER || keepers.includes(party))
-    .filter(({ party, place }) => !present.some((each) => each.party === party && each.place === place))
+    .filter(({ party, place }) => !remaining.some((each) => each.party === party && each.place === place))
     .map(({ party }) => party);
-  return { ...period, partiesWithAccess: [...new Set([...partiesWithAccess, ...former])] };
-}
-
-function partiesWithAccessTo(people: People, host: string, user: string): readonly string[] {
-  const roots = partiesAt(people, 'root', host);
-  const users = people.each('account').filter((known) => known.user === user);
-  return [
-    ...new Set([
-      ...people.serversUser,
-      ...users.map(({ party }) => party),
-      ...(roots.length === 0 ? people.of('root') : roots),
-      ...partiesAt(people, 'provider', host),
-    ]),
-  ];
 }
 
 /**
- * Returns an `ever` fact for each party that had access while the material was stored. The parties of the
- * first access period are assumed to have had access before it too.
+ * Returns an `ever` fact for each party that had access while the secret was stored. `partiesOf` selects the
+ * parties of a period. The parties of the first access period are assumed to have had access before it too.
  */
-export const exposures = (
-  material: string,
+export function exposures(
+  secret: string,
   storagePeriods: readonly StoragePeriod[],
   accessPeriods: readonly AccessPeriod[],
-): readonly Fact[] =>
-  storagePeriods.flatMap((stored) =>
-    accessPeriods.flatMap((period, index) => [
-      ...(index === 0
-        ? overlapFacts(material, stored, { ...period, from: 0, to: period.from }, unrecorded(period))
-        : []),
-      ...overlapFacts(material, stored, period, recorded('lineage', stored.begin.entry)),
-    ]),
+  partiesOf: (period: AccessPeriod, index: number) => readonly string[],
+): readonly Fact[] {
+  return storagePeriods.flatMap(({ begin, end }) =>
+    accessPeriods.flatMap((period, index) => {
+      const during = (from: number, to: number, basis: Basis): readonly Fact[] => {
+        const first = Math.max(begin.time, from);
+        const last = Math.min(end?.time ?? NEVER, to);
+        if (first >= last) return [];
+        const times = { from: toIsoTime(first), ...(last !== NEVER && { to: toIsoTime(last) }) };
+        return withBasis(
+          basis,
+          ...distinct(partiesOf(period, index)).map(
+            (party): FactWithoutBasis => ({ fact: 'ever', material: secret, party, ...times }),
+          ),
+        );
+      };
+      return [
+        ...(index === 0 ? during(0, period.from, unrecorded(period)) : []),
+        ...during(period.from, period.to ?? NEVER, recorded('lineage', begin.entry)),
+      ];
+    }),
   );
+}
 
 const unrecorded = ({ from }: AccessPeriod): Basis =>
   assumed(`no people are on record before ${toIsoTime(from)}, so those of that time are assumed`);
 
-function overlapFacts(
-  material: string,
-  { begin, end }: StoragePeriod,
-  { from, to, partiesWithAccess }: AccessPeriod,
-  basis: Basis,
-): readonly Fact[] {
-  const first = Math.max(begin.time, from);
-  const last = Math.min(end?.time ?? NEVER, to ?? NEVER);
-  if (first >= last) return [];
-  return withBasis(
-    basis,
-    ...partiesWithAccess.map(
-      (party): FactWithoutBasis => ({
-        fact: 'ever',
-        material,
-        party,
-        from: toIsoTime(first),
-        ...(last === NEVER ? {} : { to: toIsoTime(last) }),
-      }),
-    ),
-  );
-}
-
 const NEVER = Number.POSITIVE_INFINITY;
-
-/**
- * Returns facts about parties that once had access but have been removed or replaced. A former keeper still
- * counts as having its secret, such as the seal, because nobody can prove that no copy is left. The same goes
- * for shares, and for earlier quorums: splitting a secret again does not invalidate its old shares.
- * `suppliers` are no longer declared either, although `facts` may name them as holders of sessions.
- */
-export function formerFacts(
-  accessPeriods: readonly AccessPeriod[],
-  facts: readonly Fact[],
-  suppliers: readonly string[],
-): readonly Fact[] {
-  const before = accessPeriods.slice(0, -1);
-  const formerHolders = before.flatMap(({ people, keepersAtWorst }) => [
-    ...secretHolders(people),
-    ...keepersAtWorst,
-  ]);
-  const quorums = before.flatMap(({ people }) => people.each('quorum'));
-  const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
-  const known = [
-    ...before.flatMap(({ partiesWithAccess }) => partiesWithAccess),
-    ...formerHolders.map(({ party }) => party),
-  ];
-  const formerParties = new Set([
-    ...known.filter((party) => !present.has(party)),
-    ...suppliers.filter((party) => present.has(party)),
-  ]);
-  const laws = before
-    .flatMap(({ people }) => people.each('law'))
-    .filter(({ party }) => formerParties.has(party));
-  // The placeholder of a role still belongs to the operator after the role's people are declared by name.
-  const ownerOf = (party: string) => (SERVER_ROLES.some((role) => role === party) ? OPERATOR : party);
-  const former = [...formerParties].map(
-    (party): FactWithoutBasis => ({
-      fact: 'party',
-      party,
-      kind: 'former-administrator',
-      owner: ownerOf(party),
-    }),
-  );
-  return [...withBasis(recorded('store'), ...former), ...laws, ...formerHolders, ...quorums];
-}

@@ -6,16 +6,13 @@ import type { Fact, FactOf, FactWithoutBasis } from '../../../../custody/facts.t
 import { DATA_FOLDER, ENGINE, FRONT } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
 import { engineHostOf } from '../machines/key-hosts.ts';
-import { type AccessPeriod, exposures } from '../parties/exposures.ts';
-import type { People } from '../parties/people.ts';
+import { exposures } from '../parties/exposures.ts';
 import type { Machine } from '../sources.ts';
 import type { KeyHistory, MaterialHistory } from './key-history.ts';
+import { type ExposureContext, engineExposures } from './material-exposures.ts';
 import { storedIn } from './secrets.ts';
 
-export interface MaterialContext {
-  readonly accessPeriods: readonly AccessPeriod[];
-  readonly machine: Machine;
-  readonly people: People;
+export interface MaterialContext extends ExposureContext {
   /** Returns the party that owns an account. */
   readonly tenantOf: (account: AccountId) => string;
   readonly domainKeys: readonly number[];
@@ -39,7 +36,11 @@ const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFa
   hsm: () => [],
   // disks.ts has these facts.
   volume: () => [],
-  client: ({ machine }, key, { id }) => inRequests(machine, key, id),
+  client: ({ machine, accessPeriods }, key, { id }) => [
+    ...inRequests(machine, key, id),
+    // Clients may have sent the same key for other buckets before, so every period counts.
+    ...exposures(id, [{ begin: { time: 0, entry: '' } }], accessPeriods, ({ server }) => server.memory),
+  ],
 };
 
 /** Returns the origin of each material of a key and, unless HSMs hold it, its locations and exposures. */
@@ -116,7 +117,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
   return [
     ...withBasis(recorded('store', last.begin.entry), ...stored),
     ...withBasis(neverExported, extractable(FRONT), extractable(ENGINE)),
-    ...exposures(id, storagePeriods, context.accessPeriods),
+    ...engineExposures(context, key, material),
     ...(last.end === undefined ? inMemory(machine, key, id) : destructionFacts(context, id, last.end.entry)),
   ];
 }

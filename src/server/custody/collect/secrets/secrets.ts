@@ -18,8 +18,9 @@ import {
 } from '../../../../custody/names.ts';
 import { type TrackedKind, trackedSecrets } from '../../records/inventory.ts';
 import { type ClusterWithMaterial, kmsUser } from '../hsms/hsm.ts';
-import { engineHostOf } from '../machines/key-hosts.ts';
+import { engineHostOf, hasEnginesElsewhere } from '../machines/key-hosts.ts';
 import { type AccessPeriod, exposures } from '../parties/exposures.ts';
+import type { People } from '../parties/people.ts';
 import type { Credentials, Machine } from '../sources.ts';
 import type { KeyHistory, StoragePeriod } from './key-history.ts';
 
@@ -84,6 +85,7 @@ export const storedIn = (
   }));
 
 interface Context {
+  readonly people: People;
   readonly machine: Machine;
   readonly domainKeys: readonly number[];
   readonly accessPeriods: readonly AccessPeriod[];
@@ -94,21 +96,25 @@ interface Context {
  * materials.ts.
  */
 export function secretFacts(
-  { machine, domainKeys, accessPeriods }: Context,
+  { machine, people, domainKeys, accessPeriods }: Context,
   secrets: readonly StoredSecret[],
 ): readonly Fact[] {
   const present = accessPeriods.at(-1)?.partiesWithAccess ?? [];
-  const former = accessPeriods.map((period) => ({
-    ...period,
-    partiesWithAccess: period.partiesWithAccess.filter((party) => !present.includes(party)),
-  }));
+  const isFormer = (party: string) => !present.includes(party);
+  const former = ({ partiesWithAccess }: AccessPeriod) => partiesWithAccess.filter(isFormer);
+  // The server's parties have not had any seal that was created since only key hosts have the root key.
+  const leftServer = (hasEnginesElsewhere(machine, people) ? machine.keyHosts?.since : undefined) ?? Infinity;
+  const formerWithSeal = (period: AccessPeriod, index: number) =>
+    (index === 0 ? 0 : period.from) < leftServer
+      ? former(period)
+      : former(period).filter((party) => period.keyHosts.values().some(({ disks }) => disks.includes(party)));
   const factsOf = (secret: StoredSecret): readonly Fact[] => {
     const process = trackedSecrets[secret.kind].inMemoryOf;
     const host = process === ENGINE ? engineHostOf(machine) : machine.host;
     return [
       ...withBasis(recorded('store'), ...storedIn(DATA_FOLDER, domainKeys, secret)),
       ...withBasis(enforced(`the ${process}`, host), { fact: 'mem', process, secret: secret.name }),
-      ...exposures(secret.name, secret.periods, former).map((fact) => ({
+      ...exposures(secret.name, secret.periods, accessPeriods, former).map((fact) => ({
         ...fact,
         basis: recorded('store'),
       })),
@@ -116,7 +122,10 @@ export function secretFacts(
   };
   return [
     ...secrets.filter(({ kind }) => kind !== 'key-material').flatMap(factsOf),
-    ...exposures(SEAL, since(0), former).map((fact) => ({ ...fact, basis: recorded('store') })),
+    ...exposures(SEAL, since(0), accessPeriods, formerWithSeal).map((fact) => ({
+      ...fact,
+      basis: recorded('store'),
+    })),
   ];
 }
 

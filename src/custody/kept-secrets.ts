@@ -1,0 +1,45 @@
+/**
+ * Applies rule 22 to verdicts. A party that could once copy a secret may have kept it, whether or not the
+ * party still has access and whether or not the secret still exists on the server. If the kept secrets would
+ * let an actor succeed alone, its verdict is at best "not known".
+ */
+
+import type { Actor } from './actors.ts';
+import { coversAny } from './evaluate/coalition.ts';
+import type { FactOf } from './facts.ts';
+import { goal, type Judged, type Question } from './judge.ts';
+import { encryptedCopyName, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
+import { has, reach } from './rules/clause.ts';
+
+/** Returns the exposures of any secret to these parties. */
+export const exposuresTo = ({ world }: Judged, parties: readonly string[]): readonly FactOf<'ever'>[] =>
+  world.each('ever').filter(({ party }) => parties.includes(party));
+
+/** Whether the secret decrypts the subject's data without any other secret. */
+export const decryptsSubject = ({ materials }: Judged, secret: string): boolean =>
+  secret === OBJECT_KEY || secret === VOLUME_KEY || materials.includes(secret);
+
+/** Returns a function that checks whether an actor could succeed alone with the secrets that it may have kept. */
+export function createKeptSecretsCheck(judged: Judged): (actor: Actor, question: Question) => boolean {
+  const solved = new Map<string, ReturnType<Judged['solve']>>();
+  return ({ parties }, question) => {
+    const kept = [...new Set(exposuresTo(judged, parties).map(({ material }) => material))].sort();
+    if (kept.length === 0 || question === 'P') return false;
+    if (kept.some((secret) => decryptsSubject(judged, secret))) return true;
+    const cacheKey = JSON.stringify(kept);
+    const ways = solved.get(cacheKey) ?? solveWith(judged, kept);
+    solved.set(cacheKey, ways);
+    return coversAny(judged.classes.of(parties), ways.get(goal(question)) ?? []);
+  };
+}
+
+/** Solves the rules as if every party had these secrets, and could reach every process. */
+function solveWith({ world, materials, now, solve }: Judged, kept: readonly string[]) {
+  const given = [...kept.map(has), ...world.each('proc').map(({ process }) => reach(process))];
+  const opened = materials.filter((material) => kept.includes(encryptedCopyName(material)));
+  return solve([
+    ...now.clauses,
+    ...given.map((head) => ({ rule: 0, head, body: [], facts: [] })),
+    ...opened.map((material) => ({ rule: 0, head: has(material), body: [has(SEAL)], facts: [] })),
+  ]);
+}

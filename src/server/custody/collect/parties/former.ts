@@ -1,0 +1,134 @@
+/** Facts about parties that are no longer declared, and about laws that no longer apply to a party. */
+
+import { recorded, withBasis } from '../../../../custody/basis.ts';
+import { partiesIn } from '../../../../custody/defaults.ts';
+import {
+  type Fact,
+  type FactOf,
+  type FactWithoutBasis,
+  factsOfKind,
+  OPERATOR,
+  TENANT,
+} from '../../../../custody/facts.ts';
+import { parseLaw } from '../../../../custody/laws.ts';
+import { type AccessPeriod, secretHolders } from './exposures.ts';
+import { type People, SERVER_ROLES } from './people.ts';
+
+/** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
+const PROVIDER_KINDS: readonly string[] = ['host-provider', 'backup-provider', 'database-provider'];
+
+const formerKind = (kind = ''): string => (PROVIDER_KINDS.includes(kind) ? kind : 'former-administrator');
+
+const isServerRole = (party: string): boolean => SERVER_ROLES.some((role) => role === party);
+
+/**
+ * Returns facts about parties that once had access but have been removed or replaced. A former keeper still
+ * counts as having its secret, such as the seal, because nobody can prove that no copy is left. The same goes
+ * for shares, and for earlier quorums: splitting a secret again does not invalidate its old shares.
+ * `suppliers` are no longer declared either, although `facts` may name them as holders of sessions.
+ */
+export function formerFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+  suppliers: readonly string[],
+): readonly Fact[] {
+  const before = accessPeriods.slice(0, -1);
+  const formerHolders = before.flatMap(({ people, keepersAtWorst }) => [
+    ...secretHolders(people),
+    ...keepersAtWorst,
+  ]);
+  const quorums = before.flatMap(({ people }) => people.each('quorum'));
+  const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
+  const known = [
+    ...before.flatMap(({ partiesWithAccess }) => partiesWithAccess),
+    ...[...formerHolders, ...factsOfKind(facts, 'ever')].map(({ party }) => party),
+  ];
+  const formerParties = new Set([
+    ...known.filter((party) => !present.has(party)),
+    ...suppliers.filter((party) => present.has(party)),
+  ]);
+  const laws = before
+    .flatMap(({ people }) => people.each('law'))
+    .filter(({ party }) => formerParties.has(party));
+  const kinds = new Map(
+    before.flatMap(({ people }) => people.each('party').map(({ party, kind }) => [party, kind])),
+  );
+  const former = [...formerParties].map(
+    (party): FactWithoutBasis => ({
+      fact: 'party',
+      party,
+      // A placeholder is named after its kind.
+      kind: formerKind(kinds.get(party) ?? party),
+      // The placeholder of a role still belongs to the operator after the role's people are declared by name.
+      owner: isServerRole(party) ? OPERATOR : party,
+    }),
+  );
+  return [...withBasis(recorded('store'), ...former), ...laws, ...formerHolders, ...quorums];
+}
+
+/**
+ * Returns facts about the exposures of parties whose laws have been declared again since. A government that
+ * could order a party at that time may have obtained the secret, but cannot order the party now. So the
+ * exposure is repeated for a separate party that is under the earlier law and has no other access.
+ *
+ * `facts` MUST have the present laws of all parties, including inherited ones.
+ */
+export function earlierLawFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+): readonly Fact[] {
+  const presentLaws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
+  const exposures = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
+  const [selfHosted] = factsOfKind(facts, 'selfhosted');
+  return factsOfKind(facts, 'party').flatMap((described) => {
+    const laws = presentLaws.get(described.party);
+    const exposed = exposures.get(described.party);
+    // A party without a law is under every law.
+    if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
+    const declared = accessPeriods.map(({ people }) => lawsOf(people, described.party));
+    return accessPeriods.flatMap((period, index) => {
+      // The first declaration of a law also applies to the periods before it.
+      const source = declared.findIndex((each, later) => later >= index && each.length > 0);
+      const wasYours = accessPeriods[source]?.people
+        .each('selfhosted')
+        .some(({ account }) => account === selfHosted?.account);
+      const ended = (declared[source] ?? [])
+        .filter(({ law }) => !laws.some((each) => each.law === law))
+        // An order under your own earlier law was an order to you.
+        .filter(({ party }) => !(wasYours && (party === OPERATOR || isServerRole(party))));
+      const during = ended.length === 0 ? [] : exposed.filter((each) => overlaps(each, period, index));
+      return during.length === 0 ? [] : ended.flatMap((law) => underEarlierLaw(described, law, during));
+    });
+  });
+}
+
+/** Returns the valid laws that were declared for a party or, if it had none, for the operator that it worked for. */
+function lawsOf(people: People, party: string): readonly FactOf<'law'>[] {
+  const declaredFor = (name: string) =>
+    people.each('law').filter((fact) => fact.party === name && parseLaw(fact.law) !== undefined);
+  const own = declaredFor(party);
+  return own.length === 0 && people.worksForOperator(party) ? declaredFor(OPERATOR) : own;
+}
+
+/** The first period also stands for the time before it. */
+const overlaps = ({ from, to }: FactOf<'ever'>, period: AccessPeriod, index: number): boolean =>
+  (from === undefined || Date.parse(from) < (period.to ?? Infinity)) &&
+  (to === undefined || index === 0 || Date.parse(to) > period.from);
+
+function underEarlierLaw(
+  { kind }: FactOf<'party'>,
+  law: FactOf<'law'>,
+  exposures: readonly FactOf<'ever'>[],
+): readonly Fact[] {
+  const isOperator = law.party === OPERATOR;
+  const party = `${isOperator ? 'the operator' : law.party} (formerly under ${law.law} law)`;
+  return [
+    ...withBasis(recorded('store'), {
+      fact: 'party',
+      party,
+      kind: formerKind(kind),
+      owner: isOperator ? OPERATOR : party,
+    }),
+    ...[law, ...exposures].map((fact) => ({ ...fact, party })),
+  ];
+}

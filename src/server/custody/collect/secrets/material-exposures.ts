@@ -1,0 +1,76 @@
+/** Rule 22 for key material in the engines: who could have copied it, or an encrypted copy of it. */
+
+import { DAY_MS } from '../../../../base/clock.ts';
+import type { Fact } from '../../../../custody/facts.ts';
+import { encryptedCopyName, OBJECT_BUCKET } from '../../../../custody/names.ts';
+import { overlapsBackup } from '../copies/backups.ts';
+import { keyHostsWith, wasOnServer } from '../machines/key-hosts.ts';
+import { type AccessPeriod, exposures } from '../parties/exposures.ts';
+import type { People } from '../parties/people.ts';
+import type { KnownBackup, Machine } from '../sources.ts';
+import type { KeyHistory, MaterialHistory, StoragePeriod } from './key-history.ts';
+
+export interface ExposureContext {
+  readonly accessPeriods: readonly AccessPeriod[];
+  readonly machine: Machine;
+  readonly people: People;
+  readonly backups: readonly KnownBackup[];
+}
+
+/**
+ * Returns the `ever` facts of a material. The parties of each machine that had the root key could copy the
+ * material. Readers of the database and of backups could copy only its ciphertext, which counts if they or
+ * their government can also get the seal. With a key host, the server's parties are such readers.
+ */
+export function engineExposures(
+  context: ExposureContext,
+  key: KeyHistory,
+  material: MaterialHistory,
+): readonly Fact[] {
+  const { accessPeriods, backups } = context;
+  const periods = material.storagePeriods.map((period) => untilBackupsExpire(period, backups));
+  const isOnServer = wasOnServer(context, key, material);
+  const end = Math.max(...periods.map((period) => period.end?.time ?? Infinity));
+  const hosts = keyHostsWith(context.machine, key, material).filter(({ admitted = 0 }) => admitted <= end);
+  const inMemory = ({ server, keyHosts }: AccessPeriod) => [
+    ...(isOnServer ? server.memory : []),
+    ...hosts.flatMap(({ host }) => keyHosts.get(host)?.memory ?? []),
+  ];
+  const encrypted = (period: AccessPeriod, index: number) =>
+    [
+      ...period.server.disks,
+      ...period.people.each('reader').flatMap(({ party, place }) => (place === OBJECT_BUCKET ? [] : party)),
+      ...storageProviders(accessPeriods.slice(index), backups),
+    ].filter((party) => !inMemory(period).includes(party));
+  return [
+    ...exposures(material.id, periods, accessPeriods, inMemory),
+    ...exposures(encryptedCopyName(material.id), periods, accessPeriods, encrypted),
+  ];
+}
+
+/** Extends a storage period that has ended to the last time at which a backup could have had the material. */
+function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup[]): StoragePeriod {
+  const { begin, end } = period;
+  if (end === undefined) return period;
+  const expiries = backups.map((backup) => {
+    if (overlapsBackup(period, backup)) return backup.deleted?.time ?? Infinity;
+    // A backup with a retention may have pruned the material since. It prunes whole days.
+    return backup.days === undefined ? 0 : end.time + (backup.days + 1) * DAY_MS;
+  });
+  const time = expiries.reduce((latest, each) => Math.max(latest, each), end.time);
+  return time === Infinity ? { begin } : { begin, end: { ...end, time } };
+}
+
+/**
+ * Returns the providers of the database and of backups in a bucket, during the first of `periods`. If that
+ * period declares none, the next declaration applies, or else the placeholder.
+ */
+const storageProviders = (periods: readonly AccessPeriod[], backups: readonly KnownBackup[]) =>
+  (
+    [
+      ['bucket', 'backup-provider'],
+      ['database', 'database-provider'],
+    ] as const
+  )
+    .filter(([location]) => backups.some(({ where }) => where === location))
+    .flatMap(([, kind]) => periods.find(({ people }) => people.isDeclared(kind))?.people.of(kind) ?? [kind]);
