@@ -165,5 +165,5 @@ test('every verdict of "not known" has a step that would settle it', () => {
       if (questions.some((question) => verdicts(actor, question).now.answer === 'not known'))
         steps.add(doubtOf(judged, actor.parties)?.settle ?? assert.fail(`round ${round}: ${actor.id}`));
   }
-  assert.equal(steps.size, 3);
+  assert.equal(steps.size, 4);
 });

@@ -102,7 +102,8 @@ test('past exposure is still reported after host, seal or key change', () => {
     to: '2026-02-01',
   };
   const gone = also(arrange({ deleted: true, backups: false, seal: 'tenant' }), ever);
-  assert.equal(cellOf(gone, 'root', 'M').cell.now.answer, 'nobody on record');
+  assert.equal(cellOf(gone, 'root', 'M').cell.now.answer, 'not known');
+  assert.equal(cellOf(gone, 'thief-of-disk', 'M').cell.now.answer, 'nobody on record');
   assert.deepEqual(
     exposuresOfSubject(gone, subject).map(({ party, from, to }) => [party, from, to]),
     [['root', '2026-01-01', '2026-02-01']],

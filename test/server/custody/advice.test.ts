@@ -52,14 +52,16 @@ test('if imported material was deleted, the advice is not to move to a key that 
   const backups = [backupAt(kms.clock.time)];
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
   const first = await reporterOf(kms, { backups }).ask('operator', KeyId);
-  assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'only-through']);
+  assert.deepEqual([first.next, first.after?.level], ['Remove the earlier copies.', 'not-known']);
   for (const given of [{}, { sources: { viewer: ACCOUNT } }]) {
     const ask = (who: string) => reporterOf(kms, given).ask(who, KeyId);
     const provider = await ask('operator');
     const strangers = await ask('strangers');
-    assert.deepEqual([provider.answer, strangers.answer], ['Only through you', 'No']);
-    for (const { caveats } of [provider, strangers])
-      assert.deepEqual(caveats, ['This assumes that only you have the original of the imported key.']);
+    assert.deepEqual([provider.answer, strangers.answer], ['Not known', 'No']);
+    assert.match(provider.because, /could once copy the key material/);
+    assert.deepEqual(strangers.caveats, [
+      'This assumes that only you have the original of the imported key.',
+    ]);
   }
 });
 
@@ -75,7 +77,7 @@ test('the answer gives the date on which the repository loses deleted material, 
   const date = /^Wait until ([\d-]+),/.exec(first?.next ?? '')?.[1] ?? assert.fail(first?.next);
   const days = (Date.parse(date) - deleted) / DAY_MS;
   assert.ok(days > 8 && days < 9.1, date);
-  assert.deepEqual([first?.after?.level, later?.next], ['only-through', first?.next]);
+  assert.deepEqual([first?.after?.level, later?.next], ['not-known', first?.next]);
   assert.match(String(overdue?.steps), /^Backup .* beyond its retention/);
   assert.doesNotMatch(JSON.stringify([first, later, overdue]), /prune --now/);
   const kept = backups.map((each) => ({ ...each, isPruningStopped: true as const }));

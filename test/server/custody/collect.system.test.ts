@@ -33,7 +33,9 @@ after(() => kms.stop());
 const { request, emptyKey, importInto, pass, runJobs } = importing(() => kms);
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
-const everywhere = (cell: string) => actors.map(() => both(cell));
+/** The service account, and with it the operator, could copy the material while the server had it. */
+const afterDeletion = (cell: string) =>
+  actors.map((actor) => both(['service-account', 'operator-as-one'].includes(actor) ? 'not known' : cell));
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
 async function judged(subject: string, given: Given = {}) {
   const [found] = (await reporterOf(kms, given).about(subject)).subjects;
@@ -59,11 +61,11 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
     reportText(await reporterOf(kms).about(arn), 400, true),
     /^ {2}could have taken a copy: service-account, root \S+Z to \S+Z$/m,
   );
-  assert.deepEqual(await cells(arn), everywhere('nobody on record'));
+  assert.deepEqual(await cells(arn), afterDeletion('nobody on record'));
   const deleted = { time: kms.clock.time, how: 'removed', entry: 'e' } as const;
-  assert.deepEqual(await cells(arn, { backups: [{ ...kept, deleted }] }), everywhere('nobody on record'));
+  assert.deepEqual(await cells(arn, { backups: [{ ...kept, deleted }] }), afterDeletion('nobody on record'));
   const later = backupAt(kms.clock.time + 1);
-  assert.deepEqual(await cells(arn, { backups: [later] }), everywhere('nobody on record'));
+  assert.deepEqual(await cells(arn, { backups: [later] }), afterDeletion('nobody on record'));
   const pending = await cells(arn, { sources: { erasurePending: async () => true } });
   assert.match(pending[1]?.material ?? '', /^alone/);
   // Its id alone is enough, too.
@@ -284,8 +286,8 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
   assert.deepEqual(await cells(KeyId, { hsm }), [
     both(onlyThrough('tenant')),
-    both(needs('tenant')),
-    both(needs('tenant')),
+    both('not known'),
+    both('not known'),
     both(needs('tenant')),
     both(needs('tenant')),
   ]);
@@ -318,13 +320,13 @@ test("case 3d: deleted material whose only copy is the importer's, whether that 
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.deepEqual(await cells(KeyId), everywhere(onlyThrough('tenant')));
+  assert.deepEqual(await cells(KeyId), afterDeletion(onlyThrough('tenant')));
   const [material] = (await judged(KeyId)).lineage;
   const tenant = declare('party', { party: 'Example', kind: 'tenant', owner: 'tenant' });
   const sole = declare('sole', { party: 'Example', material: material?.material ?? '' });
   assert.deepEqual(
     await cells(KeyId, { declared: [...commandOnly, tenant, sole] }),
-    everywhere(onlyThrough('tenant')),
+    afterDeletion(onlyThrough('tenant')),
   );
 });
 
@@ -335,7 +337,7 @@ test('material shared by two keys is not gone when one of them loses it', async 
     clustersWithMaterial: async () => [{ ...cluster, members: [], store: undefined }],
   };
   await kms.call('DeleteImportedKeyMaterial', { KeyId: first });
-  assert.deepEqual((await cells(first, { hsm }))[2], both(needs('tenant')));
+  assert.deepEqual((await cells(first, { hsm }))[2], both('not known'));
   await importInto(second.KeyId, imported.get('lineage-8') ?? Buffer.alloc(0));
   assert.deepEqual((await cells(first, { hsm }))[2], both(alone));
 });
@@ -373,7 +375,7 @@ test('a replica gives the same access as its multi-Region key, even after that k
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, { region });
   await pass(8);
   await runJobs();
-  assert.deepEqual(await cells(destroyed), everywhere('nobody on record'));
+  assert.deepEqual(await cells(destroyed), afterDeletion('nobody on record'));
 });
 
 test('a full report lists each subject once at any page size, with destroyed keys last', async () => {

@@ -143,7 +143,7 @@ const creations: Readonly<Record<string, Creation>> = {
     };
   },
   async 'expiring key'(site, subjects) {
-    const ValidTo = new Date(kms.clock.time + DAY_MS);
+    const ValidTo = kms.clock.time + DAY_MS;
     subjects.push(await site.importKey(undefined, undefined, { ValidTo }));
     return { expire: () => site.passDays(2) };
   },

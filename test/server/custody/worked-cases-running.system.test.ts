@@ -48,7 +48,10 @@ const case2 = [
 ];
 /** The report assumes that only the importer has the original. */
 const case3 = [{ material: onlyThrough('operator', 'tenant'), use: alone }, ...case2.slice(1)];
-const everywhere = (cell: string) => actors.map(() => both(cell));
+/** The service account, and with it the operator, could copy imported material while the server had it. */
+const afterDeletion = actors.map((actor) =>
+  both(['service-account', 'operator-as-one'].includes(actor) ? 'not known' : onlyThrough('tenant')),
+);
 
 const s3Client = (): S3Client =>
   new S3Client({
@@ -158,7 +161,7 @@ test('cases 3 and 3d: imported material, and after its deletion', async () => {
   await drop(id);
   // The import scheduled an erasure. Until that job has run, the report counts no material as destroyed.
   await waitFor('the material to count as destroyed', async () =>
-    isDeepStrictEqual(await server.cells(KeyId, actors), everywhere(onlyThrough('tenant'))),
+    isDeepStrictEqual(await server.cells(KeyId, actors), afterDeletion),
   );
 });
 

@@ -224,26 +224,58 @@ export function exposures(
   accessPeriods: readonly AccessPeriod[],
   partiesOf: (period: AccessPeriod, index: number) => readonly string[],
 ): readonly Fact[] {
-  return storagePeriods.flatMap(({ begin, end }) =>
-    accessPeriods.flatMap((period, index) => {
-      const during = (from: number, to: number, basis: Basis): readonly Fact[] => {
-        const first = Math.max(begin.time, from);
-        const last = Math.min(end?.time ?? NEVER, to);
-        if (first >= last) return [];
-        const times = { from: toIsoTime(first), ...(last !== NEVER && { to: toIsoTime(last) }) };
-        return withBasis(
-          basis,
-          ...distinct(partiesOf(period, index)).map(
-            (party): FactWithoutBasis => ({ fact: 'ever', material: secret, party, ...times }),
-          ),
-        );
-      };
-      return [
-        ...(index === 0 ? during(0, period.from, unrecorded(period)) : []),
-        ...during(period.from, period.to ?? NEVER, recorded('lineage', begin.entry)),
-      ];
-    }),
-  );
+  const [oldest] = accessPeriods;
+  if (oldest === undefined || storagePeriods.length === 0) return [];
+  const spans = accessSpans(accessPeriods, partiesOf);
+  const assumedSpans = distinct(partiesOf(oldest, 0)).map((party) => ({ party, from: 0, to: oldest.from }));
+  return storagePeriods.flatMap((stored) => [
+    ...withBasis(unrecorded(oldest), ...overlapFacts(secret, stored, assumedSpans)),
+    ...withBasis(recorded('lineage', stored.begin.entry), ...overlapFacts(secret, stored, spans)),
+  ]);
+}
+
+/** Times are milliseconds since the epoch. `to` is infinite while the access lasts. */
+interface AccessSpan {
+  readonly party: string;
+  readonly from: number;
+  to: number;
+}
+
+/** Joins the consecutive periods of each party, so that the number of facts does not grow with the history. */
+function accessSpans(
+  accessPeriods: readonly AccessPeriod[],
+  partiesOf: (period: AccessPeriod, index: number) => readonly string[],
+): readonly AccessSpan[] {
+  const spans: AccessSpan[] = [];
+  for (const [index, period] of accessPeriods.entries())
+    for (const party of distinct(partiesOf(period, index))) {
+      const { from, to = NEVER } = period;
+      const previous = spans.find((span) => span.party === party && span.to === from);
+      if (previous) previous.to = to;
+      else spans.push({ party, from, to });
+    }
+  return spans;
+}
+
+function overlapFacts(
+  material: string,
+  { begin, end }: StoragePeriod,
+  spans: readonly AccessSpan[],
+): readonly FactWithoutBasis[] {
+  // A storage period counts even if the clock stood still or was set back during it.
+  const storedUntil = Math.max(end?.time ?? NEVER, begin.time + 1);
+  return spans.flatMap(({ party, from, to }) => {
+    const first = Math.max(begin.time, from);
+    const last = Math.min(storedUntil, to);
+    if (first >= last) return [];
+    return {
+      fact: 'ever',
+      material,
+      party,
+      from: toIsoTime(first),
+      ...(last !== NEVER && { to: toIsoTime(last) }),
+    };
+  });
 }
 
 const unrecorded = ({ from }: AccessPeriod): Basis =>

@@ -1,6 +1,6 @@
 /** Facts about parties that are no longer declared, and about laws that no longer apply to a party. */
 
-import { recorded, withBasis } from '../../../../custody/basis.ts';
+import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
 import {
   type Fact,
@@ -86,19 +86,27 @@ export function earlierLawFacts(
     // A party without a law is under every law.
     if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
     const declared = accessPeriods.map(({ people }) => lawsOf(people, described.party));
-    return accessPeriods.flatMap((period, index) => {
+    const ended = accessPeriods.flatMap((period, index) => {
       // The first declaration of a law also applies to the periods before it.
       const source = declared.findIndex((each, later) => later >= index && each.length > 0);
       const wasYours = accessPeriods[source]?.people
         .each('selfhosted')
         .some(({ account }) => account === selfHosted?.account);
-      const ended = (declared[source] ?? [])
-        .filter(({ law }) => !laws.some((each) => each.law === law))
-        // An order under your own earlier law was an order to you.
-        .filter(({ party }) => !(wasYours && (party === OPERATOR || isServerRole(party))));
-      const during = ended.length === 0 ? [] : exposed.filter((each) => overlaps(each, period, index));
-      return during.length === 0 ? [] : ended.flatMap((law) => underEarlierLaw(described, law, during));
+      return (
+        (declared[source] ?? [])
+          .filter(({ law }) => !laws.some((each) => each.law === law))
+          // An order under your own earlier law was an order to you.
+          .filter(({ party }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
+          .map((law) => ({ law, from: index === 0 ? 0 : period.from, to: period.to ?? Infinity }))
+      );
     });
+    return ended.flatMap(({ law, from, to }) =>
+      underEarlierLaw(
+        described,
+        law,
+        exposed.flatMap((each) => clip(each, from, to)),
+      ),
+    );
   });
 }
 
@@ -110,16 +118,20 @@ function lawsOf(people: People, party: string): readonly FactOf<'law'>[] {
   return own.length === 0 && people.worksForOperator(party) ? declaredFor(OPERATOR) : own;
 }
 
-/** The first period also stands for the time before it. */
-const overlaps = ({ from, to }: FactOf<'ever'>, period: AccessPeriod, index: number): boolean =>
-  (from === undefined || Date.parse(from) < (period.to ?? Infinity)) &&
-  (to === undefined || index === 0 || Date.parse(to) > period.from);
+/** Returns the part of an exposure between two times, in milliseconds since the epoch, if there is one. */
+function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly FactOf<'ever'>[] {
+  const first = Math.max(from, exposure.from === undefined ? 0 : Date.parse(exposure.from));
+  const last = Math.min(to, exposure.to === undefined ? Infinity : Date.parse(exposure.to));
+  if (first >= last) return [];
+  return [{ ...exposure, from: toIsoTime(first), ...(last !== Infinity && { to: toIsoTime(last) }) }];
+}
 
 function underEarlierLaw(
   { kind }: FactOf<'party'>,
   law: FactOf<'law'>,
   exposures: readonly FactOf<'ever'>[],
 ): readonly Fact[] {
+  if (exposures.length === 0) return [];
   const isOperator = law.party === OPERATOR;
   const party = `${isOperator ? 'the operator' : law.party} (formerly under ${law.law} law)`;
   return [
