@@ -68,8 +68,7 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
   assert.deepEqual(await cells(arn, { backups: [later] }), afterDeletion('nobody on record'));
   const pending = await cells(arn, { sources: { erasurePending: async () => true } });
   assert.match(pending[1]?.material ?? '', /^alone/);
-  // Its id alone is enough, too.
-  assert.equal((await judged(arn.slice(-36))).name, arn);
+  assert.equal((await judged(arn.slice(-36))).name, arn, 'its id alone is enough');
 });
 
 test('a seal outside the data folder changes no verdict, and one that needs a quorum stops the thief', async () => {

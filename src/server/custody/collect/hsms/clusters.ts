@@ -61,6 +61,7 @@ import {
   type HostOf,
   imagesIn,
   lastToClose,
+  missedErasure,
   remoteImagesIn,
   untilUnattendedBackupsExpire,
 } from './hsm-copies.ts';
@@ -382,13 +383,6 @@ const clusterSecrets = [storageKeyName, unlockName, administratorName, cryptoUse
 
 const valuesOf = <T>(rows: Rows, table: Table<T>, prefix = ''): Promise<readonly T[]> =>
   Array.fromAsync(scanAll(rows, table, prefix), ({ value }) => value);
-
-/**
- * An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover
- * it.
- */
-const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
-  deleted !== undefined && deleted <= erased;
 
 /** Whether every member has discarded the password. A member that was not reached still accepts it. */
 const isDiscarded = ({ credential }: KeyStoreRecord): boolean =>

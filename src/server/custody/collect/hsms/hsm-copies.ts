@@ -3,7 +3,12 @@
  * server.
  */
 
-import { type BackupRecord, type ClusterRecord, remoteCopiesOf } from '../../../services/cloudhsm/index.ts';
+import {
+  type BackupRecord,
+  type ClusterRecord,
+  type HsmRecord,
+  remoteCopiesOf,
+} from '../../../services/cloudhsm/index.ts';
 import type { KnownBackup, Machine } from '../sources.ts';
 import type { HsmCluster, HsmMaterialName } from './hsm-facts.ts';
 
@@ -94,3 +99,10 @@ export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluste
   const last = clusters.toSorted((a, b) => closed(a) - closed(b)).at(-1);
   return last ? [{ ...last, hasNoCopy: true }] : [];
 }
+
+/**
+ * An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover
+ * it.
+ */
+export const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
+  deleted !== undefined && deleted <= erased;

@@ -110,7 +110,7 @@ export function earlierLawFacts(
   });
 }
 
-/** Returns the valid laws that were declared for a party or, if it had none, for the operator that it worked for. */
+/** Returns the valid laws that were declared for a party. The operator's people inherit the operator's. */
 function lawsOf(people: People, party: string): readonly FactOf<'law'>[] {
   const declaredFor = (name: string) =>
     people.each('law').filter((fact) => fact.party === name && parseLaw(fact.law) !== undefined);
