@@ -120,11 +120,14 @@ const cluster: HsmCluster = {
   extractable: false,
   store,
 };
+const onTenants = { machines: [['tenants']], from: 0, to: undefined };
 const disconnected = { ...store, isConnected: false, passwordDiscarded: true };
 const withTenant = both(needs('tenant'));
 const useOnly = { material: needs('tenant'), use: alone };
 const openedBySeal = [both(alone), both(alone), both(alone), both(needs('seal keeper', 'tenant'))];
-const case5s = [both(onlyThrough('tenant')), withTenant, withTenant, withTenant, withTenant];
+// The report assumes that the server's user and root could copy a key from unlocked HSMs on the server.
+const [inDoubt, inDoubtAndUsing] = [both('not known'), { material: 'not known', use: alone }];
+const case5s = [both(onlyThrough('tenant')), inDoubt, inDoubt, withTenant, withTenant];
 
 /** Beside `as`, a case has its real facts: access keys are in backups, whose thief needs K for them. */
 for (const [name, given, backed, ...expected] of [
@@ -133,12 +136,12 @@ for (const [name, given, backed, ...expected] of [
     cluster,
     true,
     { material: onlyThrough('operator', 'tenant'), use: alone },
-    ...[useOnly, both(alone), useOnly],
+    ...[inDoubtAndUsing, both(alone), useOnly],
     { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
   ],
   [
     '4t',
-    { ...cluster, members: [{ ...member, host: 'tenants' }] },
+    { ...cluster, members: [{ ...member, host: 'tenants' }], open: onTenants },
     true,
     { material: onlyThrough('tenant'), use: alone },
     ...[useOnly, useOnly, useOnly],
@@ -149,7 +152,7 @@ for (const [name, given, backed, ...expected] of [
     { ...cluster, store: disconnected },
     true,
     both(onlyThrough('operator', 'tenant')),
-    ...[withTenant, both(alone), withTenant, withTenant],
+    ...[inDoubt, both(alone), withTenant, withTenant],
   ],
   ['5s', { ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected }, true, ...case5s],
   [
@@ -157,7 +160,7 @@ for (const [name, given, backed, ...expected] of [
     { ...cluster, store: { ...disconnected, passwordDiscarded: false } },
     false,
     both(onlyThrough('operator', 'tenant')),
-    ...[useOnly, both(alone), withTenant, withTenant],
+    ...[inDoubtAndUsing, both(alone), withTenant, withTenant],
   ],
   [
     '7',
@@ -283,13 +286,7 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
   // If this server does not know the HSMs, the import is like any other.
   assert.match((await judged(KeyId, { backups })).notes.join(), /assumes that you imported the key/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.deepEqual(await cells(KeyId, { hsm }), [
-    both(onlyThrough('tenant')),
-    both('not known'),
-    both('not known'),
-    both(needs('tenant')),
-    both(needs('tenant')),
-  ]);
+  assert.deepEqual(await cells(KeyId, { hsm }), case5s);
 });
 
 test("material also exported under an unknown wrapping key counts as held by that key's holder", async () => {

@@ -145,7 +145,7 @@ const creations: Readonly<Record<string, Creation>> = {
   async 'expiring key'(site, subjects) {
     const ValidTo = kms.clock.time + DAY_MS;
     subjects.push(await site.importKey(undefined, undefined, { ValidTo }));
-    return { expire: () => site.passDays(2) };
+    return { expire: () => site.passDays(4) };
   },
   async 'multi-Region key'(site, subjects) {
     const key = await site.createKey({ MultiRegion: true });

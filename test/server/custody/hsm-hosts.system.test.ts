@@ -155,7 +155,10 @@ test('an image under a recovery key changes no answer, even if the unlock code w
   assert.ok(await isStored(), 'the report names the copy');
   assert.equal((await holding(5))[0]?.backups.length, 1, 'an erased key stays in an earlier image');
   serverBackups = withImage('recovery-key', 6);
-  assert.deepEqual(await holding(5), []);
+  assert.deepEqual(
+    (await holding(5)).map(({ hasNoCopy }) => hasNoCopy),
+    [true],
+  );
 });
 
 test('an added machine counts as the tenant’s, unless it is the server’s, was removed, or shares its name', async () => {
@@ -255,7 +258,7 @@ test('a restored cluster inherits the hosts of a source that is gone', async () 
   });
   assert.deepEqual(
     (await holding()).map(({ open }) => [open?.from, open?.machines.flat()]),
-    [[0, ['own', 'partners', 'own-too']]],
+    Array(2).fill([0, ['own', 'partners', 'own-too']]),
   );
 });
 
