@@ -83,8 +83,9 @@ test("a cluster on the operator's machine is judged like a disconnected key stor
   assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
   assert.deepEqual(reportedCells(off.subjects[0], actors), [
     both(onlyThrough('tenant')),
-    both(needs('tenant')),
-    both(needs('tenant')),
+    // The server's user and root could copy the key while the HSMs were unlocked.
+    both('not known'),
+    both('not known'),
     both(needs('tenant')),
     both(needs('tenant')),
   ]);

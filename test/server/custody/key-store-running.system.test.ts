@@ -73,12 +73,13 @@ test("an object under a key store's key gets the same verdicts as the key", asyn
   assert.equal(subject?.lineage[0]?.objects, 1);
 });
 
-test('case 5s: with the machine off everybody needs the tenant, connected or not', async () => {
+test('case 5s: with the machine off, whoever could not copy the key before needs the tenant', async () => {
   // There is no backup.
   const locked = [
     both(onlyThrough('tenant')),
-    both(needs('tenant')),
-    both(needs('tenant')),
+    // The server's user and root could copy the key while the HSMs were unlocked.
+    both('not known'),
+    both('not known'),
     both(needs('tenant')),
     both(onlyThrough('operator and tenant')),
   ];

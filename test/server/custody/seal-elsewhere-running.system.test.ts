@@ -48,11 +48,12 @@ for (const [name, keeper, helper] of [
         both(needs(helper)),
       ]);
       // A passphrase's keeper is one of the operator's people.
-      const asOne = helper === 'tenant' ? both(needs('tenant')) : both(alone);
+      const asOne = helper === 'tenant' ? both('not known') : both(alone);
       const part = both(needs(helper));
       assert.deepEqual(await server.cells(KeyMetadata?.Arn ?? '', actors, '--stopped'), [
         both(onlyThrough(helper)),
-        ...[part, asOne, part, part],
+        // The service account could copy the key while the server was running.
+        ...[both('not known'), asOne, part, part],
       ]);
     } finally {
       await server.stop();

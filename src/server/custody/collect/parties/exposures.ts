@@ -127,7 +127,8 @@ export function accessPeriodsOf(
     const keyHosts = known.keyHosts ?? [];
     const users = servers.flatMap(({ user }) => people.each('account').filter((each) => each.user === user));
     const onServer = [
-      fullAccess(distinct(people.serversUser, partiesIn(users))),
+      ...servers.map(({ user }) => ({ memory: people.usersOf(user), disks: people.serversUser })),
+      fullAccess(partiesIn(users)),
       ...servers.map(({ host }) => accessToHost(people, host)),
       fullAccess(partiesIn(atWorst.filter(({ fact }) => fact !== 'law'))),
       fullAccess(formerReaders(people, present)),
