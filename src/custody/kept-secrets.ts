@@ -19,7 +19,7 @@ export const exposuresTo = ({ world }: Judged, parties: readonly string[]): read
 export const decryptsSubject = ({ materials }: Judged, secret: string): boolean =>
   secret === OBJECT_KEY || secret === VOLUME_KEY || materials.includes(secret);
 
-/** Returns a function that checks whether an actor could succeed alone with the secrets that it may have kept. */
+/** Returns a check of whether an actor could succeed alone with the secrets that it may have kept. */
 export function createKeptSecretsCheck(judged: Judged): (actor: Actor, question: Question) => boolean {
   const solved = new Map<string, ReturnType<Judged['solve']>>();
   return ({ parties }, question) => {

@@ -207,8 +207,8 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
   });
 
 /**
- * Returns facts about the volume host's memory, now and in the past, and about content that is stored without encryption, for a
- * question that `Disks.widen` has returned.
+ * Returns facts about the volume host's memory, now and in the past, and about content that is stored without
+ * encryption, for a question that `Disks.widen` has returned.
  */
 export function diskFacts(
   { machine, accessPeriods, now }: MaterialContext & { readonly now: number },

@@ -226,7 +226,8 @@ export interface HsmFacts {
   askExports(again: boolean): Promise<UnreachableClusters>;
   /**
    * Returns the clusters that hold the material, even if only in backups. Of those that once held it, the
-   * result has the last one, marked with `hasNoCopy`. Returns undefined if the material's cluster is not on this server, in which case its holders are unknown.
+   * result has the last one, marked with `hasNoCopy`. Returns undefined if the material's cluster is not on
+   * this server, in which case its holders are unknown.
    */
   clustersWithMaterial(material: HsmMaterialName): Promise<readonly HsmCluster[] | undefined>;
   /**

@@ -10,7 +10,8 @@ import type { KeyHistory, StoragePeriod } from '../secrets/key-history.ts';
 /**
  * Returns the facts about one such machine. `keys` protect the content, which passes through the machine
  * unencrypted whenever it is read. `own` are the pseudo-keys of attached volumes and of unencrypted content,
- * which the machine holds now. `dataKeyPeriods` are the times at which it could get a data key of the content.
+ * which the machine holds now. `dataKeyPeriods` are the times at which it could get a data key of the
+ * content.
  */
 export function volumeMachineFacts(
   { people, accessPeriods }: { readonly people: People; readonly accessPeriods: readonly AccessPeriod[] },

@@ -242,7 +242,7 @@ interface AccessSpan {
   to: number;
 }
 
-/** Joins the consecutive periods of each party, so that the number of facts does not grow with the history. */
+/** Joins the consecutive periods of each party, so that a long history does not add facts. */
 function accessSpans(
   accessPeriods: readonly AccessPeriod[],
   partiesOf: (period: AccessPeriod, index: number) => readonly string[],
