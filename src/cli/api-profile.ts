@@ -8,8 +8,8 @@ import { readFile, realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
-import { messageOf } from '../base/errors.ts';
 import { readFileIfExists } from '../base/files/durable-file.ts';
+import { isUntrusted } from '../base/net/connection-error.ts';
 import { type AwsCredentials, credentialsIn, parseSection } from '../server/platform/bucket/aws-files.ts';
 import { Failure } from './failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from './options.ts';
@@ -169,10 +169,7 @@ function chooseEndpoint(
 
 /** Returns advice if `error` is about a certificate that the CA in `caFile` has not signed. */
 export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): string | undefined {
-  const isUntrusted = /self.signed certificate|unable to (?:verify|get)|certificate signature/.test(
-    messageOf(error),
-  );
-  if (!caFile || !isUntrusted) return undefined;
+  if (!caFile || !isUntrusted(error)) return undefined;
   const install = caFile.isShared
     ? `name it in ${caFile.isOverride ? 'AWS_CA_BUNDLE' : "the profile's ca_bundle"}.`
     : `run: cp ca.pem ${quoteForShell(caFile.path)}`;

@@ -12,7 +12,7 @@ test('the advice for an unknown CA overwrites a file with one certificate, but n
   const adviceFor = async (certificates: number) => {
     writeFileSync(path, rootCertificates.slice(0, certificates).join('\n'));
     const { caFile } = await findServer({ data: folder.path }, { AWS_CA_BUNDLE: path }, {});
-    return untrustedAdvice(new Error('self-signed certificate in certificate chain'), caFile) ?? '';
+    return untrustedAdvice({ code: 'SELF_SIGNED_CERT_IN_CHAIN' }, caFile) ?? '';
   };
   assert.match(await adviceFor(1), /cp ca\.pem/);
   assert.match(await adviceFor(2), /name it in AWS_CA_BUNDLE/);

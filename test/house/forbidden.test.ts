@@ -147,14 +147,12 @@ const rules: readonly Rule[] = [
       'keys/hsm/protocol/error-details.ts',
       // Errors of AWS, of its SDK, and of other S3 stores.
       'custody/aws/collect/',
-      'cli/migrate/errors.ts',
       'cli/migrate/objects/errors.ts',
       'cli/migrate/sides.ts',
       // Errors of the PostgreSQL driver.
       'server/platform/database/postgres/failures.ts',
       // It removes a caller's ARN from a message, whatever the message says.
       'server/platform/audit/event.ts',
-      'cli/init/sign-in.ts',
     ],
     catches: [
       'error.message.includes(x)',

@@ -33,6 +33,9 @@ const UNTRUSTED = [
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
 ];
 
+/** Whether a request failed because no trusted CA has signed the server's certificate. */
+export const isUntrusted = (error: unknown): boolean => asConnectionError(error).code === 'EUNTRUSTED';
+
 /** Classifies the error of a socket or request, which becomes the cause. */
 export function asConnectionError(error: unknown): ConnectionError {
   if (error instanceof ConnectionError) return error;

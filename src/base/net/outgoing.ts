@@ -7,12 +7,12 @@
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
-import type { Socket } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { asConnectionError, ConnectionError } from './connection-error.ts';
 import { credentialsOf, environmentProxies, NO_PROXIES, type Proxies } from './proxy.ts';
-import { proxyFor } from './proxy-choice.ts';
+import { hostOf, proxyFor } from './proxy-choice.ts';
 
 export interface Route {
   readonly proxies: Proxies;
@@ -127,7 +127,9 @@ export class TlsAgent extends HttpsAgent {
       ...(credentials && { 'proxy-authorization': `Basic ${Buffer.from(credentials).toString('base64')}` }),
     };
     const origin = new URL(proxy.origin);
-    const agent = createAgent(origin, { proxies: NO_PROXIES, trust: 'system' });
+    // Node would verify an `https:` proxy against the name in the Host header, which is the target's.
+    const servername = isIP(hostOf(proxy)) === 0 ? proxy.hostname : '';
+    const agent = createAgent(origin, { proxies: NO_PROXIES, trust: 'system' }, { servername });
     const call = startRequest(origin, agent, { method: 'CONNECT', path: target, headers });
     const limit = Math.min(timeout || TUNNEL_MS, TUNNEL_MS);
     const timer = setTimeout(() => call.destroy(new Error('no response in time')), limit);

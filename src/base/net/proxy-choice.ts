@@ -6,7 +6,7 @@ import { PROXY_URL_FORM, type Proxies, parseProxyUrl } from './proxy.ts';
 import { addressMatcher, isNetwork } from './trusted-proxies.ts';
 
 /** Returns the host of a URL as sockets take it, without the brackets of an IPv6 address. */
-const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '');
+export const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '');
 
 /**
  * Returns the proxy for a URL, or undefined to connect directly. This machine's loopback addresses are always

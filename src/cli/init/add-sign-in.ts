@@ -21,7 +21,7 @@ import type { Layout } from './layout.ts';
 import { refusal } from './machine-plan.ts';
 import { declareIssuer } from './plan.ts';
 import { writtenSettings } from './preflight.ts';
-import { proxyAnswers, requirePrivateFile } from './proxy.ts';
+import { directHosts, proxyAnswers, requirePrivateFile } from './proxy.ts';
 import { type Answers, signInQuestions } from './questions.ts';
 import { SETTINGS_COPY } from './recovery-folder.ts';
 import {
@@ -109,14 +109,10 @@ async function reachIssuer(settings: Settings): Promise<{ ca: string | undefined
     const isUnreachable =
       cause instanceof ConnectionError && ['EUNREACHABLE', 'ETIMEDOUT'].includes(cause.code);
     if (!isUnreachable || settings.httpsProxy !== null || httpsProxy === null) throw error;
-    // The server has reached its buckets directly so far, and adding SSO must not change that.
-    const stores = [settings.backupEndpoint, settings.objectsEndpoint].flatMap((url) =>
-      url ? new URL(url).hostname : [],
-    );
     const added = {
       httpsProxy,
       httpProxy: null,
-      proxyBypass: [...new Set([...settings.proxyBypass, ...proxyBypass, ...stores])],
+      proxyBypass: [...new Set([...settings.proxyBypass, ...proxyBypass, ...directHosts(settings)])],
     };
     return { ca: await checkIssuer({ ...settings, ...added }, terminal), proxies: proxyAnswers(added) };
   }

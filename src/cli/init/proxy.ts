@@ -9,6 +9,7 @@ import {
   type Proxies,
   parseProxyUrl,
 } from '../../base/net/proxy.ts';
+import type { Settings } from '../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
 import type { Answers } from './questions.ts';
@@ -42,6 +43,23 @@ export function withEnvironmentProxies(given: Answers): Answers {
       );
   }
   return answers;
+}
+
+/**
+ * Returns the hosts that a server without a proxy has reached directly so far. A proxy that is added for SSO
+ * must not change their route.
+ */
+export function directHosts(settings: Settings): readonly string[] {
+  const { backupEndpoint, objectsEndpoint, witnesses, webIdentityIssuers, signIn } = settings;
+  const hostsOf = (...urls: readonly (string | null)[]) =>
+    urls.flatMap((url) => (url ? new URL(url).hostname : []));
+  const hosts = hostsOf(
+    backupEndpoint,
+    objectsEndpoint,
+    ...witnesses.map(({ url }) => url),
+    ...webIdentityIssuers,
+  );
+  return hosts.filter((host) => !hostsOf(signIn).includes(host));
 }
 
 /** Whether one of the proxies' URLs has credentials, and every user can read the configuration file. */

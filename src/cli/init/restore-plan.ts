@@ -19,7 +19,7 @@ import { layoutFor } from './layout.ts';
 import { chooseSnapshotFolder, findChosenSnapshotFolder } from './lone-snapshots.ts';
 import type { Site } from './plan.ts';
 import { checkSite, requireFreePorts } from './preflight.ts';
-import { withEnvironmentProxies } from './proxy.ts';
+import { requirePrivateFile, withEnvironmentProxies } from './proxy.ts';
 import { type Answers, passedSettings } from './questions.ts';
 import {
   type NamedFile,
@@ -75,6 +75,8 @@ export async function planRestore(
   const changes: Record<string, string> = { 'recovery-folder': recovery };
   // The replacement may be in another network than the lost machine.
   const answers = config === layout.settings ? given : withEnvironmentProxies(given);
+  if (config === layout.settings)
+    requirePrivateFile(config, [given['https-proxy'] ?? null, given['http-proxy'] ?? null]);
   for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
   const load = () => loadWithChanges(config, dirname(layout.settings), changes);
   let settings = load();

@@ -1,5 +1,6 @@
 /** Sorts the errors of calls: most concern one item, but some would fail every later call too. */
 import { messageOf } from '../../base/errors.ts';
+import { isUntrusted } from '../../base/net/connection-error.ts';
 import { isObject } from '../../base/text/json.ts';
 import { printable } from '../../base/text/printable.ts';
 import { errorName, isNetworkError } from '../../custody/aws/collect/recording.ts';
@@ -34,9 +35,13 @@ export function throwIfFatal(error: unknown, side: string): void {
   const fail = (text: string) => new Failure(`${text}, and run the command again.`, undefined, error);
   if (LOGIN_ERRORS.has(name))
     throw fail(`The login of ${side} has expired or is not valid (${name}). Sign in or renew its key`);
-  if (/self.signed certificate|unable to (?:verify|get)/.test(messageOf(error)))
+  if (isUntrusted(error))
     throw fail(
       `The certificate of the server of ${side} is not trusted. Set its ca_bundle, unset AWS_CA_BUNDLE`,
+    );
+  if (name === 'EPROXY')
+    throw fail(
+      `The server of ${side} cannot be reached (${messageOf(error)}). Check HTTPS_PROXY and NO_PROXY`,
     );
   if (isNetworkError(name))
     throw fail(`The server of ${side} cannot be reached (${name}). Check its endpoint_url and the network`);

@@ -6,7 +6,7 @@
  * to those, and reports their state in its status.
  */
 import { messageOf } from '../../base/errors.ts';
-import { ConnectionError } from '../../base/net/connection-error.ts';
+import { isUntrusted } from '../../base/net/connection-error.ts';
 import { createFetch } from '../../base/net/fetch.ts';
 import { printable } from '../../base/text/printable.ts';
 import { submissionUrl, witnessFetch } from '../log-tree/tree/witnesses.ts';
@@ -87,9 +87,10 @@ async function testIssuer(settings: Settings, issuer: string): Promise<void> {
   const send = createFetch(issuerRoute(settings, issuer), ISSUER_LIMITS);
   const read = async (url: string): Promise<Record<string, unknown>> => {
     const response = await send(url).catch((error: unknown) => {
-      const isUntrusted = error instanceof ConnectionError && error.code === 'EUNTRUSTED';
       const remedy = isSignInIssuer(settings, issuer) ? 'sign-in-ca' : 'NODE_EXTRA_CA_CERTS';
-      const advice = isUntrusted ? `. The system trust store does not apply: name its CA in ${remedy}` : '';
+      const advice = isUntrusted(error)
+        ? `. The system trust store does not apply: name its CA in ${remedy}`
+        : '';
       throw new Error(`${url} could not be read: ${messageOf(error)}${advice}`);
     });
     if (response.status !== 200) throw new Error(`${url} answers with status ${response.status}`);

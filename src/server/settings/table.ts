@@ -12,7 +12,7 @@ import { issuerRows } from './issuer-files.ts';
 import { keyHostRows } from './key-host.ts';
 import { asRow, machinesRow } from './machines.ts';
 import { objectRows } from './objects.ts';
-import { hasMore, isSooner, unsafeIf } from './outdated.ts';
+import { isSooner, unsafeIf } from './outdated.ts';
 import {
   devices,
   flag,
@@ -37,8 +37,7 @@ import { storeRows } from './store.ts';
 import { tlsRows } from './tls.ts';
 import { volumeRows } from './volumes.ts';
 import { witnessesRow } from './witnesses.ts';
-import { xksRows } from './xks.ts';
-import { xksAllowList } from './xks-allow-list.ts';
+import { xksAllowListRow, xksRows } from './xks.ts';
 
 /** The value of `data` for a server whose data is removed when it stops. */
 export const IN_MEMORY = ':memory:';
@@ -336,18 +335,7 @@ export const settingRows: readonly SettingRow[] = [
   ...issuerRows,
   ...signInRows,
   ...proxyRows,
-  row('xksAllowList', {
-    takes: '<file>',
-    description:
-      'the private addresses, ports and CAs that external key stores may use: docs/use/external-key-store.md',
-    default: '',
-    defaultText: 'public addresses only',
-    parse: xksAllowList,
-    reloads: true,
-    needsApproval: false,
-    isShared: true,
-    ifOutdated: unsafeIf(hasMore),
-  }),
+  xksAllowListRow,
   row('hsmNetwork', {
     takes: '<network>',
     description: 'the network of the addresses of HSMs: 127.0.0.0/16 to 127.255.0.0/16',

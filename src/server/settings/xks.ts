@@ -1,9 +1,11 @@
-/** The settings of the listener for XKS proxies. */
+/** The settings of the listener for XKS proxies, and of the external key stores that the server calls. */
 import { isLoopback } from '../../base/net/loopback.ts';
+import { hasMore, unsafeIf } from './outdated.ts';
 import { httpsOrigin, listenAddress, optionalPath, type Parser } from './parsers.ts';
 import { NotAllowed } from './problems.ts';
 import { row, type SettingRow } from './row.ts';
 import type { Settings } from './values.ts';
+import { xksAllowList } from './xks-allow-list.ts';
 
 const hostName: Parser<string | null> = (raw) => {
   if (typeof raw === 'string' && /^[\w.-]*$/.test(raw)) return raw || null;
@@ -12,6 +14,19 @@ const hostName: Parser<string | null> = (raw) => {
 
 const none = { default: '', defaultText: 'none' };
 const file = { ...none, takes: '<file>', parse: optionalPath };
+
+export const xksAllowListRow = row('xksAllowList', {
+  takes: '<file>',
+  description:
+    'the private addresses, ports and CAs that external key stores may use: docs/use/external-key-store.md',
+  default: '',
+  defaultText: 'public addresses only',
+  parse: xksAllowList,
+  reloads: true,
+  needsApproval: false,
+  isShared: true,
+  ifOutdated: unsafeIf(hasMore),
+});
 
 export const xksRows: readonly SettingRow[] = [
   row('xksListen', {

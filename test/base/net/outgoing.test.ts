@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { mkdtempDisposableSync, readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type IncomingMessage } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type AddressInfo, connect, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { after, test } from 'node:test';
+import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { inspect } from 'node:util';
 import { createFetch } from '../../../src/base/net/fetch.ts';
 import { createAgent, type Route, readBody, startRequest } from '../../../src/base/net/outgoing.ts';
@@ -62,15 +63,16 @@ test('an invalid proxy is an error, and not a direct connection', () => {
 
 const closing = new DisposableStack();
 after(() => closing.dispose());
-async function listen(server: Server): Promise<number> {
-  await once(server.listen(0, '127.0.0.1'), 'listening');
+async function listen(server: Server, host = '127.0.0.1'): Promise<number> {
+  await once(server.listen(0, host), 'listening');
   server.on('connection', (socket) => closing.disposed || closing.defer(() => socket.destroy()));
   closing.defer(() => server.close());
   return (server.address() as AddressInfo).port;
 }
 
 const folder = closing.use(mkdtempDisposableSync(join(tmpdir(), 'lockholm-outgoing-'))).path;
-const certificate = (await openLocalAuthority(folder)).issue(['origin.test']);
+const authority = await openLocalAuthority(folder);
+const certificate = authority.issue(['origin.test']);
 const ca = readFileSync(authorityPath(folder), 'utf8');
 const originPort = await listen(
   createTlsServer(certificate, ({ headers }, reply) => reply.end(JSON.stringify(headers))),
@@ -81,15 +83,15 @@ const AUTHORIZATION = `Basic ${btoa('ana:secret@/')}`;
 const proxy = createServer(({ url, headers }, reply) =>
   reply.end(`${url} ${headers['proxy-authorization']}`),
 );
-proxy.on('connect', ({ url, headers }, socket: Duplex) => {
+function tunnel({ url, headers }: IncomingMessage, socket: Duplex): void {
   socket.on('error', () => undefined);
   if (headers['proxy-authorization'] !== AUTHORIZATION) return void socket.end('HTTP/1.1 407 secret\r\n\r\n');
   if (url === 'silent.test:443') return;
   socket.write('HTTP/1.1 200 OK\r\n\r\n');
   if (url === 'no-handshake.test:443') return;
   socket.pipe(connect(originPort, '127.0.0.1').on('error', () => socket.destroy())).pipe(socket);
-});
-const proxyPort = await listen(proxy);
+}
+const proxyPort = await listen(proxy.on('connect', tunnel));
 
 function routeWith(password = 'secret%40%2F', pinned = ca): Route {
   const url = `http://ana:${password}@127.0.0.1:${proxyPort}`;
@@ -130,6 +132,20 @@ test('the certificate and its name are verified inside a tunnel', async () => {
   );
   for (const route of [{ ...routeWith(), ca: undefined }, routeWith(undefined, '')])
     await assert.rejects(createFetch(route)('https://origin.test/'), { code: 'EUNTRUSTED' });
+});
+
+test('an https:// proxy is verified against its own name, and not that of the target', async (t) => {
+  const defaults = getCACertificates();
+  t.after(() => setDefaultCACertificates(defaults));
+  setDefaultCACertificates([ca]);
+  const fetchThrough = async (host: string, certified: string) => {
+    const port = await listen(createTlsServer(authority.issue([certified])).on('connect', tunnel), host);
+    const proxies = environmentProxies({ HTTPS_PROXY: `https://ana:secret%40%2F@${host}:${port}` });
+    return createFetch({ proxies, trust: 'system', ca })('https://origin.test/');
+  };
+  for (const host of ['localhost', '127.0.0.2']) assert.equal((await fetchThrough(host, host)).status, 200);
+  // Every certificate of this CA also covers localhost and 127.0.0.1.
+  await assert.rejects(fetchThrough('127.0.0.2', 'origin.test'), hidesSecret('EPROXY', /altnames/));
 });
 
 test('a request ends if the proxy or the handshake stalls, or if the response is too large', async () => {

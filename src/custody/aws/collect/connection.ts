@@ -4,6 +4,7 @@
  */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { messageOf } from '../../../base/errors.ts';
+import { isUntrusted } from '../../../base/net/connection-error.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { clients, commands } from './commands.ts';
@@ -146,8 +147,10 @@ function openClients(
 function explain(error: unknown, { profile, role }: SignIn, region: string): string {
   const name = errorName(error);
   const message = messageOf(error).split('\n', 1)[0] ?? '';
+  if (name === 'EPROXY')
+    return `AWS cannot be reached in the Region ${region} (${message}): check the Region's name, HTTPS_PROXY and NO_PROXY.`;
   const whose = profile === undefined ? '' : ` of the profile ${profile}`;
-  if (/self.signed certificate|unable to (?:verify|get)/.test(message))
+  if (isUntrusted(error))
     return 'The certificate of AWS or of a proxy is not trusted: name its authority in AWS_CA_BUNDLE.';
   if (/expired/i.test(`${name} ${message}`) || /sso login/.test(message))
     return `The AWS session${whose} has expired: sign in again, for example with aws sso login.`;
