@@ -1,13 +1,15 @@
 /** The simulation of replication, with members that run the real code of 0.5.0. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { requirePrograms } from '../../support/programs.ts';
+import { skipWithoutEarlierCommit } from '../../support/earlier-release.ts';
+import { requirePrograms, skipFile } from '../../support/programs.ts';
 import { Violation } from './simulation/invariants.ts';
 import { currentRelease, loadEarlierRelease } from './simulation/release.ts';
 import { conflicts, deleteKeyThroughB, membersOf, runConflict } from './simulation/scenarios.ts';
 import { createInitialCluster, runSeed, Simulation, useSimulatedMachines } from './simulation/simulation.ts';
 
-await requirePrograms('git');
+await requirePrograms('git', 'tar');
+await skipFile(skipWithoutEarlierCommit());
 
 const MIXED_SEEDS = 8;
 

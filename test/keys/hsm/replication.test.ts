@@ -49,6 +49,10 @@ test('a member gets a revocation that its position has passed in an interrupted 
   await using simulation = await start();
   const { cluster, clients } = simulation;
   const [a, b, c] = membersOf(simulation);
+  // B and C will send each other all objects at once. A link stops reading while it has over 1 MiB to send.
+  for (let id = 0; id < 20; id += 1) a.vault.put('export', String(id), { receipt: Buffer.alloc(100_000) });
+  await clients.changePassword(a, 'bob');
+  await cluster.deliverAll();
   for (const other of [a, b]) cluster.partition(c, other);
   await clients.resetPassword(b, 'alice');
   await clients.changePassword(b, 'bob');

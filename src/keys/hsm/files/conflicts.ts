@@ -7,7 +7,7 @@
  *
  * An ordinary change adds 1 to the clock of its object, however far the HSM's other objects have advanced. A
  * revocation adds more than a user can reach with ordinary changes: a store's log is full after fewer than
- * 2^22 records (log.ts, MAX_CHAIN), and only an administrator can cause it to be rewritten.
+ * 2^22 records (log.ts, MAX_CHAIN), and a new log needs an administrator's command or a new member.
  *
  * For example, a user has the clock 7. She changes her password twice on an isolated member, which gives 9.
  * Her deletion on another member has at least 7 + 2^26, and wins when the members reconnect.

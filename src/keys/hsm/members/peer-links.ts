@@ -333,11 +333,15 @@ export class PeerLinks {
       .catch((error: Error) => peer.link.close(error));
   }
 
-  /** Sends all objects if the digests differ although both ends have caught up. */
+  /**
+   * Sends all objects if the digests differ although both ends have caught up. It sends one batch at a time,
+   * because the other end does the same, and two links that each have much to send both stop reading.
+   */
   async #compare(peer: Peer): Promise<void> {
     const { isSame } = await peer.link.call('compare', { digest: this.#handlers.digest() }, CATCH_UP_MS);
-    if (!isSame && this.#handlers.isApproved(peer))
-      await this.#send(peer, notMadeBy(peer, this.#handlers.changesMissingFrom(new Map())), CATCH_UP_MS);
+    if (isSame) return;
+    for (const batch of batches(notMadeBy(peer, this.#handlers.changesMissingFrom(new Map()))))
+      if (this.#handlers.isApproved(peer)) await peer.link.call('changes', { changes: batch }, CATCH_UP_MS);
   }
 
   /** Asks a member on 0.5.0 for the changes that it has received from others, one request at a time. */

@@ -9,6 +9,11 @@ import { splitChain } from '../../../../src/keys/hsm/protocol/chain.ts';
 import { replaceBuiltin } from '../../../support/replace-builtin.ts';
 
 const MAX_CACHED_CERTIFICATES = 200;
+/** A larger write arrives in pieces of this size, and completes only when the other end has read them. */
+const SOCKET_BUFFER = 64 * 1024;
+
+/** A function completes the other end's write. */
+type Input = Buffer | 'handshake' | 'close' | (() => void);
 
 interface ShownCertificate {
   readonly raw: Buffer;
@@ -18,7 +23,7 @@ interface ShownCertificate {
 /** One end of a connection. It has the methods of a TLSSocket that members use. */
 export class Endpoint extends Socket {
   /** What is on its way to this end. */
-  readonly #inbox: (Buffer | 'handshake' | 'close')[] = [];
+  readonly #inbox: Input[] = [];
   #other: Endpoint | undefined;
   #shown = '';
 
@@ -30,13 +35,15 @@ export class Endpoint extends Socket {
   }
 
   get hasInput(): boolean {
-    return !this.destroyed && this.#inbox.length > 0;
+    const [next] = this.#inbox;
+    return !this.destroyed && next !== undefined && !(next instanceof Buffer && this.isPaused());
   }
 
   /** Delivers the oldest input. */
   deliver(): void {
     const next = this.#inbox.shift();
     if (next === 'close') this.destroy();
+    else if (typeof next === 'function') next();
     else if (next !== 'handshake') this.push(next);
     else for (const event of ['secure', 'secureConnect']) this.emit(event);
   }
@@ -74,13 +81,11 @@ export class Endpoint extends Socket {
   }
 
   override _write(chunk: Buffer, _: BufferEncoding, done: () => void): void {
-    this.#send(Buffer.from(chunk));
-    done();
+    this.#transmit(Buffer.from(chunk), done);
   }
 
   override _writev(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
-    this.#send(Buffer.concat(chunks.map(({ chunk }) => chunk)));
-    done();
+    this.#transmit(Buffer.concat(chunks.map(({ chunk }) => chunk)), done);
   }
 
   override _final(done: () => void): void {
@@ -93,7 +98,14 @@ export class Endpoint extends Socket {
     process.nextTick(() => this.emit('close'));
   }
 
-  #send(input: Buffer | 'handshake' | 'close'): void {
+  #transmit(bytes: Buffer, done: () => void): void {
+    for (let at = 0; at < bytes.length; at += SOCKET_BUFFER)
+      this.#send(bytes.subarray(at, at + SOCKET_BUFFER));
+    if (bytes.length > SOCKET_BUFFER) this.#send(done);
+    else done();
+  }
+
+  #send(input: Input): void {
     if (this.#other !== undefined) this.#other.#inbox.push(input);
   }
 }

@@ -18,6 +18,7 @@ import { currentRelease, type Release } from './release.ts';
 
 const STEPS = 60;
 const MAX_MEMBERS = 5;
+const JOINED_PREFIX = 'hsm-new';
 /** The interval at which a member polls those on 0.5.0. */
 const POLL_MS = 2_000;
 
@@ -135,6 +136,7 @@ export class Simulation implements AsyncDisposable {
     await this.cluster.deliverAll();
     this.cluster.reconnect();
     await this.check();
+    this.#checkLinks();
   }
 
   /** Delivers all messages, and checks the invariants. Throws a Violation. */
@@ -170,6 +172,18 @@ export class Simulation implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.cluster[Symbol.asyncDispose]();
+  }
+
+  /**
+   * Throws a Violation unless the surviving initial members are connected. Without links, the other
+   * invariants would hold trivially. A later member can stay unknown to the others if its sponsor is lost.
+   */
+  #checkLinks(): void {
+    const initial = this.cluster.active.filter(({ id }) => !id.startsWith(JOINED_PREFIX));
+    for (const one of initial)
+      for (const other of initial)
+        if (one !== other && !one.online.includes(other.id))
+          throw new Violation('convergence', `${one.id} has not reconnected to ${other.id}`);
   }
 
   async #changeEnvironment(): Promise<void> {
@@ -223,7 +237,10 @@ export class Simulation implements AsyncDisposable {
   async #addMember(sponsor: Member): Promise<void> {
     if (sponsor.state !== 'active' || this.cluster.members.size === MAX_MEMBERS) return;
     this.#joined += 1;
-    const joining = await this.cluster.start(`hsm-new${this.#joined}`, this.#random.pick(this.#releases));
+    const joining = await this.cluster.start(
+      `${JOINED_PREFIX}${this.#joined}`,
+      this.#random.pick(this.#releases),
+    );
     await this.clients.approve(sponsor, joining);
     this.cluster.reconnect();
   }
