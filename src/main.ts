@@ -261,6 +261,7 @@ export async function programFor(words: readonly string[]): Promise<Command> {
 }
 
 const program = await programFor(argv.slice(2));
+if (process.platform === 'win32') (await import('./cli/server-commands.ts')).refuseServerCommands(program);
 resolveDataFolders(program, (given) => settingsFor(given).data);
 if (isServe) process.exitCode = await runProgram(program, argv, env);
 else {

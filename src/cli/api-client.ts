@@ -68,7 +68,7 @@ export class ApiClient {
     this.#profile = profile;
   }
 
-  /** A command that calls only one service names it, as in an ARN. See `endpointVariable`. */
+  /** A command that calls only one service names it, as in an ARN. See `MAIN_SERVICE`. */
   static async open(options: ProfileOptions, service?: string): Promise<ApiClient> {
     return new ApiClient(await loadProfile(options, process.env, service), options);
   }

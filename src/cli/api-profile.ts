@@ -1,21 +1,39 @@
 /**
- * Finds the endpoint and credentials for calls to the public APIs (AWS SDKs and Tools reference guide,
- * "Shared config and credentials files"). There is no default endpoint, so a call never goes to AWS by
- * accident.
+ * Finds the server and the credentials for calls to Lockholm's public APIs. It adds two things to the common
+ * resolver of profiles: the files of a local data folder, and protection against the variables of a test
+ * server. There is no default endpoint, so a call never goes to AWS by accident.
  */
 
-import { readFile, realpath } from 'node:fs/promises';
-import { homedir } from 'node:os';
+import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
-import { readFileIfExists } from '../base/files/durable-file.ts';
+import type { AwsCredentials } from '../base/aws/credentials.ts';
+import { ProfileError } from '../base/aws/profiles/errors.ts';
+import {
+  awsFiles,
+  type Environment,
+  type Profiles,
+  readProfiles,
+  type Section,
+  settingsOf,
+} from '../base/aws/profiles/files.ts';
+import {
+  endpointVariable,
+  hasProfileVariable,
+  profileNameOf,
+  type ResolvedProfile,
+  readCaBundle,
+  resolveProfile,
+  withoutVariables,
+} from '../base/aws/profiles/resolve.ts';
+import { type CredentialSource, firstSourceOf, noCredentials } from '../base/aws/profiles/source.ts';
 import { isUntrusted } from '../base/net/connection-error.ts';
-import { type AwsCredentials, credentialsIn, parseSection } from '../server/platform/bucket/aws-files.ts';
 import { Failure } from './failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from './options.ts';
 import { quoteForShell } from './output.ts';
-import type { ChosenServer } from './profile-credentials.ts';
 import type { ServerOptions } from './program.ts';
+import type { StsServer } from './sts-client.ts';
+import { unsetCommand } from './variable-commands.ts';
 
 export interface CaFile {
   readonly path: string;
@@ -44,8 +62,6 @@ export interface Profile {
   readonly logKey?: string;
 }
 
-type ProfileSettings = Readonly<Record<string, string | undefined>>;
-
 /** Adds the options of `ProfileOptions`, except `--data`. */
 export const addProfileOptions = optionGroup((command) =>
   command
@@ -57,18 +73,15 @@ export const addProfileOptions = optionGroup((command) =>
 export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;
 
 /**
- * Returns the name of the variable that has a service's endpoint, if one is set. As in AWS's SDKs, the
- * service's own comes first. A command sends all its calls to one server. Unless it calls only another
- * service, that is the server with the keys, because an emulator of other services lacks Lockholm's own API.
+ * The service whose endpoint a command uses, unless it calls only another service. A command sends all its
+ * calls to one server. That must be the server with the keys, because an emulator of other services lacks
+ * Lockholm's own API.
  */
-export const endpointVariable = (env: ProfileSettings, service = 'kms'): string | undefined =>
-  [`AWS_ENDPOINT_URL_${service.toUpperCase()}`, 'AWS_ENDPOINT_URL'].find((name) => env[name]);
+export const MAIN_SERVICE = 'kms';
 
-/** Returns the value of `endpointVariable`. */
-export function endpointInEnvironment(env: ProfileSettings, service?: string): string | undefined {
-  const name = endpointVariable(env, service);
-  return name && env[name];
-}
+/** Whether a variable selects a profile or a server. */
+export const hasServerVariable = (env: Environment): boolean =>
+  hasProfileVariable(env) || endpointVariable(env, MAIN_SERVICE) !== undefined;
 
 /**
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
@@ -77,37 +90,38 @@ export function endpointInEnvironment(env: ProfileSettings, service?: string): s
  */
 export async function loadProfile(
   options: ProfileOptions,
-  env: ProfileSettings = process.env,
-  service?: string,
+  env: Environment = process.env,
+  service = MAIN_SERVICE,
 ): Promise<Profile> {
-  const settings = await selectProfile(options, env);
-  const { url, isFromDataFolder, ca, caFile, local } = await findServer(options, env, settings, service);
-  const endpoint = URL.parse(url ?? '');
-  if (url === undefined && options.profile !== undefined && Object.keys(settings).length === 0)
-    throw new Failure(`There is no profile ${options.profile}. To list them: aws configure list-profiles`);
-  if (endpoint === null || !['http:', 'https:'].includes(endpoint.protocol)) {
-    throw new Failure(
-      "The server's address is missing or is not an HTTP URL. Name a profile with --profile, set its endpoint_url, or use --endpoint-url.",
-    );
+  try {
+    const profile = await selectProfile(options, env, service);
+    const { url, isFromDataFolder, ca, caFile, local } = await findServer(options, env, profile, service);
+    const endpoint = requireEndpoint(url, profile);
+    const region = options.region || profile.region || local.region;
+    if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
+    const source = await requireSource(profile, options, isFromDataFolder);
+    const { lockholm_log_key: logKey } = profile.settings;
+    return {
+      endpoint,
+      region,
+      ...(await openCredentials(profile, source, env, { endpoint, region, ca })),
+      ca,
+      caFile,
+      ...(logKey && { logKey }),
+    };
+  } catch (error) {
+    throw error instanceof ProfileError ? new Failure(error.message) : error;
   }
-  const ownRegion = isLeftOver(env, settings) && settings.region;
-  const region =
-    options.region ||
-    ownRegion ||
-    env.AWS_REGION ||
-    env.AWS_DEFAULT_REGION ||
-    settings.region ||
-    local.region;
-  if (!region) throw new Failure('The region is missing. Set region in the profile, or use --region.');
-  const { lockholm_log_key: logKey } = settings;
-  return {
-    endpoint,
-    region,
-    ...(await findCredentials(settings, options, env, { endpoint, region, ca, isFromDataFolder })),
-    ca,
-    caFile,
-    ...(logKey && { logKey }),
-  };
+}
+
+function requireEndpoint(url: string | undefined, { ignoresEndpoints }: ResolvedProfile): URL {
+  const endpoint = URL.parse(url ?? '');
+  if (endpoint !== null && ['http:', 'https:'].includes(endpoint.protocol)) return endpoint;
+  throw new Failure(
+    url === undefined && ignoresEndpoints
+      ? "The server's address is ignored, because ignore_configured_endpoint_urls or AWS_IGNORE_CONFIGURED_ENDPOINT_URLS is set. Use --endpoint-url."
+      : "The server's address is missing or is not an HTTP URL. Name a profile with --profile, set its endpoint_url, or use --endpoint-url.",
+  );
 }
 
 /**
@@ -116,54 +130,85 @@ export async function loadProfile(
  */
 export async function findServer(
   options: ProfileOptions,
-  env: ProfileSettings,
-  settings: ProfileSettings,
-  service?: string,
+  env: Environment,
+  profile: ResolvedProfile,
+  service = MAIN_SERVICE,
 ) {
-  // The data folder may belong to another user.
-  const local: ProfileSettings = settings.endpoint_url
-    ? {}
-    : await readSection(join(options.data, 'config'), 'default').catch(() => ({}));
-  const named = options.endpointUrl || chooseEndpoint(options, env, settings, service);
+  const named = options.endpointUrl || profile.endpointOf(service);
+  const usesFolder = !profile.settings.endpoint_url && (Boolean(named) || !profile.ignoresEndpoints);
+  const local = usesFolder ? await readClientSettings(options.data) : {};
   const url = named || local.endpoint_url;
-  const bundle = env.AWS_CA_BUNDLE || settings.ca_bundle || (url === local.endpoint_url && local.ca_bundle);
-  const ca = bundle ? await readFile(bundle, 'utf8') : undefined;
+  const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
+  const ca = bundle ? await readCaBundle(bundle, profile.name) : undefined;
   const isShared = (ca?.match(/BEGIN CERTIFICATE/g) ?? []).length > 1;
   const caFile = bundle ? { path: bundle, isOverride: Boolean(env.AWS_CA_BUNDLE), isShared } : undefined;
   return { url, isFromDataFolder: !named, ca, caFile, local };
 }
 
-/** `serve --dev` and LocalStack have their users export `test` as both parts of an access key. */
+/** Returns no settings if the data folder belongs to another user. */
+async function readClientSettings(data: string): Promise<Section> {
+  const config = join(data, 'config');
+  const profiles = await readProfiles([config, config]).catch(() => undefined);
+  return profiles?.config.get('default') ?? {};
+}
+
+/** Resolves the selected profile. Rejects with a ProfileError or a Failure. */
+export async function selectProfile(
+  options: ProfileOptions,
+  env: Environment,
+  service = MAIN_SERVICE,
+): Promise<ResolvedProfile> {
+  const profiles = await findProfiles(options, env);
+  const profile = resolveProfile(profiles, options.profile, env);
+  if (!isChosen(options, env) || !isTestKey(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY)) return profile;
+  const alone = resolveProfile(profiles, options.profile, withoutVariables(env, TEST_VARIABLES));
+  if (!isForRealServer(alone, service)) return profile;
+  if (options.profile === undefined && !options.endpointUrl) requireOneServer(alone, env, service);
+  return { ...alone, region: alone.region || profile.region };
+}
+
+/** Whether the user has chosen a profile or a credentials file, which then wins over the data folder. */
+const isChosen = ({ profile }: ProfileOptions, env: Environment): boolean =>
+  Boolean(profile || hasProfileVariable(env) || env.AWS_SHARED_CREDENTIALS_FILE);
+
+/** Returns the profiles that have the selected one: the user's own, or those of the data folder. */
+export async function findProfiles(options: ProfileOptions, env: Environment): Promise<Profiles> {
+  const name = profileNameOf(options.profile, env);
+  const own = await readProfiles(awsFiles(env));
+  if (options.profile === undefined && env.AWS_ACCESS_KEY_ID) return own;
+  if (isChosen(options, env) && settingsOf(own, name) !== undefined) return own;
+  const local = await readProfiles([join(options.data, 'config'), join(options.data, 'credentials')]);
+  const settings = settingsOf(local, name);
+  if (!settings?.aws_access_key_id || !settings.aws_secret_access_key) return own;
+  // The front writes these files, so they must not make a command run a program or send a file.
+  const harmless = Object.entries(settings).filter(([key]) => LOCAL_SETTINGS.test(key));
+  return { ...local, config: new Map([[name, Object.fromEntries(harmless)]]), credentials: new Map() };
+}
+
+const LOCAL_SETTINGS = /^(?:aws_\w+|region|endpoint_url|ca_bundle|lockholm_log_key)$/;
+
+/** `serve --dev` and LocalStack have their users export these, with `test` as both parts of the key. */
+const TEST_VARIABLES = /^AWS_(?:ENDPOINT_URL|ACCESS_KEY_ID$|SECRET_ACCESS_KEY$|REGION$|DEFAULT_REGION$)/;
+
 const isTestKey = (...parts: readonly (string | undefined)[]): boolean => parts.includes('test');
 
-/** Whether the environment has a test server's variables, but `settings` are a real server's profile. */
-const isLeftOver = (env: ProfileSettings, settings: ProfileSettings): boolean =>
-  isTestKey(env.AWS_ACCESS_KEY_ID, env.AWS_SECRET_ACCESS_KEY) &&
-  !isTestKey(settings.aws_access_key_id, settings.aws_secret_access_key) &&
-  Boolean(settings.endpoint_url) &&
-  (hasSource(settings) || credentialsIn(settings) !== undefined);
+const isForRealServer = (profile: ResolvedProfile, service: string): boolean =>
+  !isTestKey(profile.settings.aws_access_key_id, profile.settings.aws_secret_access_key) &&
+  profile.endpointOf(service) !== undefined &&
+  profile.findSource() !== undefined;
 
 /**
- * A variable overrides the profile, as in AWS's tools, unless it is left over from a test server, which would
- * accept any key. If a variable also names the profile, either may be the forgotten one, and a wrong guess
- * could send a test's deletion to the real server. Then this throws a Failure.
+ * Throws a Failure if one variable selects a real server's profile, and another a test server. Either may be
+ * the forgotten one, and a wrong guess could send a test's deletion to the real server.
  */
-function chooseEndpoint(
-  options: ProfileOptions,
-  env: ProfileSettings,
-  settings: ProfileSettings,
-  service: string | undefined,
-): string | undefined {
+function requireOneServer(profile: ResolvedProfile, env: Environment, service: string): void {
   const variable = endpointVariable(env, service);
-  const { endpoint_url: own = '' } = settings;
-  if (variable === undefined) return own;
-  const given = env[variable] ?? '';
-  if (!isLeftOver(env, settings) || URL.parse(given)?.origin === URL.parse(own)?.origin) return given;
-  if (options.profile !== undefined) return own;
+  const [given, own = ''] = [variable && env[variable], profile.endpointOf(service)];
+  if (!variable || URL.parse(given ?? '')?.origin === URL.parse(own)?.origin) return;
   throw new Failure(
-    `The profile ${profileName(options, env)} is for ${own}, but the variables of a test server name ${given}. Choose one:\n` +
-      `  unset ${variable} AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_REGION AWS_DEFAULT_REGION  # for the profile\n` +
-      '  unset AWS_PROFILE AWS_SHARED_CREDENTIALS_FILE  # for the test server',
+    `The profile ${profile.name} is for ${own}, but the variables of a test server name ${given}. Choose one:\n` +
+      `  ${unsetCommand(variable, 'AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_REGION', 'AWS_DEFAULT_REGION')}  # for the profile\n` +
+      `  ${unsetCommand('AWS_PROFILE', 'AWS_DEFAULT_PROFILE', 'AWS_SHARED_CREDENTIALS_FILE')}  # for the test server`,
   );
 }
 
@@ -180,97 +225,66 @@ export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): str
   return `${advice}\nAWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE`;
 }
 
-/** Returns the paths of the user's config and credentials files. */
-export const awsFiles = (env: ProfileSettings): readonly [config: string, credentials: string] => [
-  env.AWS_CONFIG_FILE || join(homedir(), '.aws', 'config'),
-  env.AWS_SHARED_CREDENTIALS_FILE || join(homedir(), '.aws', 'credentials'),
-];
-
-/** The settings that name a source of credentials other than the profile's own access key. */
-const SOURCES = ['role_arn', 'credential_process', 'sso_session', 'sso_start_url', 'login_session'];
-
-const hasSource = (settings: ProfileSettings): boolean => SOURCES.some((key) => settings[key]);
-const withoutSources = (settings: ProfileSettings): ProfileSettings =>
-  Object.fromEntries(Object.entries(settings).filter(([key]) => !SOURCES.includes(key)));
-const profileName = ({ profile }: ProfileOptions, env: ProfileSettings): string =>
-  profile ?? (env.AWS_PROFILE || 'default');
-
-export async function selectProfile(options: ProfileOptions, env: ProfileSettings): Promise<ProfileSettings> {
-  const { data, profile } = options;
-  const name = profileName(options, env);
-  const own = await readProfile(name, ...awsFiles(env));
-  const isChosen = Boolean(profile || env.AWS_PROFILE || env.AWS_SHARED_CREDENTIALS_FILE);
-  if (profile === undefined && env.AWS_ACCESS_KEY_ID && !(isChosen && isLeftOver(env, own))) {
-    return {
-      ...withoutSources(own),
-      aws_access_key_id: env.AWS_ACCESS_KEY_ID,
-      aws_secret_access_key: env.AWS_SECRET_ACCESS_KEY,
-      aws_session_token: env.AWS_SESSION_TOKEN,
-    };
-  }
-  if (isChosen && Object.keys(own).length > 0) return own;
-  const local = await readProfile(name, join(data, 'config'), join(data, 'credentials'));
-  // The front writes these files, so they must not make a command run a program or send a file.
-  return local.aws_access_key_id ? withoutSources(local) : own;
-}
-
 /** `lockholm init` moves the first account's root access key out of the data folder. */
 export const USE_RECOVERY_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=RECOVERY_FOLDER/credentials';
 
-/** A command may load its profile several times, and must ask only once for an MFA code. */
-const renewals = new WeakMap<ProfileSettings, Map<string, () => Promise<AwsCredentials>>>();
+/** Unlike the `aws` command, this never falls back to the machine's role, which belongs to AWS. */
+async function requireSource(
+  profile: ResolvedProfile,
+  { profile: named, data }: ProfileOptions,
+  isEndpointFromDataFolder: boolean,
+): Promise<CredentialSource> {
+  const source = profile.findSource();
+  if (source === undefined && named !== undefined) throw noCredentials(profile.profiles, named);
+  if (source === undefined)
+    throw new Failure(
+      `No credentials were found in your AWS files or in ${data}. Name a profile with --profile, or another data folder with --data.\n` +
+        `If lockholm init made the server, those of the first account are in its recovery folder: ${USE_RECOVERY_CREDENTIALS}`,
+    );
+  if (isEndpointFromDataFolder && firstSourceOf(source).kind === 'web-identity')
+    throw new Failure(
+      'A web identity token goes only to a server that you name. Set endpoint_url in the profile, or use --endpoint-url.',
+    );
+  await requireTrustedFiles(profile, source, data);
+  return source;
+}
 
-async function findCredentials(
-  own: ProfileSettings,
-  options: ProfileOptions,
-  env: ProfileSettings,
-  server: ChosenServer,
+/**
+ * Rejects with a Failure if a file of the profile is in the data folder, and the credentials are not an
+ * access key. The server can write that file, and could make the command run a program or send a token.
+ */
+export async function requireTrustedFiles(
+  { name, profiles }: ResolvedProfile,
+  source: CredentialSource,
+  data: string,
+): Promise<void> {
+  if (source.kind === 'environment' || firstSourceOf(source).kind === 'key') return;
+  const [folder, ...files] = await Promise.all(
+    [data, ...profiles.files].map((path) => realpath(path).catch(() => '')),
+  );
+  const untrusted = files.find((file) => dirname(file) === folder);
+  if (untrusted === undefined) return;
+  throw new Failure(
+    `The profile ${name} may use only an access key, because the server can write ${untrusted}. Keep the ` +
+      'profile in files of your own: unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE',
+  );
+}
+
+/** A command may load its profile several times, and must ask only once for an MFA code. */
+const renewals = new WeakMap<Environment, Map<string, () => Promise<AwsCredentials>>>();
+
+async function openCredentials(
+  profile: ResolvedProfile,
+  source: CredentialSource,
+  env: Environment,
+  server: StsServer,
 ): Promise<Pick<Profile, 'credentials' | 'renew'>> {
-  const isEmpty = !hasSource(own) && !credentialsIn(own) && options.profile === undefined;
-  const settings = isEmpty ? webIdentityIn(env) : own;
-  if (!hasSource(settings)) return { credentials: requireAccessKey(settings, options) };
+  if ('credentials' in source) return { credentials: source.credentials };
   const { renewingCredentials } = await import('./profile-credentials.ts');
-  const files = awsFiles(env);
-  const untrustedFile = await findInFolder(files, options.data);
-  const context = { server, env, untrustedFile, readProfile: (name: string) => readProfile(name, ...files) };
   const renew = renewals
     .getOrInsertComputed(env, () => new Map())
-    .getOrInsertComputed(JSON.stringify([server, files, settings]), () =>
-      renewingCredentials(profileName(options, env), settings, context),
+    .getOrInsertComputed(JSON.stringify([server, profile.profiles.files, source]), () =>
+      renewingCredentials(profile, source, server),
     );
   return { credentials: await renew(), renew };
 }
-
-/** Returns the role that Kubernetes names in a pod's environment, as the settings of a profile. */
-const webIdentityIn = (env: ProfileSettings): ProfileSettings => ({
-  role_arn: env.AWS_WEB_IDENTITY_TOKEN_FILE && env.AWS_ROLE_ARN,
-  web_identity_token_file: env.AWS_WEB_IDENTITY_TOKEN_FILE,
-  role_session_name: env.AWS_ROLE_SESSION_NAME,
-});
-
-/** Returns the first of the files that is directly in the folder, after following links. */
-async function findInFolder(files: readonly string[], folder: string): Promise<string | undefined> {
-  const [real, ...found] = await Promise.all(
-    [folder, ...files].map((path) => realpath(path).catch(() => '')),
-  );
-  return found.find((file) => dirname(file) === real);
-}
-
-function requireAccessKey(settings: ProfileSettings, { profile, data }: ProfileOptions): AwsCredentials {
-  const credentials = credentialsIn(settings);
-  if (credentials) return credentials;
-  throw new Failure(
-    profile === undefined
-      ? `No credentials were found in your AWS files or in ${data}. Name a profile with --profile, or another data folder with --data.\n` +
-          `If lockholm init made the server, those of the first account are in its recovery folder: ${USE_RECOVERY_CREDENTIALS}`
-      : `The profile ${profile} has no access key. Add one: aws configure --profile ${profile}`,
-  );
-}
-
-const readProfile = async (name: string, config: string, credentials: string): Promise<ProfileSettings> => ({
-  ...(await readSection(config, name === 'default' ? name : `profile ${name}`)),
-  ...(await readSection(credentials, name)),
-});
-
-const readSection = async (file: string, section: string): Promise<ProfileSettings> =>
-  parseSection((await readFileIfExists(file)) ?? '', section);

@@ -2,7 +2,8 @@ import type { Command } from 'commander';
 import * as model from '../base/aws/shapes/lockholm.ts';
 import { isLoopback } from '../base/net/loopback.ts';
 import { ApiClient } from './api-client.ts';
-import { openBrowser } from './open-browser.ts';
+import { Failure } from './failure.ts';
+import { openBrowser, webAddress } from './open-browser.ts';
 import { print, printJson, printNotice } from './output.ts';
 import { addTaskOptions } from './task.ts';
 
@@ -14,7 +15,10 @@ export function registerConsole(program: Command): void {
     .option('--open', 'also open it in the browser; other users of this machine can see it until it is used');
   addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
-    const link = await api.call(model, 'CreateSignInLink', {});
+    const created = await api.call(model, 'CreateSignInLink', {});
+    const Url = webAddress(created.Url);
+    if (Url === undefined) throw new Failure('The server has returned an invalid link.');
+    const link = { ...created, Url };
     if (options.open) openBrowser(link.Url);
     if (options.json) return printJson({ ...link, Expiration: new Date(link.Expiration).toISOString() });
     printNotice('This link signs in with your rights. It works once, within five minutes:');

@@ -68,7 +68,7 @@ export function registerLogin(program: Command): void {
  * there into a profile of the planter's account.
  */
 const isFileName = (given = ''): boolean =>
-  !given.includes('://') && /^-$|^\.{0,2}\/|\.(?:join|json)$/.test(given);
+  !given.includes('://') && /^-$|^(?:\.{0,2}|[A-Za-z]:)[/\\]|\.(?:join|json)$/.test(given);
 
 async function signInAt(url: string | undefined, options: Options): Promise<void> {
   const { fingerprint, yes, credentials, ...given } = options;

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { printable } from '../base/text/printable.ts';
 import type { AccessKeySecret } from '../server/operator/accounts/access-key-secret.ts';
 import {
   configSection,
@@ -152,7 +153,7 @@ const advice = (profile: string): string =>
 
 function showKey(profile: string, made: NewKey): void {
   const { accountId, root, endpoint, region, caFile } = made;
-  const trust = caFile === undefined ? '' : `ca_bundle = ${caFile}\n`;
+  const trust = caFile === undefined ? '' : `ca_bundle = ${printable(caFile)}\n`;
   const all = sections(profile, made);
   const credentials = all.map(([name, key]) => credentialsSection(name, inAwsForm(key)));
   const config = all.map(
@@ -184,6 +185,8 @@ function showProfile(
     `${intro}Paste both lines. Without the second, clients send their requests to AWS.\n` +
       `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(resolve(file))} AWS_PROFILE=${quoteForShell(profile)}\n` +
       `  export AWS_ENDPOINT_URL=${quoteForShell(endpoint)} AWS_REGION=${quoteForShell(region)} AWS_DEFAULT_REGION=${quoteForShell(region)}` +
-      (caFile === undefined ? '' : ` AWS_CA_BUNDLE=${quoteForShell(caFile)}`),
+      (caFile === undefined
+        ? ''
+        : ` AWS_CA_BUNDLE=${quoteForShell(caFile)}\nUse that shell only for this server, because its CA can sign for any host.`),
   );
 }

@@ -156,6 +156,10 @@ interface Answer {
 }
 
 async function post(data: string, call: OperatorCall): Promise<Answer> {
+  if (process.platform === 'win32')
+    throw new Failure(
+      'Operator commands need Linux: run this one on the server. To call the server as a tenant, use --profile.',
+    );
   await requireFolder(data);
   const socketPath = await findOperatorSocket(data);
   if (socketPath === undefined) throw notRunning(data);

@@ -1,5 +1,10 @@
 /** Standard output of commands. All text is made printable. */
-import { printable, printableJson, printableLines } from '../base/text/printable.ts';
+import {
+  printable,
+  printableJson,
+  printableLines,
+  quoteForShell as quoteForPosix,
+} from '../base/text/printable.ts';
 import { textTable } from './text-layout.ts';
 
 /** Prints text and a line feed. Line breaks in the text are preserved. */
@@ -31,4 +36,17 @@ export function printTable(head: readonly string[], rows: readonly (readonly str
   for (const line of textTable([head, ...rows], Number.POSITIVE_INFINITY, 0)) print(line);
 }
 
-export { quoteForShell } from '../base/text/printable.ts';
+/** Printed commands are for PowerShell on Windows, and for a POSIX shell elsewhere. */
+export const IS_POWERSHELL = process.platform === 'win32';
+
+/** Quotes a word of a printed command, if it needs quoting. */
+export const quoteForShell = (word: string): string =>
+  IS_POWERSHELL ? quoteForPowerShell(word) : quoteForPosix(word);
+
+/** Quotes a word for PowerShell, if it needs quoting. */
+export const quoteForPowerShell = (word: string): string =>
+  /^(?:--)?\w[\w:./\\-]*$/.test(word) ? word : asPowerShellString(word);
+
+/** PowerShell also ends a string at a typographic quotation mark. */
+export const asPowerShellString = (text: string): string =>
+  `'${printable(text).replace(/['\u2018-\u201b]/g, '$&$&')}'`;

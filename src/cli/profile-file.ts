@@ -4,6 +4,7 @@
  */
 import { access, chown, constants, open, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { areWellFormed } from '../base/aws/credentials.ts';
 import { readFileIfExists, replaceFileDurably } from '../base/files/durable-file.ts';
 import {
   credentialsSection,
@@ -39,7 +40,8 @@ export async function checkProfileLocation(file: string, profile: string | undef
     throw new Failure(`${file} has a profile ${profile} already: name another one with --profile.`);
   }
   const { mode } = await stat(file);
-  if ((mode & 0o077) === 0) return;
+  // Windows has no such mode. A file there inherits the access list of its folder.
+  if ((mode & 0o077) === 0 || process.platform === 'win32') return;
   throw new Failure(`${file} can be read by other users: run chmod 600 ${quoteForShell(file)} first.`);
 }
 
@@ -78,8 +80,7 @@ export async function filesWithKey(files: readonly string[], id: string): Promis
 
 /** Puts a new key into every profile that has the access key `id`, and keeps the rest of each file. */
 export async function replaceKey(files: readonly string[], id: string, key: ProfileKey): Promise<void> {
-  if (!/^\w+ [\w+/=]+$/.test(`${key.accessKeyId} ${key.secretAccessKey}`))
-    throw new Failure('The server has returned an invalid access key.');
+  if (!areWellFormed(key)) throw new Failure('The server has returned an invalid access key.');
   const replace = (section: string) =>
     section
       .replace(KEY_ID, (_, name) => name + key.accessKeyId)

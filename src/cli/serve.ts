@@ -9,7 +9,7 @@ import { hardened } from '../base/processes/hardening.ts';
 import { programFile } from '../base/program-file.ts';
 import type { RunningServer, ServerSummary } from '../server/supervisor/running-server.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
-import { OLD_CLIENTS } from './old-clients.ts';
+import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from './old-clients.ts';
 import { print, quoteForShell } from './output.ts';
 import { type Flags, givenFlags } from './program.ts';
 import { findSettingsFile } from './settings-file.ts';
@@ -127,8 +127,9 @@ function showReady(served: ServerSummary): void {
     lines.push(
       '',
       'To trust its certificate, set the first variable for AWS SDKs and the aws command, the second for Node programs:',
-      `  export AWS_CA_BUNDLE=${quoteForShell(caBundle)}`,
-      `  export NODE_EXTRA_CA_CERTS=${quoteForShell(caBundle)}`,
+      `  AWS_CA_BUNDLE=${quoteForShell(caBundle)} aws kms list-keys`,
+      `  NODE_EXTRA_CA_CERTS=${quoteForShell(caBundle)} node YOUR_PROGRAM`,
+      SINGLE_PROGRAMS_ONLY,
     );
   }
   if (sealBesideData && !dev) {

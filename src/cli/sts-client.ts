@@ -1,5 +1,7 @@
 /** Gets the session of a role from the server's STS. */
 import aws4 from 'aws4';
+import { areWellFormed } from '../base/aws/credentials.ts';
+import type { Session } from '../base/aws/profiles/session.ts';
 import { messageOf } from '../base/errors.ts';
 import { createFetch } from '../base/net/fetch.ts';
 import { commandRoute } from '../base/net/outgoing.ts';
@@ -13,12 +15,6 @@ export interface StsServer {
   readonly region: string;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
-}
-
-export interface Session {
-  readonly credentials: AwsCredentials;
-  /** In milliseconds since the epoch. It is absent if the credentials do not expire. */
-  readonly expires?: number;
 }
 
 /** A server was unreachable or had a fault of its own, so a later attempt may succeed. */
@@ -56,16 +52,17 @@ async function requestSession(
     );
   }
   const found = parseXml(body, `${Action}Response`).one(`${Action}Result`)?.one('Credentials');
-  const [accessKeyId, secretAccessKey, sessionToken, expiration = ''] = [
+  const [accessKeyId = '', secretAccessKey = '', sessionToken = '', expiration = ''] = [
     'AccessKeyId',
     'SecretAccessKey',
     'SessionToken',
     'Expiration',
   ].map((name) => found?.one(name)?.token);
   const expires = Date.parse(expiration);
-  if (!accessKeyId || !secretAccessKey || !sessionToken || Number.isNaN(expires))
+  const credentials = { accessKeyId, secretAccessKey, sessionToken };
+  if (!areWellFormed(credentials) || Number.isNaN(expires))
     throw new StsRefusal(`${origin} has returned an invalid session.`);
-  return { credentials: { accessKeyId, secretAccessKey, sessionToken }, expires };
+  return { credentials, expires };
 }
 
 async function post({ endpoint, region, ca }: StsServer, body: string, caller: AwsCredentials | undefined) {

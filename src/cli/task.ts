@@ -7,6 +7,7 @@ import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import { hasProfileVariable, profileNameOf } from '../base/aws/profiles/resolve.ts';
 import { messageOf } from '../base/errors.ts';
 import { lockFile } from '../base/files/exclusive-file.ts';
 import { type ApiClient, ApiFailure } from './api-client.ts';
@@ -118,7 +119,9 @@ async function printCustody(options: TaskOptions, subject: string): Promise<void
   // have.
   const isComplete = options.profile !== undefined || existsSync(options.data);
   // AWS_PROFILE may have been set for this command alone. An access key in the environment overrides it.
-  const profile = (!process.env.AWS_ACCESS_KEY_ID && process.env.AWS_PROFILE) || undefined;
+  const { env } = process;
+  const profile =
+    !env.AWS_ACCESS_KEY_ID && hasProfileVariable(env) ? profileNameOf(options.profile, env) : undefined;
   const target = isComplete ? options : { ...asTenant, profile };
   await (await import('./custody/report.ts')).printSummary(asTenant, subject, target);
 }

@@ -3,6 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '../base/files/durable-file.ts';
+import { retry } from '../base/scheduling/retry.ts';
 import { Failure } from './failure.ts';
 
 /** XDG Base Directory Specification, "XDG_STATE_HOME". */
@@ -19,8 +20,18 @@ export async function createPrivateFolder(path: string): Promise<void> {
 /** Durably creates or replaces a file that only the user can open. `path` is absolute. */
 export async function writePrivateFile(path: string, content: string): Promise<void> {
   await createPrivateFolder(dirname(path));
-  await replaceFileDurably(path, content, 0o600);
+  await replaceUserFile(path, content, 0o600);
 }
+
+/** Like `replaceFileDurably`, but waits if Windows cannot replace the file while a program is reading it. */
+export const replaceUserFile = (path: string, content: string, mode: number): Promise<void> =>
+  retry(() => replaceFileDurably(path, content, mode), {
+    isTransient: (error) =>
+      process.platform === 'win32' &&
+      ['EPERM', 'EBUSY'].includes((error as NodeJS.ErrnoException).code ?? ''),
+    attempts: 50,
+    pauseMs: 100,
+  });
 
 export const writeState = (path: string, value: object): Promise<void> =>
   writePrivateFile(path, `${JSON.stringify(value, null, 2)}\n`);

@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
 import { type Command, Option } from 'commander';
+import { awsFiles, noProfiles } from '../base/aws/profiles/files.ts';
+import { endpointInEnvironment, hasProfileVariable, resolveProfile } from '../base/aws/profiles/resolve.ts';
 import { messageOf } from '../base/errors.ts';
 import { ConnectionError } from '../base/net/connection-error.ts';
 import { createFetch } from '../base/net/fetch.ts';
@@ -11,8 +13,8 @@ import { findOperatorSocket } from '../server/operator/socket.ts';
 import {
   addProfileOptions,
   type CaFile,
-  endpointInEnvironment,
   findServer,
+  MAIN_SERVICE,
   type ProfileOptions,
   selectProfile,
   untrustedAdvice,
@@ -68,10 +70,10 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   const { env } = process;
   const seconds = Number(options.timeout);
   if (!(seconds > 0)) throw new Failure('--timeout takes a number of seconds.', EXIT_USAGE);
-  const given = options.endpointUrl || endpointInEnvironment(env);
+  const given = options.endpointUrl || endpointInEnvironment(env, MAIN_SERVICE);
   if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
   // The user's default profile may be that of another service.
-  const hasProfile = Boolean(options.profile || env.AWS_PROFILE || env.AWS_CONFIG_FILE);
+  const hasProfile = Boolean(options.profile || hasProfileVariable(env) || env.AWS_CONFIG_FILE);
   // A restored folder has no `config`, and the settings and the environment still point at the old server.
   const usesSocket = namesServer && !options.endpointUrl && !options.profile;
   const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
@@ -86,7 +88,9 @@ async function untilReady(options: Options, configured: string, namesServer: boo
     const { url, ca, caFile } = await findServer(
       options,
       env,
-      hasProfile ? await selectProfile(options, env) : {},
+      hasProfile
+        ? await selectProfile(options, env)
+        : resolveProfile(noProfiles(awsFiles(env)), undefined, env),
     );
     // Without the folder's `config`, the CA and the name in the certificate are unknown.
     if (!url && isForFolder && existsSync((await findOperatorSocket(options.data)) ?? ''))

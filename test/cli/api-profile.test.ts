@@ -4,14 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
+import { noProfiles } from '../../src/base/aws/profiles/files.ts';
+import { resolveProfile } from '../../src/base/aws/profiles/resolve.ts';
 import { findServer, loadProfile, untrustedAdvice } from '../../src/cli/api-profile.ts';
+import { resolveSource } from '../../src/cli/migrate/source-profile.ts';
 
 test('the advice for an unknown CA overwrites a file with one certificate, but never a trust store', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-ca-'));
   const path = join(folder.path, 'bundle.pem');
   const adviceFor = async (certificates: number) => {
     writeFileSync(path, rootCertificates.slice(0, certificates).join('\n'));
-    const { caFile } = await findServer({ data: folder.path }, { AWS_CA_BUNDLE: path }, {});
+    const env = { AWS_CA_BUNDLE: path };
+    const profile = resolveProfile(noProfiles(['config', 'credentials']), undefined, env);
+    const { caFile } = await findServer({ data: folder.path }, env, profile);
     return untrustedAdvice({ code: 'SELF_SIGNED_CERT_IN_CHAIN' }, caFile) ?? '';
   };
   assert.match(await adviceFor(1), /cp ca\.pem/);
@@ -102,6 +107,7 @@ test('the files of a data folder, which the front can write, never make a comman
   write('data/config', `[default]\n${SERVER}${program}`);
   write('data/credentials', `[default]\n${program}aws_access_key_id = HALF\n`);
   await assert.rejects(loadProfile({ data }, env), /No credentials/);
+  write('data/credentials', `[default]\n${program}`);
   for (const named of [
     { AWS_CONFIG_FILE: join(data, 'config') },
     { AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials') },
@@ -112,7 +118,7 @@ test('the files of a data folder, which the front can write, never make a comman
 
 test("the front cannot have AWS's SDK run a program either", async (t) => {
   const { data, env, program, write, hasRun } = createHome(t);
-  write('data/config', `[default]\n${SERVER}sso_session = any\n${program}`);
+  write('data/config', `[default]\n${SERVER}sso_session = any\nsso_role_name = any\n${program}`);
   const named = { ...env, AWS_CONFIG_FILE: join(data, 'config') };
   await assert.rejects(loadProfile({ data }, named), /the server can write/);
   assert.ok(!hasRun());
@@ -123,4 +129,23 @@ test('a token for a web identity never goes to an address that only the front ha
   write('data/config', `[default]\n${SERVER}`);
   const pod = { AWS_ROLE_ARN: 'role', AWS_WEB_IDENTITY_TOKEN_FILE: join(data, 'config') };
   await assert.rejects(loadProfile({ data }, { ...env, ...pod }), /only to a server that you name/);
+});
+
+test("the front cannot make a migration's source run a program", async (t) => {
+  const { data, env, program, write } = createHome(t);
+  write('data/config', `[profile old]\n${program}`);
+  const named = { ...env, AWS_CONFIG_FILE: join(data, 'config') };
+  await assert.rejects(resolveSource({ from: 'old', data }, 'NEW', named), /the server can write/);
+});
+
+test("a data folder's endpoint does not replace one that is ignored, or one in a services section", async (t) => {
+  const { data, env, program, write } = createHome(t);
+  write('data/config', `[default]\n${SERVER}`);
+  write(
+    'config',
+    `[profile work]\n${program}services = a\n[services a]\nkms =\n  endpoint_url = http://127.0.0.1:2\n`,
+  );
+  assert.equal((await loadProfile({ data, profile: 'work' }, env)).endpoint.port, '2');
+  const ignoring = { ...env, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'true' };
+  await assert.rejects(loadProfile({ data, profile: 'work' }, ignoring), /address is ignored/);
 });

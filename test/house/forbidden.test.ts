@@ -186,6 +186,7 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
       'node:child_process',
       [
         'base/processes/',
+        'base/aws/profiles/session.ts',
         'server/supervisor/',
         'server/drill/',
         'keys/seal/',

@@ -6,6 +6,8 @@ import { ignoreMissing } from './missing-files.ts';
 
 /** Syncs a folder's entries, so that file creations, renames and removals survive a power cut. */
 export async function syncFolder(path: string): Promise<void> {
+  // Windows, where only client commands run, cannot sync a folder.
+  if (process.platform === 'win32') return;
   const handle = await open(path, 'r');
   try {
     await handle.sync();

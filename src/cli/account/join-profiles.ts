@@ -5,6 +5,7 @@
 
 import { hash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
+import { awsFiles } from '../../base/aws/profiles/files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import {
   configSection,
@@ -14,12 +15,12 @@ import {
   s3ControlSection,
 } from '../../server/operator/accounts/aws-files.ts';
 import type { JoinFile } from '../../server/operator/accounts/join-file.ts';
-import { awsFiles } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { appendSection, checkProfileLocation } from '../profile-file.ts';
 import { createPrivateFolder, writePrivateFile } from '../user-state.ts';
+import { unsetCommand } from '../variable-commands.ts';
 
 /**
  * Returns the names of the profiles, the one for daily work first. Rejects with a Failure if a name is taken.
@@ -79,7 +80,7 @@ export function warnOfOverrides(more: readonly string[]): void {
     ...more,
   ])
     if (process.env[name])
-      printNotice(`${name} overrides the profile. To use the profile, run: unset ${name}`);
+      printNotice(`${name} overrides the profile. To use the profile, run: ${unsetCommand(name)}`);
 }
 
 /** A file must not choose `default`, which would send it the calls that are meant for AWS. */

@@ -3,6 +3,8 @@
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { awsFiles, settingsOf } from '../../base/aws/profiles/files.ts';
+import { hasProfileVariable, profileNameOf } from '../../base/aws/profiles/resolve.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { decryptWithIdentities } from '../../base/crypto/age.ts';
@@ -13,7 +15,7 @@ import { printable, shellCommand as sh, unpadded } from '../../base/text/printab
 import { MOVE_CREDENTIALS } from '../../server/custody/words/seal-steps.ts';
 import type { ProfileKey } from '../../server/operator/accounts/aws-files.ts';
 import { ApiClient } from '../api-client.ts';
-import { awsFiles, loadProfile, type Profile, selectProfile } from '../api-profile.ts';
+import { findProfiles, loadProfile, type Profile } from '../api-profile.ts';
 import { commandLine, withTarget } from '../command-line.ts';
 import { confirm } from '../confirm.ts';
 import { isTenant } from '../custody/connection.ts';
@@ -112,9 +114,10 @@ async function findFiles({ data }: Options, accessKeyId: string) {
  * `login` saves the root access key beside the profile for daily work, which printed commands name.
  */
 async function loadRootProfile(options: Options): Promise<Profile> {
-  const name = options.profile ?? process.env.AWS_PROFILE;
-  const root = { ...options, profile: `${name}-root` };
-  const hasRoot = name !== undefined && 'aws_access_key_id' in (await selectProfile(root, process.env));
+  const { env } = process;
+  const root = { ...options, profile: `${profileNameOf(options.profile, env)}-root` };
+  const isNamed = options.profile !== undefined || hasProfileVariable(env);
+  const hasRoot = isNamed && settingsOf(await findProfiles(root, env), root.profile)?.aws_access_key_id;
   return loadProfile(hasRoot ? root : options);
 }
 

@@ -51,7 +51,7 @@ async function nextStepLines(found: CompareEncryptionResponse, options: CustodyO
   return [
     `About the column “${Name}”:`,
     ...nextParagraphs(answer, 'For the commands:').flatMap((text) => paragraph(text, width)),
-    `  ${withTarget(`lockholm custody ask ${who} ${Subject} --steps`, options)}`,
+    `  ${withTarget(`lockholm custody ask ${who} ${quoteForShell(Subject)} --steps`, options)}`,
     '',
   ];
 }

@@ -7,7 +7,7 @@ import type { SharedApi } from '../../server/custody/api.ts';
 import type { ExactInput } from '../../server/platform/service/operator/api.ts';
 import type { CustodyInput, CustodyOutput } from '../../server/services/lockholm/index.ts';
 import { ApiClient } from '../api-client.ts';
-import { addProfileOptions, endpointVariable, type ProfileOptions } from '../api-profile.ts';
+import { addProfileOptions, hasServerVariable, type ProfileOptions } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
@@ -39,7 +39,7 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
 /** Operators set AWS's variables too, so those count only where there is no data folder. */
 export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
   if (profile !== undefined || endpointUrl !== undefined) return true;
-  return Boolean(process.env.AWS_PROFILE || endpointVariable(process.env)) && isMissingDefault(data);
+  return hasServerVariable(process.env) && isMissingDefault(data);
 }
 
 const isMissingDefault = (data: string): boolean => data === resolve('data') && !existsSync(data);

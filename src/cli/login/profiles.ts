@@ -6,15 +6,14 @@ import { hash } from 'node:crypto';
 import { realpath, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
-import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { awsFiles } from '../../base/aws/profiles/files.ts';
+import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { configSection, isProfileName, s3ControlSection } from '../../server/operator/accounts/aws-files.ts';
 import { caFileOf, namesProfile, trustSettings } from '../account/join-profiles.ts';
-import { awsFiles } from '../api-profile.ts';
 import { Failure } from '../failure.ts';
-import { LAUNCHER } from '../init/layout.ts';
-import { quoteForShell } from '../output.ts';
 import { sectionsOf } from '../profile-file.ts';
-import { createPrivateFolder, writePrivateFile } from '../user-state.ts';
+import { createPrivateFolder, replaceUserFile, writePrivateFile } from '../user-state.ts';
+import { quoteForProfile, saveScript, scriptCommand } from './launcher.ts';
 import { type Server, withLock } from './state.ts';
 
 /** Returns the beginning of the profiles' names: the first label of the server's host name. */
@@ -51,7 +50,7 @@ async function rewriteConfig({ server, account, roles, prefix }: Offer): Promise
   const [named, credentials] = awsFiles(process.env);
   // The file may be a link into a repository of settings.
   const config = await realpath(named).catch(() => resolve(named));
-  const sections = sectionsOf((await readFileIfExists(config)) ?? '');
+  const sections = sectionsOf(withCurrentProgram((await readFileIfExists(config)) ?? '', server.origin));
   const offered = new Map(roles.map((role) => [profileName(prefix, role), `${account}/${role}`]));
   const before = ownProfiles(sections, server.origin);
   const others = sections.filter((section) => !isOfAny(section, [...before.keys()])).join('');
@@ -69,17 +68,25 @@ async function rewriteConfig({ server, account, roles, prefix }: Offer): Promise
   const added = [...wanted].filter(([name]) => !before.has(name) || outdated.includes(name));
   const parts = [kept.trimEnd(), ...added.map(([, text]) => text.trimEnd())].filter((part) => part !== '');
   if (server.ca) await writePrivateFile(caFileOf(named, server.ca), server.ca);
+  await saveScript();
   await createPrivateFolder(dirname(config));
   const { mode } = await stat(config).catch(() => ({ mode: 0o600 }));
-  await replaceFileDurably(config, `${parts.join('\n\n')}\n`, mode & 0o777);
+  await replaceUserFile(config, `${parts.join('\n\n')}\n`, mode & 0o777);
   return [...offered.keys()];
 }
 
-const processArguments = (origin: string): string => ` login ${quoteForShell(origin)} --credentials `;
+const processArguments = (origin: string): string => ` login ${quoteForProfile(origin)} --credentials `;
+
+/** Points the server's profiles at the current script, and keeps the user's own settings in them. */
+const withCurrentProgram = (config: string, origin: string): string =>
+  config.replace(/^credential_process = .*/gm, (line) => {
+    const start = line.indexOf(processArguments(origin));
+    return start < 0 ? line : `credential_process = ${scriptCommand()}${line.slice(start)}`;
+  });
 
 function formatProfile(name: string, role: string, server: Server, config: string): string {
   const { origin, region } = server;
-  const program = `credential_process = ${quoteForShell(LAUNCHER)}${processArguments(origin)}${role}\n`;
+  const program = `credential_process = ${scriptCommand()}${processArguments(origin)}${role}\n`;
   return (
     configSection(name, origin, region) +
     program +

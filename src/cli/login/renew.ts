@@ -6,9 +6,10 @@
  * A person's session ends an hour after her ID token was issued. So each renewal asks the provider for a new
  * token, which it refuses once she is disabled there.
  */
+import type { Session } from '../../base/aws/profiles/session.ts';
 import { Failure } from '../failure.ts';
 import { printJson } from '../output.ts';
-import { assumeRoleWithWebIdentity, type Session, Unavailable } from '../sts-client.ts';
+import { assumeRoleWithWebIdentity, Unavailable } from '../sts-client.ts';
 import {
   type Login,
   loginCommand,

@@ -1,14 +1,15 @@
 /** The steps of `lockholm login`. Nothing is saved unless the person can assume a role. */
 
 import { noRoleMessage } from '../../base/aws/no-role-message.ts';
+import { awsFiles } from '../../base/aws/profiles/files.ts';
 import { messageOf } from '../../base/errors.ts';
 import { certificatesIn } from '../../base/files/trust/validity.ts';
 import { caFileOf, warnOfOverrides } from '../account/join-profiles.ts';
-import { awsFiles } from '../api-profile.ts';
 import { confirm } from '../confirm.ts';
 import { Failure } from '../failure.ts';
-import { OLD_CLIENTS } from '../old-clients.ts';
-import { print, printFacts, printNotice, quoteForShell } from '../output.ts';
+import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../old-clients.ts';
+import { print, printFacts, printNotice } from '../output.ts';
+import { commandWithVariable, exportCommand } from '../variable-commands.ts';
 import { signInWithBrowser } from './browser.ts';
 import { signInWithCode } from './device.ts';
 import { type Discovered, discover, fingerprintOf, hasSameKeys, listRoles } from './discover.ts';
@@ -144,13 +145,14 @@ function describe({ server, provider }: Parties): readonly string[] {
 }
 
 function showProfiles({ ca }: Server, profiles: readonly string[]): void {
-  const caFile = ca && quoteForShell(caFileOf(awsFiles(process.env)[0], ca));
+  const caFile = ca && caFileOf(awsFiles(process.env)[0], ca);
+  const forNode = caFile && commandWithVariable('NODE_EXTRA_CA_CERTS', caFile, 'node YOUR_PROGRAM');
   printFacts([
     [profiles.length === 1 ? 'Profile' : 'Profiles', ...profiles],
-    ['Next', `export AWS_PROFILE=${profiles[0]}`],
+    ['Next', exportCommand('AWS_PROFILE', profiles[0] ?? '')],
     // The SDK for JavaScript ignores ca_bundle.
-    ['For Node.js', ...(caFile ? [`export NODE_EXTRA_CA_CERTS=${caFile}`] : [])],
+    ['For Node.js', ...(forNode ? [forNode, SINGLE_PROGRAMS_ONLY] : [])],
   ]);
   print(OLD_CLIENTS);
-  warnOfOverrides([...(ca ? ['AWS_CA_BUNDLE'] : []), 'AWS_ACCESS_KEY_ID']);
+  warnOfOverrides([...(ca ? ['AWS_CA_BUNDLE'] : []), 'AWS_ACCESS_KEY_ID', 'AWS_DEFAULT_PROFILE']);
 }

@@ -4,11 +4,13 @@
  */
 import { hash } from 'node:crypto';
 import { glob, readFile } from 'node:fs/promises';
+import { areWellFormed } from '../../base/aws/credentials.ts';
+import type { Session } from '../../base/aws/profiles/session.ts';
 import { lockFile } from '../../base/files/exclusive-file.ts';
 import { retry } from '../../base/scheduling/retry.ts';
 import { Failure } from '../failure.ts';
 import { quoteForShell } from '../output.ts';
-import type { Session, StsServer } from '../sts-client.ts';
+import type { StsServer } from '../sts-client.ts';
 import { createPrivateFolder, readState, statePath, writeState } from '../user-state.ts';
 
 export interface Server {
@@ -74,7 +76,12 @@ async function readFileOf(path: string): Promise<Login | undefined> {
     // The cause is the parser's error, which quotes the tokens.
     throw error instanceof Failure ? new Failure(error.message) : error;
   });
-  if (login === undefined || login?.version === 1) return login;
+  if (login === undefined) return undefined;
+  if (login?.version === 1) {
+    // Version 0.5.0 saved sessions without checking them.
+    const sessions = Object.entries(login.sessions).filter(([, each]) => areWellFormed(each.credentials));
+    return { ...login, sessions: Object.fromEntries(sessions) };
+  }
   throw new Failure(`${path} is from another release: delete it, and run lockholm login again.`);
 }
 

@@ -9,7 +9,7 @@ import { findOperatorSocket } from '../../server/operator/socket.ts';
 import { machineKinds, type Not } from '../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../server/platform/machines/names.ts';
 import type { ApiClient } from '../api-client.ts';
-import { endpointVariable } from '../api-profile.ts';
+import { hasServerVariable } from '../api-profile.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { callOperator, findKeyHostOutage } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
@@ -23,7 +23,7 @@ export const MACHINE_ARGUMENT = ['<machine>', 'its id, name or kind, as machine 
  */
 export async function isTenant({ profile, endpointUrl, data }: TaskOptions, name = ''): Promise<boolean> {
   if ((profile ?? endpointUrl) !== undefined || name.startsWith(TENANT_MACHINE_PREFIX)) return true;
-  if (!process.env.AWS_PROFILE && endpointVariable(process.env) === undefined) return false;
+  if (!hasServerVariable(process.env)) return false;
   const socket = await findOperatorSocket(data);
   return socket === undefined || !existsSync(socket);
 }

@@ -1,4 +1,5 @@
 /** Sorts the errors of calls: most concern one item, but some would fail every later call too. */
+import { ProfileError } from '../../base/aws/profiles/errors.ts';
 import { messageOf } from '../../base/errors.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
 import { isObject } from '../../base/text/json.ts';
@@ -31,6 +32,7 @@ export const describeError = (error: unknown): string =>
 /** Throws a Failure if the error ends the run. `side` is a phrase such as `the profile old`. */
 export function throwIfFatal(error: unknown, side: string): void {
   if (error instanceof Failure) throw error;
+  if (error instanceof ProfileError) throw new Failure(error.message);
   const name = errorName(error);
   const fail = (text: string) => new Failure(`${text}, and run the command again.`, undefined, error);
   if (LOGIN_ERRORS.has(name))

@@ -4,7 +4,6 @@
  * Both profiles are in one environment, where AWS_ENDPOINT_URL would redirect the calls of either. So the
  * source's endpoint comes only from its profile, and each client gets its endpoint explicitly.
  */
-import { readFile } from 'node:fs/promises';
 import { CloudTrail } from '@aws-sdk/client-cloudtrail';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
@@ -12,20 +11,22 @@ import { Organizations } from '@aws-sdk/client-organizations';
 import { S3 } from '@aws-sdk/client-s3';
 import { S3Control } from '@aws-sdk/client-s3-control';
 import { STS } from '@aws-sdk/client-sts';
-import { parseKnownFiles } from '@smithy/core/config';
 import { AWS_SOURCE } from '../../base/aws/migration.ts';
+import { ProfileError } from '../../base/aws/profiles/errors.ts';
+import type { ResolvedProfile } from '../../base/aws/profiles/resolve.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../base/errors.ts';
 import { commandRoute } from '../../base/net/outgoing.ts';
 import { SdkHandler } from '../../base/net/sdk-handler.ts';
-import { openProfile } from '../../custody/aws/collect/profile.ts';
+import { connectProfile, endpointSettings } from '../../custody/aws/collect/profile.ts';
 import { ApiClient, ApiFailure } from '../api-client.ts';
-import { awsFiles, loadProfile, type ProfileOptions } from '../api-profile.ts';
+import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { askMfaCode } from '../custody/aws/mfa.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { CallLockholm, Endpoint } from './contract.ts';
 import { describeError, throwIfFatal } from './errors.ts';
 import type { MigrateOptions } from './options.ts';
+import { explainProfileError, resolveSource, type SourceProfile } from './source-profile.ts';
 
 export interface Identity {
   readonly account: string;
@@ -62,11 +63,8 @@ const ATTEMPTS = 5;
 /** Rejects with a Failure if a profile is unusable, or if both name the same account of one server. */
 export async function openSides(options: MigrateOptions): Promise<Sides> {
   const to = await openDestination(options);
-  // The providers of credentials create clients of their own, which would obey these variables.
-  for (const name of Object.keys(process.env))
-    if (name.startsWith('AWS_ENDPOINT_URL')) delete process.env[name];
-  await revealProfile(options.from, (await to.endpoint.credentials()).accessKeyId);
-  const from = await openSource(options.from);
+  const { accessKeyId } = await to.endpoint.credentials();
+  const from = await openSource(await resolveSource(options, accessKeyId, process.env));
   if (from.endpoint.url?.origin === to.endpoint.url?.origin && from.identity?.account === to.identity.account)
     throw new Failure('The source is the destination. Name the Lockholm account with --profile.', EXIT_USAGE);
   return { from, to };
@@ -78,8 +76,7 @@ export async function openDestination({
   profile: name,
   endpointUrl,
 }: Omit<ProfileOptions, 'region'>): Promise<Destination> {
-  // `openSides` changes the environment for the source, but a renewal must still find this profile.
-  const profile = await loadProfile({ data, profile: name, endpointUrl }, { ...process.env });
+  const profile = await loadProfile({ data, profile: name, endpointUrl });
   const { endpoint: url, region, ca } = profile;
   const credentials = async () => {
     const { accessKeyId, secretAccessKey, sessionToken } = (await profile.renew?.()) ?? profile.credentials;
@@ -102,66 +99,20 @@ export async function openDestination({
   };
 }
 
-type Profiles = Awaited<ReturnType<typeof parseKnownFiles>>;
-
-/** Follows `source_profile` to the profile that signs first. */
-function firstSigner(profiles: Profiles, name: string, seen: readonly string[] = []): string {
-  const next = profiles[name]?.source_profile;
-  return next === undefined || seen.includes(next) ? name : firstSigner(profiles, next, [...seen, name]);
-}
-
-const namesCredentials = (settings: Profiles[string] = {}): boolean =>
-  Object.keys(settings).some((key) => /^(?:aws_access_key_id|role_arn|credential_|sso_|login_)/.test(key));
-
-/**
- * `lockholm init` has the user point AWS_SHARED_CREDENTIALS_FILE at the destination's file, and a trial
- * server AWS_CONFIG_FILE too. That hides the files in ~/.aws. Unsets the variables that hide the source.
- * Its credentials alone would not do: without its endpoint, they would be used at AWS.
- */
-async function revealProfile(name: string, destinationKeyId: string): Promise<void> {
-  const isUsable = (profiles: Profiles) => {
-    const signer = profiles[firstSigner(profiles, name)];
-    return namesCredentials(signer) && signer?.aws_access_key_id !== destinationKeyId;
-  };
-  const visible = await parseKnownFiles({});
-  if (isUsable(visible)) return;
-  const [configFilepath, filepath] = awsFiles({});
-  const isConfigHidden = visible[name] === undefined;
-  if (!isUsable(await parseKnownFiles({ filepath, ...(isConfigHidden && { configFilepath }) }))) return;
-  delete process.env.AWS_SHARED_CREDENTIALS_FILE;
-  if (isConfigHidden) delete process.env.AWS_CONFIG_FILE;
-}
-
-async function openSource(name: string): Promise<Source> {
-  const profiles = await parseKnownFiles({});
-  const settings = profiles[name];
-  const files = awsFiles(process.env).join(' or ');
-  if (settings === undefined)
-    throw new Failure(
-      `There is no profile ${name} in ${files}. To list them: aws configure list-profiles`,
-      EXIT_USAGE,
-    );
-  const url = settings.endpoint_url ? URL.parse(settings.endpoint_url) : undefined;
-  if (url === null || (url === undefined && settings.services))
-    throw new Failure(`Set one endpoint_url, with https://, directly in the profile ${name}.`, EXIT_USAGE);
-  const { region, credentials, clientSettings } = await openProfile(name, settings.region, askMfaCode);
-  const bundle = process.env.AWS_CA_BUNDLE || settings.ca_bundle;
-  const endpoint = { url, region, credentials, ca: bundle ? await readFile(bundle, 'utf8') : undefined };
-  const newHandler = () => clientSettings().requestHandler;
+async function openSource({ profile, url }: SourceProfile): Promise<Source> {
+  const { region, ca, credentials, clientSettings } = await connectProfile(profile, undefined, askMfaCode);
+  const endpoint = { url, region, credentials, ca };
+  const newHandler = () => clientSettings('STS').requestHandler;
   const clients = openClients({
-    label: `the profile ${name}`,
+    label: `the profile ${profile.name}`,
     endpoint,
     credentials,
+    profile,
     newHandler,
     isReadOnly: true,
   });
   await credentials().catch((error: unknown) => {
-    const signer = firstSigner(profiles, name);
-    if (!namesCredentials(profiles[signer]))
-      throw new Failure(
-        `The profile ${signer} has no credentials in ${files}. To add an access key to your own file: ` +
-          `env -u AWS_SHARED_CREDENTIALS_FILE aws configure --profile ${signer}`,
-      );
+    if (error instanceof ProfileError) throw explainProfileError(error, profile.profiles);
     throwIfFatal(error, clients.label);
     throw new Failure(`Signing in with ${clients.label} failed: ${describeError(error)}`);
   });
@@ -211,6 +162,8 @@ interface Connection {
   readonly endpoint: Endpoint;
   readonly credentials: () => Promise<{ accessKeyId: string; secretAccessKey: string }>;
   readonly isReadOnly: boolean;
+  /** It selects among AWS's own endpoints, if `endpoint` has no URL. */
+  readonly profile?: ResolvedProfile;
   newHandler(): SdkHandler;
 }
 
@@ -228,7 +181,7 @@ function refuseWrites<Next>(next: Next, { commandName = '' }: { commandName?: st
 /** S3 Control would put the account's id in front of the host name, which only AWS resolves. */
 const withoutAccountPrefix = (url: URL) => ({ endpointProvider: () => ({ url }) });
 
-function openClients({ label, endpoint, credentials, isReadOnly, newHandler }: Connection) {
+function openClients({ label, endpoint, credentials, isReadOnly, profile, newHandler }: Connection) {
   const { url } = endpoint;
   const requestHandler = newHandler();
   const settings = (region = endpoint.region) => ({
@@ -236,8 +189,7 @@ function openClients({ label, endpoint, credentials, isReadOnly, newHandler }: C
     credentials,
     requestHandler,
     maxAttempts: ATTEMPTS,
-    ignoreConfiguredEndpointUrls: true,
-    ...(url && { endpoint: url.href }),
+    ...endpointSettings(url?.href, profile),
   });
   const perRegion = <Client extends SdkClient>(create: (given: ReturnType<typeof settings>) => Client) => {
     const clients = new Map<string, Client>();

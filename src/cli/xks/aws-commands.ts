@@ -9,10 +9,10 @@ const fromFile = (file: string): string => `--cli-input-json ${quoteForShell(`fi
 
 /** The store has the proxy's name, if `createStoreCommands` made it. */
 const findStore = (name: string): string =>
-  `  store=$(aws kms describe-custom-key-stores --custom-key-store-name ${name} --query 'CustomKeyStores[0].CustomKeyStoreId' --output text)`;
+  `  store=$(aws kms describe-custom-key-stores --custom-key-store-name ${quoteForShell(name)} --query 'CustomKeyStores[0].CustomKeyStoreId' --output text)`;
 
 const createKeyInStore = (keyName: string): string =>
-  `  aws kms create-key --origin EXTERNAL_KEY_STORE --custom-key-store-id "$store" --xks-key-id ${keyName}`;
+  `  aws kms create-key --origin EXTERNAL_KEY_STORE --custom-key-store-id "$store" --xks-key-id ${quoteForShell(keyName)}`;
 
 export const createKeyCommands = (proxyName: string, keyName: string): readonly string[] => [
   findStore(proxyName),
@@ -36,7 +36,7 @@ export function createStoreCommands(
     'Version 1 of aws would download the endpoint. With that version, first run:',
     '  aws configure set cli_follow_urlparam false',
     'Run these with your AWS credentials, then delete the file:',
-    `  store=$(aws kms create-custom-key-store --custom-key-store-name ${Name} --custom-key-store-type EXTERNAL_KEY_STORE \\`,
+    `  store=$(aws kms create-custom-key-store --custom-key-store-name ${quoteForShell(Name)} --custom-key-store-type EXTERNAL_KEY_STORE \\`,
     `    --xks-proxy-connectivity PUBLIC_ENDPOINT --xks-proxy-uri-endpoint ${endpoint} \\`,
     `    ${fromFile(file)} --query CustomKeyStoreId --output text)`,
     '  aws kms connect-custom-key-store --custom-key-store-id "$store"',

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { discover, listRoles } from '../../../src/cli/login/discover.ts';
-import { saveLogin, withLock } from '../../../src/cli/login/state.ts';
+import { type Login, saveLogin, withLock } from '../../../src/cli/login/state.ts';
 import { registerLogin } from '../../../src/cli/login.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -71,6 +71,60 @@ test("a role's name cannot add to the command line of a profile, and a role cann
   for (const role of [{ name: 'a;sh' }, { name: 'a\n' }, { arn: 'arn:aws:iam::999999999999:role/a' }])
     await assert.rejects(ask(role), /cannot use/);
   await assert.rejects(ask({}, 'ana\nNext'), /cannot use/);
+});
+
+test('credentials that a shell would evaluate are rejected, from the server and from an earlier login', async (t) => {
+  const valid = {
+    AccessKeyId: 'ASIA1',
+    SecretAccessKey: 'a/b+c=',
+    SessionToken: 'a-b_c.d',
+    Expiration: '2999-01-01',
+  };
+  let members: object = valid;
+  const sts = createServer((_, response) => {
+    const session = Object.entries(members).map(([name, value]) => `<${name}>${value}</${name}>`);
+    const action = 'AssumeRoleWithWebIdentity';
+    response.end(
+      `<${action}Response><${action}Result><Credentials>${session.join('')}</Credentials></${action}Result></${action}Response>`,
+    );
+  });
+  await once(sts.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => sts.close().closeAllConnections());
+  const server = { origin: `http://127.0.0.1:${(sts.address() as AddressInfo).port}`, region };
+  const role = `${account}/a`;
+  const tokens = {
+    idToken: 't',
+    subject: '1',
+    issued: Date.now(),
+    expires: Date.now() + 3_600_000,
+    scope: '',
+  };
+  const run = async (sessions: Login['sessions'] = {}) => {
+    const provider = { issuer: origin, clientId: 'for-credentials' };
+    const saved = { server, provider, choices: {}, signedIn: -1, roles: { [role]: 'arn' }, tokens, sessions };
+    await withLock(server.origin, () => saveLogin({ version: 1, ...saved }));
+    return login({}, server.origin, '--credentials', role);
+  };
+  assert.equal(JSON.parse((await run()).stdout).SecretAccessKey, valid.SecretAccessKey);
+  const credentials = { accessKeyId: 'A', secretAccessKey: '$(evil)' };
+  const cached = await run({ [role]: { credentials, expires: Date.now() + 3_600_000 } });
+  assert.equal(JSON.parse(cached.stdout).SecretAccessKey, valid.SecretAccessKey);
+  for (const member of ['AccessKeyId', 'SecretAccessKey', 'SessionToken'])
+    for (const value of [
+      '$(evil)',
+      '`evil`',
+      'a;evil',
+      'a evil',
+      'a\nevil',
+      'a|evil',
+      'a&amp;evil',
+      '%EVIL%',
+      '',
+    ]) {
+      members = { ...valid, [member]: value };
+      const { code, stdout } = await run();
+      assert.deepEqual([code, stdout], [1, ''], `${member} ${value}`);
+    }
 });
 
 test('a token never crosses the network without TLS', async () => {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
-import { lstatSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { spawnSync } from 'node:child_process';
+import { lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
+import { saveScript, scriptCommand } from '../../../src/cli/login/launcher.ts';
 import { hostLabel, type Offer, saveProfiles } from '../../../src/cli/login/profiles.ts';
 import { parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -64,6 +66,43 @@ test('a profile that login has not written for this server is never replaced', a
   writeFileSync(credentials, '[keys-b]\naws_access_key_id = A\n');
   await assert.rejects(save({ roles: ['b'] }), /another profile keys-b/);
   assert.equal(read(), before);
+});
+
+test('a profile from version 0.5.0 gets the script, and keeps her own settings', async () => {
+  await save({});
+  const current = read().replace('region = us-east-1', 'region = eu-north-1');
+  writeFileSync(target, current.replace(scriptCommand(), '/opt/lockholm-0.5.0/bin/lockholm'));
+  await save({});
+  assert.equal(read(), current);
+});
+
+test('a profile keeps working after an upgrade has removed the folder of the old version', async (t) => {
+  const install = (version: string) => {
+    const launcher = join(folder.path, `it's ${version}`, 'lockholm');
+    mkdirSync(dirname(launcher));
+    writeFileSync(launcher, `#!/bin/sh\necho ${version} "$@"\n`, { mode: 0o755 });
+    return launcher;
+  };
+  const [old, next, last] = [install('1'), install('2'), install('3')];
+  const link = join(folder.path, 'bin', 'lockholm');
+  mkdirSync(dirname(link));
+  symlinkSync(old, link);
+  const { PATH } = process.env;
+  t.after(() => Object.assign(process.env, { PATH }));
+  process.env.PATH = dirname(link);
+  await save({});
+  await saveScript(old);
+  const command = parseSection(read(), 'profile keys-a').credential_process ?? '';
+  const run = (path = '/nowhere') =>
+    spawnSync('/bin/sh', ['-c', command], { env: { PATH: path }, encoding: 'utf8' });
+  assert.equal(run().stdout, `1 login ${server.origin} --credentials 111122223333/a\n`);
+
+  rmSync(link);
+  symlinkSync(next, link);
+  assert.match(run().stdout, /^2 login/, 'a redirected link wins, even while the old version exists');
+  for (const path of [link, dirname(old)]) rmSync(path, { recursive: true });
+  assert.match(run(dirname(last)).stdout, /^3 login/);
+  assert.deepEqual([run().status, /run lockholm login/.test(run().stderr)], [1, true]);
 });
 
 test('every role and host gets a usable name of its own', async () => {

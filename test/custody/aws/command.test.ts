@@ -89,11 +89,7 @@ test('no credentials, an expired session and a wrong Region each give one senten
   const keys = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' };
   for (const [args, env, message] of [
     [[], {}, /No AWS credentials were found/],
-    [
-      ['--profile', 'misspelt'],
-      { ...keys, AWS_ENDPOINT_URL: url },
-      /No AWS credentials of the profile misspelt/,
-    ],
+    [['--profile', 'misspelt'], { ...keys, AWS_ENDPOINT_URL: url }, /There is no profile misspelt/],
     [[], { ...keys, AWS_ENDPOINT_URL: url }, /session has expired/],
     [['--region', 'eu-wset-1'], { ...keys, HTTPS_PROXY: url }, /cannot be reached in the Region eu-wset-1/],
   ] as const) {

@@ -10,6 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
+
+import { loadProfile } from '../../../src/cli/api-profile.ts';
+
 import { connectToAws } from '../../../src/custody/aws/collect/connection.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
@@ -131,6 +134,15 @@ test("a variable for another service does not send the calls to AWS_PROFILE's en
 test('the endpoint of --profile is ignored if the environment says so', async () => {
   const env = { ...trusting, AWS_ENDPOINT_URL: '', AWS_IGNORE_CONFIGURED_ENDPOINT_URLS: 'true' };
   await assert.rejects(signIn(env, 'near'), /ALTNAME_INVALID/);
+});
+
+test('a command for a Lockholm server does not send it a token of IAM Identity Center', async () => {
+  assert.equal(await signIn(trusting, 'sso'), 'SSO');
+  // With the same environment, this call goes to AWS's own host, for which the proxy has no certificate.
+  await assert.rejects(
+    loadProfile({ data: join(home, 'data'), profile: 'sso', region: REGION }),
+    /portal\.sso\./,
+  );
 });
 
 test('a profile with MFA asks for one code, however many roles it assumes', async (t) => {

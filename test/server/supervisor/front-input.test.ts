@@ -24,6 +24,9 @@ test('a value from the server cannot add a setting to an AWS profile', () => {
     () => credentialsSection('p', { accessKeyId: value, secretAccessKey: 's' }),
     () => credentialsSection('p', { accessKeyId: 'a', secretAccessKey: value }),
     () => credentialsSection(value, { accessKeyId: 'a', secretAccessKey: 's' }),
+    () => credentialsSection('p', { accessKeyId: 'a', secretAccessKey: '$(evil)' }),
+    () => configSection('p', 'https://a;evil', 'us-east-1'),
+    () => configSection('p', 'https://a', '`evil`'),
     () => configSection('p', value, 'us-east-1'),
     () => configSection('p', 'https://a', value),
   ])

@@ -48,19 +48,24 @@ const flags = (name: 'region' | 'only') => values[name].flatMap((value) => [`--$
 const listOf = (items: Iterable<string>): string => [...new Set(items)].sort().join(', ') || 'none';
 
 async function signIn() {
-  const { region, endpoint, credentials, clientSettings } = await openProfile(
+  const { region, credentials, clientSettings } = await openProfile(
     values.profile,
     values.region[0],
     askMfaCode,
   );
-  const url = process.env.AWS_ENDPOINT_URL || endpoint;
+  const { endpoint: url } = clientSettings('STS');
   const standIn = url ? new URL(url) : undefined;
   const aws = {
-    ...{ ...clientSettings(), region, credentials, ignoreConfiguredEndpointUrls: true },
+    ...{ ...clientSettings('STS'), region, credentials },
     ...(standIn && { endpoint: standIn.href, forcePathStyle: true }),
   };
   const { Account: id = '' } = await new STS(aws).getCallerIdentity();
-  return { id, region, aws, upstream: { credentials, handler: clientSettings().requestHandler, standIn } };
+  return {
+    id,
+    region,
+    aws,
+    upstream: { credentials, handler: clientSettings('STS').requestHandler, standIn },
+  };
 }
 
 async function tryCustody({ run }: Commands): Promise<Result> {

@@ -1,6 +1,7 @@
 /** The file in which a tenant keeps the state of its last successful check. */
 
 import { resolve } from 'node:path';
+import { profileNameOf } from '../../../base/aws/profiles/resolve.ts';
 import { schemaProblems } from '../../../base/text/schema.ts';
 import { type Saved, savedSchema } from '../../../verify/tenant/saved-state.ts';
 import type { ApiClient } from '../../api-client.ts';
@@ -9,7 +10,7 @@ import { readState, statePath } from '../../user-state.ts';
 
 /** The name comes from nothing that the server says, so a server cannot make its client start afresh. */
 export function savedPath(state: string | undefined, { endpoint, target }: ApiClient): string {
-  const name = `${target.profile ?? (process.env.AWS_PROFILE || 'default')}@${endpoint.host}`;
+  const name = `${profileNameOf(target.profile, process.env)}@${endpoint.host}`;
   return state === undefined ? statePath('audit', `${encodeURIComponent(name)}.json`) : resolve(state);
 }
 

@@ -56,6 +56,19 @@ export const clients = {
   tag: tag.ResourceGroupsTaggingAPIClient,
 } as const;
 
+const SERVICE_IDS: Partial<Record<keyof typeof clients, string>> = {
+  cloudhsm: 'CloudHSM V2',
+  elasticfilesystem: 'EFS',
+  es: 'OpenSearch',
+  logs: 'CloudWatch Logs',
+  s3control: 'S3 Control',
+  secretsmanager: 'Secrets Manager',
+  tag: 'Resource Groups Tagging API',
+};
+
+/** Returns the SDK's ID of a service, apart from its case. Profiles and variables name endpoints by it. */
+export const serviceIdOf = (service: keyof typeof clients): string => SERVICE_IDS[service] ?? service;
+
 export const commands = {
   'backup:ListBackupVaults': backup.ListBackupVaultsCommand,
   'backup:ListRecoveryPointsByBackupVault': backup.ListRecoveryPointsByBackupVaultCommand,

@@ -1,13 +1,13 @@
 /**
- * Connects to AWS with its own SDK, which finds credentials, endpoints and partitions, and retries throttled
- * calls.
+ * Connects to AWS with its own SDK, which knows the endpoints of each partition, and retries throttled calls.
  */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
+import { ProfileError } from '../../../base/aws/profiles/errors.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { isUntrusted } from '../../../base/net/connection-error.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
-import { clients, commands } from './commands.ts';
+import { clients, commands, serviceIdOf } from './commands.ts';
 import { type AskCode, type AwsProfile, openProfile, SESSION_NAME, sessionOf } from './profile.ts';
 import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
 
@@ -46,8 +46,8 @@ const LANES = 4;
 const ATTEMPTS = 5;
 const RENEW_BEFORE_MS = 600_000;
 
-const settings = (profile: AwsProfile) => ({
-  ...profile.clientSettings(),
+const settings = (profile: AwsProfile, service: string) => ({
+  ...profile.clientSettings(service),
   ...(!process.env.AWS_MAX_ATTEMPTS && { maxAttempts: ATTEMPTS }),
   retryMode: 'adaptive',
 });
@@ -67,8 +67,12 @@ export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
     const profile = await profileOf(signIn);
     home = profile.region;
     const credentials = findCredentials(profile, signIn.role);
-    const config = (region: string) => ({ ...settings(profile), credentials, region });
-    const account = { ...(await identify(new STSClient(config(home)))), home, only: signIn.regions };
+    const config = (service: string, region: string) => ({
+      ...settings(profile, service),
+      credentials,
+      region,
+    });
+    const account = { ...(await identify(new STSClient(config('STS', home)))), home, only: signIn.regions };
     return { account, ...openClients(config, account) };
   } catch (error) {
     throw new SignInError(explain(error, signIn, home), { cause: error });
@@ -95,7 +99,7 @@ async function identify(sts: STSClient): Promise<Omit<AwsAccount, 'home' | 'only
 function findCredentials(profile: AwsProfile, role: string | undefined): Credentials {
   const { region, credentials } = profile;
   if (role === undefined) return credentials;
-  const sts = new STSClient({ ...settings(profile), region, credentials });
+  const sts = new STSClient({ ...settings(profile, 'STS'), region, credentials });
   const assume = async () =>
     sessionOf(await sts.send(new AssumeRoleCommand({ RoleArn: role, RoleSessionName: SESSION_NAME })));
   // Each client asks for credentials, and all share one session.
@@ -114,7 +118,7 @@ const withoutAccountPrefix = ({ Endpoint = '' }: { Endpoint?: string | undefined
 });
 
 function openClients(
-  config: (region: string) => object,
+  config: (service: string, region: string) => object,
   { otherHost }: AwsAccount,
 ): Pick<AwsConnection, 'send' | 'close'> {
   // Servers other than AWS rarely have a host name for each bucket.
@@ -126,7 +130,7 @@ function openClients(
     const place = `${service} ${region}`;
     const entry = open.getOrInsertComputed(place, () => {
       // A queue's URL comes from an answer, and must not choose where signed requests go.
-      const own = { ...config(region), useQueueUrlAsEndpoint: false, forcePathStyle };
+      const own = { ...config(serviceIdOf(service), region), useQueueUrlAsEndpoint: false, forcePathStyle };
       const host = forcePathStyle && service === 's3control' && { endpointProvider: withoutAccountPrefix };
       return { client: new clients[service]({ ...own, ...host }) as Client, sent: 0 };
     });
@@ -150,14 +154,15 @@ function explain(error: unknown, { profile, role }: SignIn, region: string): str
   if (name === 'EPROXY')
     return `AWS cannot be reached in the Region ${region} (${message}): check the Region's name, HTTPS_PROXY and NO_PROXY.`;
   const whose = profile === undefined ? '' : ` of the profile ${profile}`;
+  if (error instanceof ProfileError)
+    return error.code === 'NoCredentials' && profile === undefined && error.profile === 'default'
+      ? 'No AWS credentials were found: name a profile with --profile, or see a made-up account with --demo.'
+      : message;
   if (isUntrusted(error))
     return 'The certificate of AWS or of a proxy is not trusted: name its authority in AWS_CA_BUNDLE.';
   if (/expired/i.test(`${name} ${message}`) || /sso login/.test(message))
     return `The AWS session${whose} has expired: sign in again, for example with aws sso login.`;
-  if (name === 'CredentialsProviderError')
-    return /^Could not (?:load|resolve) credentials/.test(message)
-      ? `No AWS credentials${whose} were found: ${whose ? "check the profile's name and settings" : 'name a profile with --profile, or see a made-up account with --demo'}.`
-      : `The AWS credentials${whose} cannot be loaded: ${message}`;
+  if (name === 'CredentialsProviderError') return `The AWS credentials${whose} cannot be loaded: ${message}`;
   if (isNetworkError(name))
     return `AWS cannot be reached in the Region ${region} (${name}): check the Region's name, the network and AWS_ENDPOINT_URL.`;
   if (name === 'InvalidClientTokenId' || name === 'SignatureDoesNotMatch')

@@ -9,12 +9,15 @@ export interface ProfileKey {
 }
 
 /**
- * Commands write what a server has sent. With a line break, a hostile one could add `credential_process`,
- * which makes AWS clients run a program. So this throws unless the text is one word.
+ * Returns the text if it is safe in a profile, and throws otherwise. Commands write what a server has sent.
+ * With a line break, a hostile server could add `credential_process`, which makes AWS clients run a program.
+ * With `$(command)`, it could run one in a shell that evaluates the output of `aws configure`.
  */
 function word(text: string): string {
-  if (/^[^\s\p{C}]+$/u.test(text)) return text;
-  throw new Error('A value for an AWS profile has a space or a control character, so it was not used.');
+  if (/^[\w@+=:./[\]-]+$/.test(text)) return text;
+  throw new Error(
+    'A value for an AWS profile has a space, a control character or a shell metacharacter, so it was not used.',
+  );
 }
 
 /** A section of a credentials file. */

@@ -1,10 +1,10 @@
-/** Reads AWS's settings files (AWS SDKs and Tools reference guide, "Shared config and credentials files"). */
+/**
+ * Reads the credentials files that the server's configuration names (AWS SDKs and Tools reference guide,
+ * "Shared config and credentials files"). Commands use base/aws/profiles/, but a server never loads the SDK.
+ */
+import type { AwsCredentials } from '../../../base/aws/credentials.ts';
 
-export interface AwsCredentials {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-}
+export type { AwsCredentials };
 
 export type AwsSection = Readonly<Record<string, string | undefined>>;
 

@@ -1,0 +1,81 @@
+/**
+ * The script that the profiles of `lockholm login` run as their `credential_process`.
+ *
+ * A profile cannot name the installed program directly, because its path usually contains a version, and an
+ * upgrade removes that folder. It cannot rely on PATH alone either, because IDEs and scheduled jobs often
+ * have a different one. So profiles name a script at a fixed place in the user's state folder. The script
+ * runs the first of these that exists:
+ *
+ * 1. the link to this program that was in PATH at the last login, which an upgrade usually redirects;
+ * 2. the program that ran the last login;
+ * 3. `lockholm` in the caller's PATH.
+ */
+import { realpath } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { delimiter, dirname, isAbsolute, join } from 'node:path';
+import { quoteLinesForShell } from '../../base/text/printable.ts';
+import { LAUNCHER } from '../init/layout.ts';
+import { createPrivateFolder, replaceUserFile, statePath } from '../user-state.ts';
+
+const IS_WINDOWS = process.platform === 'win32';
+const NAME = IS_WINDOWS ? 'lockholm.cmd' : 'lockholm';
+const REMOVED =
+  'lockholm: The program that wrote this profile was removed. Put the new lockholm in PATH, or run lockholm login with it.';
+
+/** The script has its own name, so that it cannot find itself in PATH. */
+const scriptPath = (): string => statePath(IS_WINDOWS ? 'credential-process.cmd' : 'credential-process');
+
+/** Returns the value of `credential_process` that runs `lockholm` with the arguments that follow it. */
+export const scriptCommand = (): string => quoteForProfile(scriptPath());
+
+/**
+ * Quotes a word of `credential_process`. On Windows, clients split the line as the C runtime does, or pass it
+ * to cmd. Both understand only double quotes, which neither a path nor an origin can contain.
+ */
+export function quoteForProfile(word: string, isWindows = IS_WINDOWS): string {
+  if (!isWindows) return quoteLinesForShell(word);
+  return /^[\w@+:./\\-]+$/.test(word) ? word : `"${word}"`;
+}
+
+/** Creates or updates the script, so that it runs the installation whose launcher is at `launcher`. */
+export async function saveScript(launcher = join(dirname(LAUNCHER), NAME)): Promise<void> {
+  const programs = [...new Set([...(await findLinksInPath(launcher)), launcher])];
+  await createPrivateFolder(statePath());
+  await replaceUserFile(scriptPath(), (IS_WINDOWS ? batchScript : shellScript)(programs), 0o700);
+}
+
+async function findLinksInPath(launcher: string): Promise<readonly string[]> {
+  const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => isAbsolute(folder));
+  const candidates = folders.map((folder) => join(folder, NAME));
+  const [own, ...targets] = await Promise.all(
+    [launcher, ...candidates].map((path) => realpath(path).catch(() => undefined)),
+  );
+  return candidates.filter((_, index) => own !== undefined && targets[index] === own);
+}
+
+const shellScript = (programs: readonly string[]): string => `#!/bin/sh
+# Written by lockholm login. AWS profiles run this script to get credentials.
+for program in ${programs.map(quoteLinesForShell).join(' ')} "$(command -v lockholm)"; do
+  if [ -x "$program" ]; then exec "$program" "$@"; fi
+done
+echo '${REMOVED}' >&2
+exit 1
+`;
+
+/** A batch file that runs another one without `call` does not continue, and exits with the other's code. */
+const batchScript = (programs: readonly string[]): string =>
+  [
+    '@echo off',
+    'rem Written by lockholm login. AWS profiles run this script to get credentials.',
+    ...programs.map(inBatchFile).map((program) => `if exist "${program}" "${program}" %*`),
+    `for %%P in (${NAME}) do if not "%%~$PATH:P"=="" "%%~$PATH:P" %*`,
+    `echo ${REMOVED} 1>&2`,
+    'exit /b 1\r\n',
+  ].join('\r\n');
+
+/** cmd does not read batch files as UTF-8, so the home folder, which has the user's name, is a variable. */
+function inBatchFile(path: string): string {
+  const home = `${homedir()}\\`;
+  const isInHome = path.startsWith(home);
+  return (isInHome ? '%USERPROFILE%\\' : '') + path.slice(isInHome ? home.length : 0).replaceAll('%', '%%');
+}
