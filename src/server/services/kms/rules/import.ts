@@ -123,7 +123,7 @@ const alreadyThere = (id: string, key: KeyRecord): ServiceError =>
 const notOfSpec = ({ keySpec }: KeyRecord): ServiceError =>
   incorrectKeyMaterial(
     isKeyPair(keySpec)
-      ? `The key material is not a private key of key spec ${keySpec} in PKCS #8, DER-encoded.`
+      ? `The key material is not a private key of key spec ${keySpec} in DER-encoded PKCS #8, or its parameters are invalid or weak.`
       : `The key material has the wrong size: key spec ${keySpec} takes ${materialSize(keySpecs[keySpec])} bytes.`,
   );
 const materialSize = ({ family, size }: { readonly family: string; readonly size: number }): string =>
