@@ -29,5 +29,6 @@ export const describeUnreached = ({ members, effect }: Unreached): string =>
   [
     `Not confirmed by: ${members.join(', ')}. ${effect}`,
     'Each gets the change when it reconnects. Until then, keep at least one HSM that has the change.',
+    'An HSM that has restarted may need its unlock code before it reconnects: lockholm hsm unlock',
     'To see which HSMs are online: lockholm hsm member list',
   ].join('\n');
