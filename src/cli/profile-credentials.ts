@@ -21,6 +21,7 @@ export function renewingCredentials(
   const current = renewing(() =>
     openSession(source, {
       sessionName: 'lockholm',
+      env: profile.env,
       askCode: askMfaCode,
       assumeRole: (input, caller) => assumeRole(server, { ...input }, caller),
       assumeRoleWithWebIdentity: (input) => assumeRoleWithWebIdentity(server, { ...input }),

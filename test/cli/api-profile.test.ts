@@ -8,6 +8,7 @@ import { noProfiles } from '../../src/base/aws/profiles/files.ts';
 import { resolveProfile } from '../../src/base/aws/profiles/resolve.ts';
 import { findServer, loadProfile, untrustedAdvice } from '../../src/cli/api-profile.ts';
 import { resolveSource } from '../../src/cli/migrate/source-profile.ts';
+import { connectProfile } from '../../src/custody/aws/collect/profile.ts';
 
 test('the advice for an unknown CA overwrites a file with one certificate, but never a trust store', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-ca-'));
@@ -136,6 +137,17 @@ test("the front cannot make a migration's source run a program", async (t) => {
   write('data/config', `[profile old]\n${program}`);
   const named = { ...env, AWS_CONFIG_FILE: join(data, 'config') };
   await assert.rejects(resolveSource({ from: 'old', data }, 'NEW', named), /the server can write/);
+});
+
+test("the program of a migration's source does not inherit the destination's endpoint", async (t) => {
+  const { data, env, write } = createHome(t);
+  const output = '{"Version": 1, "AccessKeyId": "at:%s", "SecretAccessKey": "s"}';
+  write('config', `[profile old]\ncredential_process = printf '${output}' "$AWS_ENDPOINT_URL"\n`);
+  process.env.AWS_ENDPOINT_URL = 'http://127.0.0.1:1';
+  t.after(() => delete process.env.AWS_ENDPOINT_URL);
+  const { profile } = await resolveSource({ from: 'old', data }, 'NEW', { ...process.env, ...env });
+  const { credentials } = await connectProfile(profile, undefined, async () => '');
+  assert.equal((await credentials()).accessKeyId, 'at:');
 });
 
 test("a data folder's endpoint does not replace one that is ignored, or one in a services section", async (t) => {

@@ -8,7 +8,8 @@
  *
  * 1. the link to this program that was in PATH at the last login, which an upgrade usually redirects;
  * 2. the program that ran the last login;
- * 3. `lockholm` in the caller's PATH.
+ * 3. `lockholm` in the caller's PATH. On POSIX systems, it is not run if it was found through a relative
+ *    folder, because a client may run in a folder of untrusted files.
  */
 import { realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -56,7 +57,9 @@ async function findLinksInPath(launcher: string): Promise<readonly string[]> {
 const shellScript = (programs: readonly string[]): string => `#!/bin/sh
 # Written by lockholm login. AWS profiles run this script to get credentials.
 for program in ${programs.map(quoteLinesForShell).join(' ')} "$(command -v lockholm)"; do
-  if [ -x "$program" ]; then exec "$program" "$@"; fi
+  case $program in
+    /*) if [ -x "$program" ]; then exec "$program" "$@"; fi ;;
+  esac
 done
 echo '${REMOVED}' >&2
 exit 1

@@ -33,7 +33,9 @@ export async function resolveSource(
   const env = withoutVariables(given, /^AWS_(?:ENDPOINT_URL|IGNORE_CONFIGURED_ENDPOINT_URLS)/);
   const profiles = await findProfiles(from, destinationKeyId, env);
   try {
-    const profile = resolveProfile(profiles, from, env);
+    // A credential_process must see the same files, and must not send the source's tokens to the destination.
+    const [AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE] = profiles.files;
+    const profile = resolveProfile(profiles, from, { ...env, AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE });
     const source = profile.findSource();
     if (source !== undefined) await requireTrustedFiles(profile, source, data);
     const url = requireOneEndpoint(profile);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { saveScript, scriptCommand } from '../../../src/cli/login/launcher.ts';
@@ -102,6 +102,7 @@ test('a profile keeps working after an upgrade has removed the folder of the old
   assert.match(run().stdout, /^2 login/, 'a redirected link wins, even while the old version exists');
   for (const path of [link, dirname(old)]) rmSync(path, { recursive: true });
   assert.match(run(dirname(last)).stdout, /^3 login/);
+  assert.equal(run(relative('.', dirname(last))).status, 1, 'a relative folder in PATH is not trusted');
   assert.deepEqual([run().status, /run lockholm login/.test(run().stderr)], [1, true]);
 });
 

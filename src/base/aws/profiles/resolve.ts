@@ -14,6 +14,8 @@ import { type CredentialSource, findSource } from './source.ts';
 export interface ResolvedProfile {
   readonly name: string;
   readonly profiles: Profiles;
+  /** The variables that the profile was resolved with. */
+  readonly env: Environment;
   /** The profile's own settings, without the environment's overrides. */
   readonly settings: Section;
   readonly region: string | undefined;
@@ -54,6 +56,7 @@ export function resolveProfile(
   return {
     name,
     profiles,
+    env,
     settings,
     region: env.AWS_REGION || env.AWS_DEFAULT_REGION || settings.region,
     caBundle: env.AWS_CA_BUNDLE || settings.ca_bundle,

@@ -6,6 +6,7 @@ import Type from 'typebox';
 import { parseAs } from '../../text/schema.ts';
 import type { AwsCredentials } from '../credentials.ts';
 import { ProfileError } from './errors.ts';
+import type { Environment } from './files.ts';
 import type { CredentialSource, Role, SdkSource } from './source.ts';
 
 export interface Session {
@@ -20,6 +21,8 @@ type NamedRole = Role & { readonly RoleSessionName: string };
 export interface SessionProviders {
   /** The default of `role_session_name`. */
   readonly sessionName: string;
+  /** The environment of a `credential_process`, which may itself be an AWS client. */
+  readonly env: Environment;
   /** Returns the current code of the MFA device with this ARN or serial number. */
   askCode(device: string): Promise<string>;
   assumeRole(
@@ -58,7 +61,7 @@ export async function openSession(source: CredentialSource, providers: SessionPr
     case 'environment':
       return { credentials: source.credentials };
     case 'process':
-      return runProcess(source.profile, source.command);
+      return runProcess(source.profile, source.command, providers.env);
     case 'web-identity': {
       const { RoleArn, RoleSessionName, DurationSeconds } = named(source.role);
       const WebIdentityToken = (await readFile(source.tokenFile, 'utf8')).trim();
@@ -90,9 +93,9 @@ const processOutput = Type.Object({
 });
 
 /** Runs a `credential_process`. Its output is secret, so no error repeats it, or has a cause that does. */
-async function runProcess(profile: string, command: string): Promise<Session> {
+async function runProcess(profile: string, command: string, env: Environment): Promise<Session> {
   const failed = (message: string) => new ProfileError('SourceFailed', profile, message);
-  const running = promisify(exec)(command);
+  const running = promisify(exec)(command, { env });
   running.child.stdin?.end();
   const { stdout } = await running.catch(({ stderr = '' }: { readonly stderr?: string }) => {
     // The sentence of `lockholm login --credentials` needs no introduction.

@@ -88,6 +88,7 @@ export async function connectProfile(
   const sts = () => ({ ...clientSettings('STS'), region: home });
   const providers: SessionProviders = {
     sessionName: SESSION_NAME,
+    env: resolved.env,
     askCode,
     async assumeRole(input, credentials) {
       const command = new AssumeRoleCommand({ ...input, DurationSeconds: durationOf(input) });
