@@ -26,7 +26,7 @@ const connections: Check = (checkup) => {
   return passUnless(
     checkProxyPassword(checkup),
     others === undefined && NEEDS_SERVER,
-    others?.length === 0 && skipped('No bucket, token issuer or witness is configured.'),
+    others?.length === 0 && skipped('No bucket, witness or additional token issuer is configured.'),
     ...failed.map((each) => problem(describe(each), command('doctor'), causeOf(each))),
   );
 };
