@@ -1,5 +1,5 @@
 /** Constructors for the basis of a fact: the reason to believe it. */
-import type { Basis, Fact, FactWithoutBasis } from './facts.ts';
+import type { AssumptionCause, Basis, Fact, FactWithoutBasis } from './facts.ts';
 
 /** Attaches the same basis to each fact. */
 export const withBasis = (basis: Basis, ...facts: readonly FactWithoutBasis[]): readonly Fact[] =>
@@ -14,5 +14,11 @@ export const recorded = (place: 'journal' | 'lineage' | 'store', entry?: string)
 /** The basis of a fact that the component `by` enforces on the host or cluster `on`. */
 export const enforced = (by: string, on: string): Basis => ({ basis: 'enforced', by, on });
 /** The basis of a fact that is assumed without evidence. */
-export const assumed = (because: string): Basis => ({ basis: 'assumed', because });
+export const assumed = (because: string, cause?: AssumptionCause): Basis => ({
+  basis: 'assumed',
+  because,
+  ...(cause && { cause }),
+});
+export const isAssumed = (basis: Basis, cause: AssumptionCause): boolean =>
+  basis.basis === 'assumed' && basis.cause === cause;
 export const toIsoTime = (ms: number): string => new Date(ms).toISOString();

@@ -3,7 +3,7 @@
 import type { FactOf } from './facts.ts';
 import type { Judged } from './judge.ts';
 import { decryptsSubject, exposuresTo } from './kept-secrets.ts';
-import { ANYBODY, encryptedCopyName, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
+import { ANYBODY, encryptedCopyName, LOCKED_COPY, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
 /**
@@ -38,6 +38,8 @@ export function doubtOf(
   const decrypting = exposures.filter(({ material }) => decryptsSubject(judged, material));
   const worst = decrypting.find(({ material }) => material !== OBJECT_KEY) ?? decrypting[0];
   if (worst !== undefined) return { party: worst.party, ...(keptDoubts[worst.material] ?? KEPT_MATERIAL) };
+  const locked = exposures.find(({ material }) => material.startsWith(LOCKED_COPY));
+  if (locked !== undefined) return { party: locked.party, ...KEPT_HSM_FILES };
   const isCopy = ({ material }: FactOf<'ever'>) => materials.map(encryptedCopyName).includes(material);
   const other = exposures.find((each) => !isCopy(each)) ?? exposures[0];
   return other && { party: other.party, ...(isCopy(other) ? KEPT_COPY : KEPT_KEYS) };
@@ -51,6 +53,10 @@ const KEPT_MATERIAL: Doubt = {
 const KEPT_COPY: Doubt = {
   because: 'may have kept an encrypted copy of the key material, which the seal decrypts',
   settle: 'Rotate the seal, and encrypt the data again under a new key.',
+};
+const KEPT_HSM_FILES: Doubt = {
+  because: 'may have kept the files of the HSMs or their backups, which the unlock code decrypts',
+  settle: 'Encrypt the data again under a key in a new cluster.',
 };
 const KEPT_KEYS: Doubt = {
   because: 'once had access to the server, and may have kept keys',

@@ -29,6 +29,8 @@ export const vocabulary = {
   law: { party: 'text', law: 'text' },
   /** The owners of this account run the server themselves. */
   selfhosted: { account: 'text' },
+  /** The operator runs the server only for customers. It matters only in the history of declarations. */
+  hosted: {},
   /** The party administers the host. */
   root: { party: 'text', host: 'text' },
   /** The party provides the host, as a hosting company does. */
@@ -139,7 +141,10 @@ export type Basis =
   | { readonly basis: 'recorded'; readonly in: 'journal' | 'lineage' | 'store'; readonly entry?: string }
   | { readonly basis: 'declared'; readonly by: string; readonly at: string }
   | { readonly basis: 'vendor'; readonly vendor: string; readonly statement: string }
-  | { readonly basis: 'assumed'; readonly because: string };
+  | { readonly basis: 'assumed'; readonly because: string; readonly cause?: AssumptionCause };
+
+/** Codes for the assumptions that a report treats specially. `because` is only for display. */
+export type AssumptionCause = 'files-together' | 'importer-only' | 'holders-are-yours';
 
 type ValueOf<F> = F extends 'count'
   ? number

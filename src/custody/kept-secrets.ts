@@ -8,7 +8,7 @@ import type { Actor } from './actors.ts';
 import { coversAny } from './evaluate/coalition.ts';
 import type { FactOf } from './facts.ts';
 import { goal, type Judged, type Question } from './judge.ts';
-import { encryptedCopyName, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
+import { encryptedCopyName, LOCKED_COPY, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
 import { has, reach } from './rules/clause.ts';
 
 /** Returns the exposures of any secret to these parties. */
@@ -33,13 +33,20 @@ export function createKeptSecretsCheck(judged: Judged): (actor: Actor, question:
   };
 }
 
-/** Solves the rules as if every party had these secrets, and could reach every process. */
+/** Solves the rules as if every party had these secrets, and could use them at every process. */
 function solveWith({ world, materials, now, solve }: Judged, kept: readonly string[]) {
-  const given = [...kept.map(has), ...world.each('proc').map(({ process }) => reach(process))];
+  const locked = kept.filter((secret) => secret.startsWith(LOCKED_COPY));
+  // A locked copy is no credential, so it gives no reason to assume access to a process.
+  const reached = locked.length < kept.length ? world.each('proc') : [];
+  const given = [...kept.map(has), ...reached.map(({ process }) => reach(process))];
   const opened = materials.filter((material) => kept.includes(encryptedCopyName(material)));
   return solve([
     ...now.clauses,
     ...given.map((head) => ({ rule: 0, head, body: [], facts: [] })),
     ...opened.map((material) => ({ rule: 0, head: has(material), body: [has(SEAL)], facts: [] })),
+    ...locked.flatMap((copy) => {
+      const body = [has(copy.slice(LOCKED_COPY.length))];
+      return materials.map((material) => ({ rule: 0, head: has(material), body, facts: [] }));
+    }),
   ]);
 }

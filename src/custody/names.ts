@@ -84,8 +84,8 @@ export const ANY_ACCOUNT = '*';
 export const HIDDEN_ACCOUNT = 'another account';
 /** Used instead of an account id for the callers of XKS proxies. It is also their kind of party. */
 export const XKS_PROVIDER = 'xks-provider';
-/** The reason for the answer "Not known" about a provider that has used a key through a proxy. */
-export const KEPT_BY_PROVIDER = 'may have kept data keys that it received through an XKS proxy';
+/** The `cause` of an `unproven` fact about a provider that has used a key through a proxy. */
+export const XKS_CAUSE = 'xks-use';
 /** Returns the placeholder party of an outsider. */
 export const outsiderParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;
@@ -105,6 +105,10 @@ export const hsmStoreName = (process: string): string => `${process} store`;
 export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
 export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
 export const unlockName = (cluster: string): string => `unlock:${cluster}`;
+/** The prefix of `lockedCopyName`. The name of the secret that opens the copy follows it. */
+export const LOCKED_COPY = 'locked-copy:';
+/** A copy of the files of a cluster's HSMs or backups, from a time when they had the subject's material. */
+export const lockedCopyName = (cluster: string): string => LOCKED_COPY + unlockName(cluster);
 /**
  * One secret that stands for two: a machine's recovery key, and whatever opens the cluster's backups. An
  * image of the cluster needs both.

@@ -117,10 +117,13 @@ export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly s
 
 const selfHosted: Topic = (answer, { known }) => {
   const isNobodys = answer === 'no' || answer === OWN_HARDWARE;
-  const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : isNobodys ? [] : listOf(answer);
+  const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : listOf(answer);
   return {
-    instead: [{ fact: 'selfhosted' }],
-    facts: accounts.map((name) => ({ fact: 'selfhosted', account: known.accountId(name) })),
+    instead: [{ fact: 'selfhosted' }, { fact: 'hosted' }],
+    // "No" is recorded too, so that a later "yes" does not count as the first answer.
+    facts: isNobodys
+      ? [{ fact: 'hosted' }]
+      : accounts.map((name) => ({ fact: 'selfhosted', account: known.accountId(name) })),
   };
 };
 

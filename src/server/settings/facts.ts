@@ -21,6 +21,7 @@ const declarable = {
   party: ['party', 'kind', 'owner'],
   law: ['party', 'law'],
   selfhosted: ['account'],
+  hosted: [],
   root: ['party', 'host'],
   provider: ['party', 'host'],
   issuer: ['party', 'issuer'],

@@ -117,7 +117,7 @@ export class Site {
   }
 
   /** Creates a cluster on the HSM host, or on the server. Returns its id. */
-  async createCluster(isOnServer = false): Promise<string> {
+  async createCluster(isOnServer = false, more: object = {}): Promise<string> {
     const id = `cluster-${hex(11).replaceAll(/[0189]/g, 'a')}`;
     const created = this.#tick();
     const hsm = { id: `hsm-${hex(11)}`, state: 'ACTIVE', beginning: 'first', created };
@@ -125,14 +125,31 @@ export class Site {
       ...{ account: ACCOUNT, region: REGION, id, family: id, state: 'ACTIVE', start: 'attended', created },
       ...{ subnets: {}, tags: [], nextBackup: 0, hsms: [isOnServer ? hsm : { ...hsm, machine: 'hsms' }] },
       ...(!isOnServer && { elsewhere: 'hsms', machines: [{ id: 'hsms', names: [HSM_HOST] }] }),
+      ...more,
     });
     return id;
   }
 
-  /** Deletes the newest cluster, which has no backups. */
+  /** Deletes the newest cluster, which has no HSM backups. */
   async deleteCluster(): Promise<void> {
     const deleted = { state: 'DELETED', deleted: this.#tick(), hsms: [], meteredHours: 1 };
     await this.#writeCluster({ ...(this.#cluster ?? assert.fail()), ...deleted });
+  }
+
+  /** Records an HSM backup of the newest cluster that has existed until now. */
+  async expireHsmBackup(): Promise<void> {
+    const [id, clusterId] = [`backup-${hex(11)}`, this.#cluster?.id];
+    const row = {
+      account: ACCOUNT,
+      region: REGION,
+      id,
+      clusterId,
+      family: clusterId,
+      start: 'attended',
+      tags: [],
+    };
+    const times = { state: 'DELETED', created: this.#tick(), deletion: this.#tick() };
+    await overwriteRow(this.#kms.rows, 'hsm-backup', `${ACCOUNT}/${REGION}/${id}`, { ...row, ...times });
   }
 
   async #writeCluster<Row extends { readonly id: string }>(row: Row): Promise<void> {

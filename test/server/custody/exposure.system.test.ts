@@ -102,6 +102,46 @@ test('the provider of HSMs counts after the cluster and its backups are gone', a
   }
 });
 
+test('a provider that arrives after the HSMs are gone counts if it could open their backups', async () => {
+  for (const isSaved of [true, false]) {
+    const site = siteWith();
+    const cluster = await site.createCluster(true, isSaved ? { secretsOn: { server: kms.clock.time } } : {});
+    const key = await site.createKeyInStore(cluster);
+    await site.deleteCluster();
+    site.declare(SERVER, ACME);
+    assert.deepEqual(await site.levels(key, US), ['no'], 'there was no copy');
+    await site.expireHsmBackup();
+    if (isSaved) await assertExposed(site, cluster, key);
+    else assert.deepEqual(await site.levels(key, US), ['no'], 'it never had the unlock code');
+  }
+});
+
+test('a provider counts if a server backup may have had HSM images that it has pruned since', async () => {
+  for (const more of [{ start: 'unattended' }, { secretsOn: { server: kms.clock.time } }])
+    for (const days of [1, 10]) {
+      const site = siteWith();
+      const key = await site.createKeyInStore(await site.createCluster(true, more));
+      await site.deleteCluster();
+      await site.passDays(days);
+      site.declare(SERVER, ACME).createBackup({ kind: 'repository', days: 7, completed: undefined });
+      assert.deepEqual(await site.levels(key, US), [days === 1 ? 'not-known' : 'no']);
+    }
+});
+
+test('taking over a server does not undo the access of its earlier operator', async () => {
+  for (const first of ['no', ACCOUNT, undefined]) {
+    const site = new Site(kms).declare(SERVER, { ...OWN, selfHosted: first, law: 'Germany' });
+    for (const host of [HSM_HOST, VOLUME_HOST]) site.declare(host, { root: 'root', ...OWN });
+    if (first === ACCOUNT) site.declare(SERVER, { selfHosted: 'no' });
+    const key = await site.createKey();
+    assert.deepEqual(await site.levels(key, GERMANY), ['for-ever']);
+    site.declare(SERVER, { selfHosted: ACCOUNT });
+    if (first === undefined) assert.deepEqual(await site.levels(key, GERMANY), ['only-through']);
+    else assert.deepEqual(await site.levels(key, GERMANY, 'provider', US), ['not-known', 'not-known', 'no']);
+    assert.deepEqual(await site.levels(await site.createKey(), GERMANY, US), ['only-through', 'no']);
+  }
+});
+
 test('a provider that could only use a key does not count', async () => {
   const site = siteWith({ [SERVER]: ACME }).useKeyHost('vault.example', OWN);
   const [key, cluster] = [await site.createKey(), await site.createCluster()];

@@ -11,7 +11,7 @@
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
 import type { Judged } from '../../../custody/judge.ts';
 import { compareLevels, isYes, type Level } from '../../../custody/levels.ts';
-import { ANYBODY, HIDDEN_ACCOUNT, KEPT_BY_PROVIDER, XKS_PROVIDER } from '../../../custody/names.ts';
+import { ANYBODY, HIDDEN_ACCOUNT, XKS_CAUSE, XKS_PROVIDER } from '../../../custody/names.ts';
 import { type Cuts, isCut, type Permit } from '../collect/callers/access-path.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { isPresent } from '../collect/secrets/key-history.ts';
@@ -101,8 +101,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
     if (smallest === undefined) continue;
     const { needed, after } = smallest;
     const isProvidersDataLeft =
-      way &&
-      collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.because === KEPT_BY_PROVIDER);
+      way && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
     return {
       change: joinWords([...new Set(needed.map(({ what }) => what))]),
       after,

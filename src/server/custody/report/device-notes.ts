@@ -1,9 +1,10 @@
 /** Notes and caveats about keys in a device. A note has at most one command, and ends with it. */
 
+import { isAssumed } from '../../../custody/basis.ts';
 import { factsOfKind } from '../../../custody/facts.ts';
 import { devicePinName, FRONT } from '../../../custody/names.ts';
 import type { Collected } from '../collect/collector.ts';
-import { HOLDERS_ARE_YOURS, isInHardware } from '../collect/hsms/device.ts';
+import { isInHardware } from '../collect/hsms/device.ts';
 import { declareCommand } from '../model/assumptions.ts';
 import { joinWords } from '../words/party-names.ts';
 import { ASSUMES, assumption, type Note } from './words.ts';
@@ -70,7 +71,7 @@ export const undeclaredDeviceCaveats = (collected: Collected): readonly string[]
 export function holderCaveats(collected: Collected): readonly string[] {
   if (!devicesOf(collected).some(({ isHardware }) => isHardware)) return [];
   const holders = factsOfKind(collected.facts.facts, 'party').flatMap(({ party, basis }) =>
-    basis.basis === 'assumed' && basis.because === HOLDERS_ARE_YOURS ? party : [],
+    isAssumed(basis, 'holders-are-yours') ? party : [],
   );
   if (holders.length === 0) return [];
   return [

@@ -76,6 +76,7 @@ export async function supposeSetUp<S extends Sources>(
   const kept = others.filter(
     ({ fact, about: { party = '' } }) =>
       fact !== 'selfhosted' &&
+      fact !== 'hosted' &&
       !(fact === 'law' && withNewLaw.includes(party)) &&
       !(replaced.includes(party) && !hasPower(party)),
   );

@@ -26,6 +26,7 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   party: (party, kind) => `${party} takes part as ${kind}`,
   law: (party, law) => `${party} is under ${lawsWords([parseLaw(law) ?? []].flat())}`,
   selfhosted: (account) => `account ${account} runs this server itself`,
+  hosted: () => 'the operator runs this server only for customers',
   root: (party, host) => `${party} administers ${host}`,
   provider: (party, host) => `${party} provides ${host}`,
   issuer: (party, issuer) => `${party} runs the identity provider ${issuer}`,

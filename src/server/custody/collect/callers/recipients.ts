@@ -4,7 +4,7 @@
  */
 
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../../custody/doubts.ts';
-import { ANYBODY, KEPT_BY_PROVIDER, sseS3Name, XKS_PROVIDER } from '../../../../custody/names.ts';
+import { ANYBODY, sseS3Name, XKS_CAUSE, XKS_PROVIDER } from '../../../../custody/names.ts';
 import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 import { UNKNOWN_POOL } from '../../../services/ec2/index.ts';
 import type { RelatedPlaces } from '../copies/related.ts';
@@ -75,7 +75,9 @@ export async function findRecipients(
       'has received plaintext or a data key, and may have kept it',
       bucketKeys.length > 0 ? LATER_OBJECTS : NEW_DATA,
     ),
-    ...doubt(byProxy.provider, KEPT_BY_PROVIDER),
+    ...doubt(byProxy.provider, 'may have kept data keys that it received through an XKS proxy').map(
+      (each) => ({ ...each, cause: XKS_CAUSE }),
+    ),
     ...doubt(byProxy.creators, 'has created a credential of an XKS proxy of the key, and may have kept it'),
     ...doubt(formerOwners, 'has owned a snapshot that it was made from'),
     ...doubt(

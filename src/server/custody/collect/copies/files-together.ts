@@ -3,7 +3,7 @@
  * out what that is.
  */
 
-import { assumed, withBasis } from '../../../../custody/basis.ts';
+import { assumed, isAssumed, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { backupName, DATA_FOLDER, hsmBackupName, hsmName, SEAL } from '../../../../custody/names.ts';
 import { hasEnginesElsewhere } from '../machines/key-hosts.ts';
@@ -17,8 +17,7 @@ export const HSM_FILES = 'hsm-files';
 const TOGETHER = 'files in one folder, on one disk or at one provider are taken together';
 
 /** Whether the fact holds only because files lie together. */
-export const isFromFilesTogether = ({ basis }: Fact): boolean =>
-  basis.basis === 'assumed' && basis.because === TOGETHER;
+export const isFromFilesTogether = ({ basis }: Fact): boolean => isAssumed(basis, 'files-together');
 
 interface Context {
   readonly people: People;
@@ -52,7 +51,7 @@ export function filesTogetherFacts(context: Context, facts: readonly Fact[]): re
     for (const outer of placesOf(place).slice(0, 1))
       for (const name of has) byPlace.getOrInsert(outer, new Set()).add(name);
   return withBasis(
-    assumed(TOGETHER),
+    assumed(TOGETHER, 'files-together'),
     ...[...byPlace].flatMap(([outer, names]) => [...names].flatMap((name) => factsAbout(outer, name))),
   );
 }

@@ -57,6 +57,7 @@ import { claimedMachines } from '../machines/tenant-machines.ts';
 import type { KnownBackup, Machine } from '../sources.ts';
 import {
   fileName,
+  filesHistory,
   filesOf,
   type HostOf,
   imagesIn,
@@ -168,6 +169,8 @@ export class Clusters implements HsmFacts {
       );
       const members = this.#members(cluster, holders, machine, hostOf);
       const ownBackups = backups.filter((backup) => backup.clusterId === cluster.id);
+      const withMaterial = isErasedInDevice ? [] : ownBackups.filter((backup) => mayHold(backup, material));
+      const erased = members.length > 0 ? undefined : isErased ? material.erased : cluster.deleted;
       return {
         id: cluster.id,
         mode: cluster.start,
@@ -179,8 +182,7 @@ export class Clusters implements HsmFacts {
         hasFirstKey: members.length > 0 && (cluster.clusterKeys?.length ?? 1) === 1,
         sharing: cluster.id === own.id ? sharing : [],
         savedSecrets: this.#savedSecrets(cluster, all, hostOf),
-        backups: ownBackups
-          .filter((backup) => mayHold(backup, material))
+        backups: withMaterial
           .flatMap((backup) => filesOf(backup, cluster, copied.has(backup.id), hostOf))
           .concat(serverBackups.flatMap((backup) => imagesIn(backup, cluster, material, machine)))
           .concat(serverBackups.flatMap((backup) => remoteImagesIn(backup, cluster, material, hostOf)))
@@ -190,12 +192,11 @@ export class Clusters implements HsmFacts {
           machines: pastMachines,
           from: Math.max(Math.min(...clustersWithHsms.map(({ created }) => created)), material.made ?? 0),
           to: untilUnattendedBackupsExpire(
-            isErased && members.length === 0
-              ? material.erased
-              : this.#closedSince(cluster, members, ownBackups),
-            isErasedInDevice ? [] : ownBackups.filter((backup) => mayHold(backup, material)),
+            isErased && members.length === 0 ? erased : this.#closedSince(cluster, members, ownBackups),
+            withMaterial,
           ),
         },
+        files: filesHistory(cluster, erased, withMaterial),
         extractable: material.storeId === undefined,
         ...(quorum && { quorum }),
         mayHaveUnknownExports,

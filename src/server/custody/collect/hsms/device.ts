@@ -24,8 +24,6 @@ type ClusterDevice = NonNullable<HsmCluster['device']>;
 export const HARDWARE_ASSUMPTION =
   'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot extract a key or make a backup';
 
-export const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
-
 /** Devices on different machines may share a name, so a declaration counts only for its own machine. */
 const declarationsOf = (
   all: readonly FactOf<'hardware'>[],

@@ -74,30 +74,50 @@ export function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied
   }));
 }
 
+/** Returns the latest of these times. Undefined stands for a period that has not ended. */
+const latest = (times: readonly (number | undefined)[]): number | undefined =>
+  times.includes(undefined) ? undefined : times.reduce((last: number, each = 0) => Math.max(last, each), 0);
+
+const erasureOf = (backup: BackupRecord): number | undefined =>
+  backup.state === 'DELETED' && remoteCopiesOf(backup).length === 0 ? backup.deletion : undefined;
+
+const isUnattended = ({ content }: BackupRecord): boolean => content?.hostOpens === true;
+
 /**
  * Extends the time until which a material was accessible on the machine of its HSMs. The machine's seal opens
  * a backup that was created in unattended mode, for as long as that backup exists. Times are milliseconds
  * since the epoch, and undefined means that the material is still accessible.
  */
-export function untilUnattendedBackupsExpire(
+export const untilUnattendedBackupsExpire = (
   closed: number | undefined,
   backups: readonly BackupRecord[],
-): number | undefined {
-  const last = backups
-    .filter(({ content }) => content?.hostOpens)
-    .map(({ state, deletion = Infinity }) => (state === 'DELETED' ? deletion : Infinity))
-    .reduce((latest, each) => Math.max(latest, each), closed ?? Infinity);
-  return last === Infinity ? undefined : last;
-}
+): number | undefined => latest([closed, ...backups.filter(isUnattended).map(erasureOf)]);
+
+/** Returns `HsmCluster.files`. `erased` is when the material left the last HSM, if it has. */
+export const filesHistory = (
+  { id, start }: ClusterRecord,
+  erased: number | undefined,
+  backups: readonly BackupRecord[],
+): NonNullable<HsmCluster['files']> => ({
+  clusters: [id],
+  to: latest([erased, ...backups.map(erasureOf)]),
+  wasUnattended: start === 'unattended' || backups.some(isUnattended),
+});
 
 /**
- * Returns the one of these clusters that had the material longest, marked as having no copy. The clusters of
- * a family differ only in the end of that period, so the exposures of that one include those of the others.
+ * Returns the one of these clusters that had the material open longest, marked as having no copy, and with
+ * the files of all. The clusters of a family share their machines, so its exposures include those of the
+ * others.
  */
 export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluster[] {
   const closed = ({ open }: HsmCluster) => open?.to ?? Number.MAX_SAFE_INTEGER;
   const last = clusters.toSorted((a, b) => closed(a) - closed(b)).at(-1);
-  return last ? [{ ...last, hasNoCopy: true }] : [];
+  const files = {
+    clusters: clusters.map(({ id }) => id),
+    to: latest(clusters.map((each) => each.files?.to)),
+    wasUnattended: clusters.some((each) => each.files?.wasUnattended),
+  };
+  return last ? [{ ...last, files, hasNoCopy: true }] : [];
 }
 
 /**

@@ -146,7 +146,7 @@ export interface HsmCluster {
   readonly claimed?: readonly ClaimedMachine[];
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
-  /** Set if no HSM, backup or device of the cluster has the material any more. Only `open` counts then. */
+  /** Set if no HSM, backup or device of the cluster has the material any more. Only exposures count then. */
   readonly hasNoCopy?: true;
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];
@@ -164,6 +164,16 @@ export interface HsmCluster {
         readonly to: number | undefined;
       }
     | undefined;
+  /**
+   * The files of HSMs and HSM backups that had the material, apart from those in backups of the server.
+   * `clusters` are the ids of their clusters. `to` is when the last file was erased, in milliseconds since
+   * the epoch, and is undefined while one may exist. `wasUnattended` is set if a seal opened any of them.
+   */
+  readonly files?: {
+    readonly clusters: readonly string[];
+    readonly to: number | undefined;
+    readonly wasUnattended: boolean;
+  };
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;
   /** Set for the keys that never left the HSMs. It is the same for all clusters of a family. */

@@ -34,11 +34,11 @@ import {
 } from '../../../../custody/names.ts';
 import { claimFacts, supposedPastHosting } from '../machines/tenant-machines.ts';
 import { KEPT_COPY } from '../machines/thief.ts';
-import { type AccessPeriod, accessToHsmHost, exposures } from '../parties/exposures.ts';
-import { buildFacts, type People } from '../parties/people.ts';
+import { buildFacts } from '../parties/people.ts';
 import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
-import type { Machine } from '../sources.ts';
+import type { ExposureContext } from '../secrets/material-exposures.ts';
 import { deviceFacts, isInHardware } from './device.ts';
+import { hsmExposures, savedSecretsExposures } from './hsm-exposures.ts';
 import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
@@ -62,10 +62,7 @@ export const mayHaveUnknownExports = (
 export const claimsOf = ({ key, cluster: { claimed = [] } }: ClusterWithMaterial) =>
   claimed.filter(({ account }) => account === key.account);
 
-interface HsmContext {
-  readonly accessPeriods: readonly AccessPeriod[];
-  readonly people: People;
-  readonly machine: Machine;
+interface HsmContext extends ExposureContext {
   readonly tenant: string;
   /** Describes the other accounts that backups were shared with. */
   readonly callers: OtherAccounts;
@@ -100,7 +97,8 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     })),
   };
   const machines = [...supposed, ...claimed, ...hosting.filter(({ fact }) => fact === 'party')];
-  if (cluster.hasNoCopy) return [...machines, ...openedFacts(context, holding)];
+  const secretExposures = savedSecretsExposures(context, cluster, (host) => hostOf(context, host));
+  if (cluster.hasNoCopy) return [...machines, ...hsmExposures(context, holding), ...secretExposures];
   return [
     ...machines,
     ...usersOf(context, holding).facts,
@@ -122,8 +120,9 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...cluster.backups.flatMap((backup) => backupFacts(context, holding, backup)),
     ...(cluster.sharing ?? []).flatMap((sharing) => sharingFacts(context.callers, holding.material, sharing)),
     ...factsOfDevice(context, holding),
-    ...(isHardware(context, holding) ? [] : openedFacts(context, holding)),
+    ...(isHardware(context, holding) ? [] : hsmExposures(context, holding)),
     ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
+    ...secretExposures,
   ];
 }
 
@@ -143,24 +142,6 @@ function factsOfDevice(
   return deviceFacts(context, { device, host, key: key.nameInFacts, material: material.id });
 }
 
-/** Facts about the parties who had access to the machine while the material was open there. */
-function openedFacts(context: HsmContext, { material, cluster }: ClusterWithMaterial): readonly Fact[] {
-  const { id, open, mode, backups, savedSecrets = [] } = cluster;
-  if (open === undefined) return [];
-  const entry = material.lineage[0]?.eventId ?? id;
-  const end = open.to === undefined ? {} : { end: { time: open.to, entry } };
-  const period = { begin: { time: open.from, entry }, ...end };
-  // Sealed memory keeps a provider out only if nothing on the machine's disks opens the HSMs.
-  const isOpenOnDisk =
-    mode === 'unattended' || backups.some(({ sealOpens }) => sealOpens) || savedSecrets.length > 0;
-  // Each machine is judged alone, so that one with a declared root user cannot hide one without.
-  return exposures(material.id, [period], context.accessPeriods, (each) =>
-    open.machines.flatMap(
-      (names) => accessToHsmHost(each, names, context.machine.host)[isOpenOnDisk ? 'disks' : 'memory'],
-    ),
-  );
-}
-
 /**
  * Returns the facts about an unlock code and password that were saved on a machine. Removing the files stops
  * only a later thief, because the machine's administrators may have copied them.
@@ -170,13 +151,10 @@ function savedSecretsFacts(
   { id, members }: HsmCluster,
   saved: SavedSecrets,
 ): readonly Fact[] {
-  const { from, to } = saved;
   const host = hostOf(context, saved.host);
-  const isThere = to === undefined;
+  const isThere = saved.to === undefined;
   const place = `${isThere ? SECRETS_FOLDER : SECRETS_COPY}:${id} on ${host}`;
   const secrets = [unlockName(id), administratorName(id)];
-  const period = { begin: { time: from, entry: id }, ...(!isThere && { end: { time: to, entry: id } }) };
-  const readers = (each: AccessPeriod) => accessToHsmHost(each, [host], context.machine.host).disks;
   const remote = members.filter((member) => hostOf(context, member.host) !== host);
   return [
     ...withBasis(
@@ -189,9 +167,6 @@ function savedSecretsFacts(
       assumed('if the server reaches the HSMs, others can too'),
       ...remote.map((member): FactWithoutBasis => ({ fact: 'reachable', process: hsmName(member.id) })),
     ),
-    ...secrets
-      .flatMap((secret) => exposures(secret, [period], context.accessPeriods, readers))
-      .map((fact) => ({ ...fact, basis: recorded('store') })),
   ];
 }
 

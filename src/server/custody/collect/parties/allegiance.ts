@@ -21,12 +21,12 @@ import {
 } from '../../../../custody/facts.ts';
 import { accountAliases, OWNER, outsiderParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
-import { HOLDERS_ARE_YOURS, plainBackupHolders } from '../hsms/device.ts';
+import { plainBackupHolders } from '../hsms/device.ts';
 import { isQuorum } from '../machines/machine.ts';
 import { machinesOf } from '../machines/nodes.ts';
 import type { Machine } from '../sources.ts';
 import type { AccessPeriod } from './exposures.ts';
-import { earlierLawFacts } from './former.ts';
+import { earlierLawFacts, earlierOperatorFacts } from './former.ts';
 import type { People } from './people.ts';
 
 export interface Owners {
@@ -43,18 +43,30 @@ interface Context {
   readonly accounts: ReadonlyMap<string, Owners['accounts'][number]>;
 }
 
+const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
+
 export function withSetUp(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
   const { people } = context;
-  const isNamed = ({ id, name }: Owners['accounts'][number]) =>
-    people.each('selfhosted').find(({ account }) => accountAliases(id, name).includes(account));
+  const isNamed = (account: Owners['accounts'][number]) => declarationOf(people, account);
   const selfHosted = owners.accounts.every(isNamed) ? owners.accounts.map(isNamed)[0] : undefined;
   const facts = withOwnerAsTenant(given, people, owners)
-    .filter(({ fact }) => fact !== 'selfhosted')
+    .filter(({ fact }) => fact !== 'selfhosted' && fact !== 'hosted')
     .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...outsiderParty(fact.party) } : fact));
   const owned = selfHosted ? withOwnAccounts(runByOwner(facts, context, owners, selfHosted), context) : facts;
   const withLaws = withInheritedLaws([...owned, ...hostingFacts(owned, context)], context, owners);
-  return [...withLaws, ...earlierLawFacts(context.accessPeriods, withLaws)];
+  const { accessPeriods } = context;
+  const isSelfHostedIn = ({ people: declared }: AccessPeriod) =>
+    owners.accounts.every((account) => declarationOf(declared, account));
+  return [
+    ...withLaws,
+    ...earlierLawFacts(accessPeriods, withLaws),
+    ...(selfHosted ? earlierOperatorFacts(accessPeriods, withLaws, isSelfHostedIn) : []),
+  ];
 }
+
+/** Returns the declaration that the owners of the account run the server, if there is one. */
+const declarationOf = (people: People, { id, name }: Owners['accounts'][number]) =>
+  people.each('selfhosted').find(({ account }) => accountAliases(id, name).includes(account));
 
 /** A declared tenant is an outsider for the data of other tenants. */
 const isOtherTenant = (fact: Fact, { tenants }: Owners): fact is FactOf<'party'> =>
@@ -108,7 +120,7 @@ function runByOwner(
   );
   return [
     ...facts.map((fact) => (fact.fact === 'party' && isOwn(fact) ? { ...fact, owner: TENANT } : fact)),
-    ...withBasis(assumed(HOLDERS_ARE_YOURS), ...holders),
+    ...withBasis(assumed(HOLDERS_ARE_YOURS, 'holders-are-yours'), ...holders),
     declaration,
     ...withBasis(declaration.basis, ...roots),
   ];

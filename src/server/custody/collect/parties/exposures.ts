@@ -243,7 +243,7 @@ interface AccessSpan {
 }
 
 /** Joins the consecutive periods of each party, so that a long history does not add facts. */
-function accessSpans(
+export function accessSpans(
   accessPeriods: readonly AccessPeriod[],
   partiesOf: (period: AccessPeriod, index: number) => readonly string[],
 ): readonly AccessSpan[] {

@@ -11,7 +11,7 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { parseLaw } from '../../../../custody/laws.ts';
-import { type AccessPeriod, secretHolders } from './exposures.ts';
+import { type AccessPeriod, accessSpans, secretHolders } from './exposures.ts';
 import { type People, SERVER_ROLES } from './people.ts';
 
 /** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
@@ -107,6 +107,45 @@ export function earlierLawFacts(
         exposed.flatMap((each) => clip(each, from, to)),
       ),
     );
+  });
+}
+
+/**
+ * Returns facts about the time in which the owner, who now runs the server, was the operator's customer. The
+ * operator's people count as the owner's now, so their exposures of that time are repeated for a separate
+ * party that belongs to the operator and has the laws of that time.
+ *
+ * That time consists of the periods that are declared as `hosted`, and of those after the owner's declaration
+ * was removed. A period before any answer takes the first one.
+ */
+export function earlierOperatorFacts(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+  isSelfHostedIn: (period: AccessPeriod) => boolean,
+): readonly Fact[] {
+  const first = accessPeriods.find((each) => isSelfHostedIn(each) || each.people.each('hosted').length > 0);
+  if (first === undefined) return [];
+  const wasCustomer = (period: AccessPeriod) => !isSelfHostedIn(period.from < first.from ? first : period);
+  const spans = accessSpans(accessPeriods, (period) => (wasCustomer(period) ? [OPERATOR] : []));
+  const exposed = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
+  const start = accessPeriods[0]?.from;
+  const asCustomer = accessPeriods.filter(wasCustomer);
+  return factsOfKind(facts, 'party').flatMap(({ party: name, owner }) => {
+    const periods = asCustomer.filter(({ people }) => people.worksForOperator(name));
+    if (owner !== TENANT || periods.length === 0) return [];
+    const exposures = spans.flatMap(({ from, to }) =>
+      (exposed.get(name) ?? []).flatMap((each) => clip(each, from === start ? 0 : from, to)),
+    );
+    if (exposures.length === 0) return [];
+    // If no law was declared in that time, the party is under every law.
+    const laws = new Map(
+      periods.flatMap(({ people }) => lawsOf(people, name).map((each) => [each.law, each])),
+    );
+    const party = `the former operator’s ${name}`;
+    return [
+      ...withBasis(recorded('store'), { fact: 'party', party, kind: formerKind(), owner: OPERATOR }),
+      ...[...laws.values(), ...exposures].map((fact) => ({ ...fact, party })),
+    ];
   });
 }
 

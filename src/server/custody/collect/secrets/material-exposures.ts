@@ -37,19 +37,26 @@ export function engineExposures(
     ...hosts.flatMap(({ host }) => keyHosts.get(host)?.memory ?? []),
   ];
   const encrypted = (period: AccessPeriod, index: number) =>
-    [
-      ...period.server.disks,
-      ...period.people.each('reader').flatMap(({ party, place }) => (place === OBJECT_BUCKET ? [] : party)),
-      ...storageProviders(accessPeriods.slice(index), backups),
-    ].filter((party) => !inMemory(period).includes(party));
+    readersOfStorage(context, period, index).filter((party) => !inMemory(period).includes(party));
   return [
     ...exposures(material.id, periods, accessPeriods, inMemory),
     ...exposures(encryptedCopyName(material.id), periods, accessPeriods, encrypted),
   ];
 }
 
+/** Returns the parties that could read the database or its backups in the access period with this index. */
+export const readersOfStorage = (
+  { accessPeriods, backups }: ExposureContext,
+  { server, people }: AccessPeriod,
+  index: number,
+): readonly string[] => [
+  ...server.disks,
+  ...people.each('reader').flatMap(({ party, place }) => (place === OBJECT_BUCKET ? [] : party)),
+  ...storageProviders(accessPeriods.slice(index), backups),
+];
+
 /** Extends a storage period that has ended to the last time at which a backup could have had the material. */
-function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup[]): StoragePeriod {
+export function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup[]): StoragePeriod {
   const { begin, end } = period;
   if (end === undefined) return period;
   const expiries = backups.map((backup) => {

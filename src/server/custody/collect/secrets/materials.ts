@@ -1,7 +1,7 @@
 /** Facts about the origin of key material, and where it is or was stored. */
 
 import type { AccountId } from '../../../../base/ids.ts';
-import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
+import { assumed, enforced, isAssumed, recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactOf, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { DATA_FOLDER, ENGINE, FRONT } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
@@ -81,8 +81,7 @@ function originFacts(context: MaterialContext, key: KeyHistory, material: Materi
 const IMPORTER_ONLY = 'only whoever imported the key has its original';
 
 /** Whether the fact is the assumption that the owner has the only original of an imported key. */
-export const isImportersOnly = ({ basis }: Fact): boolean =>
-  basis.basis === 'assumed' && basis.because === IMPORTER_ONLY;
+export const isImportersOnly = ({ basis }: Fact): boolean => isAssumed(basis, 'importer-only');
 
 /**
  * Assumes that only the importer has the original of an imported key, unless a holder is declared. No record
@@ -96,7 +95,11 @@ const importerFacts = (
 ): readonly Fact[] =>
   people.each('sole').some((declared) => declared.material === material)
     ? []
-    : withBasis(assumed(IMPORTER_ONLY), { fact: 'sole', party: tenantOf(account), material });
+    : withBasis(assumed(IMPORTER_ONLY, 'importer-only'), {
+        fact: 'sole',
+        party: tenantOf(account),
+        material,
+      });
 
 const isReceipted = ({ arrival }: LineageRecord, knowsHsm: (lineage: string) => boolean): boolean =>
   arrival?.from !== undefined && knowsHsm(arrival.from.lineage);

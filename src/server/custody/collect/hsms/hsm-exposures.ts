@@ -1,0 +1,102 @@
+/** Rule 22 for key material in HSMs: who could have copied it, the files that had it, or the unlock code. */
+
+import { recorded } from '../../../../custody/basis.ts';
+import type { Fact } from '../../../../custody/facts.ts';
+import {
+  administratorName,
+  encryptedCopyName,
+  lockedCopyName,
+  unlockName,
+} from '../../../../custody/names.ts';
+import { type AccessPeriod, accessToHsmHost, exposures } from '../parties/exposures.ts';
+import type { MaterialHistory, StoragePeriod } from '../secrets/key-history.ts';
+import { type ExposureContext, readersOfStorage, untilBackupsExpire } from '../secrets/material-exposures.ts';
+import type { KnownBackup } from '../sources.ts';
+import type { HsmCluster } from './hsm-facts.ts';
+
+const periodOf = (from: number, to: number | undefined, entry: string): StoragePeriod => ({
+  begin: { time: from, entry },
+  ...(to !== undefined && { end: { time: to, entry } }),
+});
+
+/**
+ * Returns the `ever` facts of a material in a cluster. The parties of the cluster's machines could copy the
+ * material while it was open there. At other times they could copy the locked files, and so could the readers
+ * of server backups that had images of the HSMs.
+ */
+export function hsmExposures(
+  context: ExposureContext,
+  { material, cluster }: { readonly material: MaterialHistory; readonly cluster: HsmCluster },
+): readonly Fact[] {
+  const { accessPeriods, machine } = context;
+  const { id, open, mode, backups, savedSecrets = [] } = cluster;
+  if (open === undefined) return [];
+  const { clusters, to, wasUnattended } = cluster.files ?? {
+    clusters: [],
+    to: open.to,
+    wasUnattended: false,
+  };
+  const entry = material.lineage[0]?.eventId ?? id;
+  const withImages = context.backups.filter((backup) => mayHaveHadImages(backup, clusters));
+  // Each machine is judged alone, so that one with a declared root user cannot hide one without.
+  const atMachines = (access: 'disks' | 'memory') => (period: AccessPeriod) =>
+    open.machines.flatMap((names) => accessToHsmHost(period, names, machine.host)[access]);
+  const ofBackups = (period: AccessPeriod, index: number) =>
+    withImages.length === 0 ? [] : readersOfStorage(context, period, index);
+
+  const wasSealed = wasUnattended || withImages.some((backup) => hasUnattendedImages(backup, clusters));
+  const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
+  // Sealed memory keeps a provider out only if nothing on the machine's disks opens the HSMs.
+  const isOpenOnDisk =
+    wasSealed ||
+    mode === 'unattended' ||
+    backups.some(({ sealOpens }) => sealOpens) ||
+    savedSecrets.length > 0;
+  const isUnderServersSeal = wasSealed && open.machines.some((names) => names.includes(machine.host));
+  const stored = untilBackupsExpire(periodOf(open.from, to, entry), withImages);
+  const ofFiles = (period: AccessPeriod, index: number) => [
+    ...atMachines('disks')(period),
+    ...ofBackups(period, index),
+  ];
+  return [
+    ...exposures(material.id, [opened], accessPeriods, atMachines(isOpenOnDisk ? 'disks' : 'memory')),
+    ...exposures(
+      encryptedCopyName(material.id),
+      isUnderServersSeal ? [opened] : [],
+      accessPeriods,
+      ofBackups,
+    ),
+    ...clusters.flatMap((each) => exposures(lockedCopyName(each), [stored], accessPeriods, ofFiles)),
+  ];
+}
+
+/** The record of a repository does not list the images that it has pruned, so every repository counts. */
+const mayHaveHadImages = (
+  { kind, hsmImages = {}, remoteImages = [] }: KnownBackup,
+  clusters: readonly string[],
+): boolean =>
+  kind === 'repository' ||
+  kind === 'unknown' ||
+  clusters.some((id) => id in hsmImages || remoteImages.some(({ clusterId }) => clusterId === id));
+
+const hasUnattendedImages = (
+  { hsmImages = {}, remoteImages = [] }: KnownBackup,
+  clusters: readonly string[],
+): boolean =>
+  clusters.some(
+    (id) => hsmImages[id] || remoteImages.some((each) => each.clusterId === id && each.hostOpens),
+  );
+
+/** Returns the `ever` facts of the unlock code and the password, if they were saved on a machine. */
+export function savedSecretsExposures(
+  { accessPeriods, machine }: ExposureContext,
+  { id, savedSecrets = [] }: HsmCluster,
+  hostOf: (host: string | undefined) => string,
+): readonly Fact[] {
+  return savedSecrets.flatMap(({ host, from, to }) => {
+    const readers = (period: AccessPeriod) => accessToHsmHost(period, [hostOf(host)], machine.host).disks;
+    return [unlockName(id), administratorName(id)]
+      .flatMap((secret) => exposures(secret, [periodOf(from, to, id)], accessPeriods, readers))
+      .map((fact) => ({ ...fact, basis: recorded('store') }));
+  });
+}
