@@ -38,7 +38,7 @@ const basisForms: Readonly<Record<Basis['basis'], Fields>> = {
   recorded: { in: ['journal', 'lineage', 'store'], entry: 'text?' },
   declared: { by: 'text', at: 'time' },
   vendor: { vendor: 'text', statement: 'text' },
-  assumed: { because: 'text' },
+  assumed: { because: 'text', cause: 'text?' },
 };
 
 /** A union of objects in which the member `tag` selects the variant. */

@@ -13,7 +13,7 @@ import { TlogError } from '../../src/base/tlog/error.ts';
 import { parseNote, parseVerifierKey, verifierKey } from '../../src/base/tlog/note.ts';
 import { readEvidence } from '../../src/cli/audit/tenant/export-file.ts';
 import { custodyApi } from '../../src/server/custody/api.ts';
-import { describeLog, ONLY_IN_LOG, witnessNotes } from '../../src/server/custody/model/checkpoint.ts';
+import { describeLog, witnessNotes } from '../../src/server/custody/model/checkpoint.ts';
 import { unpackReport } from '../../src/server/custody/report/packed.ts';
 import {
   mergePages,
@@ -264,11 +264,11 @@ test('a report counts only witnesses of its checkpoint, and never promises that 
       note: '\n5',
       witnesses: [{ key: 'w+1+2', size: 5, time: 1, ...witness }],
     }));
-  const noticed = async (witness: object, answer: string = ONLY_IN_LOG) =>
-    witnessNotes(answer, await witnessed(witness), 42_000).join();
+  const noticed = async (witness: object, isOnlyInLog = true) =>
+    witnessNotes({ isOnlyInLog }, await witnessed(witness), 42_000).join();
   assert.match(await noticed({ problem: 'down' }), /No witness confirms/);
   assert.match(await noticed({}), /cosigned by w up to a checkpoint 42 s behind.*proves nothing.*unnoticed/);
-  assert.equal(await noticed({}, 'You would not notice.'), '');
+  assert.equal(await noticed({}, false), '');
   assert.match(String((await witnessed({ problem: 'fork', disagrees: true })).warnings), /w claims/);
   const damaged = await logWith(() => assert.fail(new TlogError('mismatch', 'a tile')));
   assert.deepEqual([damaged.checkpoint, damaged.warnings.length], [undefined, 1]);

@@ -5,6 +5,9 @@ import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import type { Answers } from '../../../src/cli/custody/declared-answers.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
+import { collectEvidence } from '../../../src/server/custody/ask/evidence.ts';
+import { Collector } from '../../../src/server/custody/collect/collector.ts';
+import { findWithHistory } from '../../../src/server/custody/subjects/subjects.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
 import { type Random, rounds, seeded } from '../../support/random.ts';
 import { overwriteRow } from '../../support/rows.ts';
@@ -77,6 +80,20 @@ test('a government keeps the keys from the time when the provider or the operato
     assert.deepEqual(await site.levels(key, US, JAPAN, CONTROL), ['not-known', 'for-ever', 'no']);
     assert.deepEqual(await site.levels(later, US), ['no']);
   }
+});
+
+test('a longer history of the same declarations adds no exposures', async () => {
+  const counts = [];
+  for (const length of [1, 200]) {
+    const site = siteWith({ [SERVER]: ACME });
+    const key = await site.createKey();
+    for (let entry = 0; entry < length; entry++) site.declare(SERVER, ACME);
+    const { sources } = site.declare(SERVER, { providerLaw: 'Japan' });
+    const found = await findWithHistory(sources, key);
+    const { facts } = await collectEvidence(sources, await Collector.open(sources), found);
+    counts.push(facts.facts.filter(({ fact }) => fact === 'ever').length);
+  }
+  assert.equal(counts[1], counts[0]);
 });
 
 test('replacing the provider of a volume host protects only volumes with a new data key', async () => {

@@ -16,14 +16,12 @@ import { isThroughKeyHost, ratingOf } from '../rate/rating.ts';
 import { capitalize } from '../words/party-names.ts';
 import { pathSteps } from '../words/proof-steps.ts';
 import type { Advice } from './advice.ts';
-import { noticeSentence, pathSentence } from './sentences.ts';
+import { type Notice, noticeOf, pathSentence } from './sentences.ts';
 
 const NO_CHANGE = 'No change would improve this while you use the data.';
 
-export interface Answer extends Rating {
+export interface Answer extends Rating, Notice {
   readonly because: string;
-  /** Empty if there is nothing to notice. */
-  readonly noticed: string;
   /** The next step as a sentence or, if there is none, why not. Empty for most answers of "No". */
   readonly next: string;
   /** The answer after the next step. Absent if no step was found that raises the level. */
@@ -39,7 +37,7 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
   return {
     ...ratingOf(standing),
     because: pathSentence(standing, calls),
-    noticed: noticeSentence(standing, calls),
+    ...noticeOf(standing, calls),
     next: advice ? `${capitalize(advice.change)}.` : (withoutAdvice(standing) ?? NO_CHANGE),
     ...(advice && { after: advice.after }),
     steps: advice?.steps ?? [],

@@ -10,7 +10,6 @@ import { ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
 import { ruleNumbers as rules } from '../../../custody/rules/clause.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { canHaveLaw } from '../collect/parties/placeholders.ts';
-import { ONLY_IN_LOG } from '../model/checkpoint.ts';
 import { pathOf, type Standing } from '../rate/ladder.ts';
 import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../rate/main-parties.ts';
 import { hasCiphertext, isThroughKeyHost, isUnseen, whomWords } from '../rate/rating.ts';
@@ -108,30 +107,44 @@ function reasonForDoubt({ judged, actor }: Standing, calls: readonly AccessPath[
     : `${capitalize(member)} ${because}.`;
 }
 
-/** Returns '' if the actor cannot read the data without you, or is one of your own parties. */
-export function noticeSentence(standing: Standing, calls: readonly AccessPath[]): string {
+/** Whether the owner would notice an access. */
+export interface Notice {
+  /** Empty if there is nothing to notice. */
+  readonly noticed: string;
+  /** Whether only the server's own log would show the access. */
+  readonly isOnlyInLog?: boolean;
+}
+
+/** The sentence is empty if the actor cannot read the data without you, or is one of your own parties. */
+export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Notice {
   const { level, judged, actor, cells, by, from } = standing;
-  if (groupOfActor(judged, actor) === 'yours') return '';
+  if (groupOfActor(judged, actor) === 'yours') return { noticed: '' };
   const { seenBy } = (from === 'nextStart' && cells[by].fromNextStart) || cells[by];
   if (level === 'only-through')
-    return seenBy === 'nobody' && whomWords(standing) !== 'you'
-      ? 'If they helped, you would not notice.'
-      : '';
+    return {
+      noticed:
+        seenBy === 'nobody' && whomWords(standing) !== 'you' ? 'If they helped, you would not notice.' : '',
+    };
   const proof = isYes(level) ? pathOf(standing)?.step : undefined;
-  if (proof === undefined) return '';
+  if (proof === undefined) return { noticed: '' };
   const step = decidingStep(proof);
-  if (step.rule === rules.orderDisclosedContent) return 'You have had notice of that order.';
+  if (step.rule === rules.orderDisclosedContent) return { noticed: 'You have had notice of that order.' };
   const disclosed = judged.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
   if (disclosed)
-    return `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`;
+    return {
+      noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
+    };
   // Whichever path the answer shows, the key host's record is read only once an intrusion is suspected.
-  if (isThroughKeyHost(standing) && isUnseen(standing)) return 'You would not notice.';
+  if (isThroughKeyHost(standing) && isUnseen(standing)) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;
   if (step.rule === rules.credentialAllowsUse && isBorrowed)
-    return 'You could not tell its calls from yours.';
-  if (isUnseen(standing)) return 'You would not notice.';
+    return { noticed: 'You could not tell its calls from yours.' };
+  if (isUnseen(standing)) return { noticed: 'You would not notice.' };
   // HSMs log hourly counts, so only the server's log has each call.
-  if (seenBy !== 'the tenant independently') return ONLY_IN_LOG;
-  return ownCall(step, calls) ? 'Your log would show it.' : 'Your log would show that the key was used.';
+  if (seenBy !== 'the tenant independently')
+    return { noticed: 'Only the server’s own log would show it.', isOnlyInLog: true };
+  return {
+    noticed: ownCall(step, calls) ? 'Your log would show it.' : 'Your log would show that the key was used.',
+  };
 }

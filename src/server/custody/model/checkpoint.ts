@@ -63,10 +63,10 @@ export function witnessSentence(validAt: Report['validAt']): string {
   return `${protection} An entry that is dropped before the next checkpoint, or never written, goes unnoticed.`;
 }
 
-export const ONLY_IN_LOG = 'Only the server’s own log would show it.';
-
 /** Returns a note on how far the log can be trusted at `now`, if only the log would show an access. */
-export const witnessNotes = (noticed: string, log: LogFacts, now: number): readonly string[] =>
-  noticed === ONLY_IN_LOG
-    ? [witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })]
-    : [];
+export const witnessNotes = (
+  { isOnlyInLog }: { readonly isOnlyInLog?: boolean },
+  log: LogFacts,
+  now: number,
+): readonly string[] =>
+  isOnlyInLog ? [witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })] : [];

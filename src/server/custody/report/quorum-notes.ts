@@ -49,6 +49,7 @@ export function withQuorumReason(answer: Answer, { holdings }: Collected, standi
     ...answer,
     because: `${name} may get around the quorum${how}.`,
     noticed: answer.noticed && 'You may not notice.',
+    isOnlyInLog: false,
   };
 }
 

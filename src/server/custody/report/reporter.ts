@@ -334,7 +334,7 @@ export class Reporter {
       ],
       notes: [
         ...(isWhatIf ? aboutThief : []),
-        ...witnessNotes(answer.noticed, log, this.#parts.now()),
+        ...witnessNotes(answer, log, this.#parts.now()),
         ...supposedNotes(this.#parts.whatIf ?? [], found),
         ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
         ...(isSafe(answer.level) ? [] : collected.readNotes),

@@ -41,8 +41,8 @@ export function hsmExposures(
   // Each machine is judged alone, so that one with a declared root user cannot hide one without.
   const atMachines = (access: 'disks' | 'memory') => (period: AccessPeriod) =>
     open.machines.flatMap((names) => accessToHsmHost(period, names, machine.host)[access]);
-  const ofBackups = (period: AccessPeriod, index: number) =>
-    withImages.length === 0 ? [] : readersOfStorage(context, period, index);
+  const ofBackups = (period: AccessPeriod) =>
+    withImages.length === 0 ? [] : readersOfStorage(context, period);
 
   const wasSealed = wasUnattended || withImages.some((backup) => hasUnattendedImages(backup, clusters));
   const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
@@ -54,10 +54,7 @@ export function hsmExposures(
     savedSecrets.length > 0;
   const isUnderServersSeal = wasSealed && open.machines.some((names) => names.includes(machine.host));
   const stored = untilBackupsExpire(periodOf(open.from, to, entry), withImages);
-  const ofFiles = (period: AccessPeriod, index: number) => [
-    ...atMachines('disks')(period),
-    ...ofBackups(period, index),
-  ];
+  const ofFiles = (period: AccessPeriod) => [...atMachines('disks')(period), ...ofBackups(period)];
   return [
     ...exposures(material.id, [opened], accessPeriods, atMachines(isOpenOnDisk ? 'disks' : 'memory')),
     ...exposures(

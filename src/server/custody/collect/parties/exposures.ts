@@ -13,6 +13,7 @@ import {
   type FactOf,
   type FactWithoutBasis,
   factsOfKind,
+  type PartyKind,
 } from '../../../../custody/facts.ts';
 import { DATA_FOLDER, SEAL } from '../../../../custody/names.ts';
 import type { DeclaredSince } from '../../records/declarations.ts';
@@ -37,6 +38,11 @@ export interface AccessPeriod {
   readonly server: MachineAccess;
   /** The parties of each key host, by host name, including an assumed hosting company. */
   readonly keyHosts: ReadonlyMap<string, MachineAccess>;
+  /**
+   * The providers of backups in a bucket, and of the database. If the period declares none, the next
+   * declaration applies, or else the placeholder.
+   */
+  readonly storageProviders: Readonly<Record<'bucket' | 'database', readonly string[]>>;
 }
 
 export interface MachineAccess {
@@ -115,6 +121,18 @@ function checkEntry({ from, facts, host, user }: DeclaredSince, known: KnownName
   return { from, servers: [own, ...others], ...checkDeclarations(declaredFacts(facts), namesAtThatTime) };
 }
 
+/** Replaces each empty list with the next one that is not empty, or with undefined if there is none. */
+export function fillFromNext<T>(lists: readonly (readonly T[])[]): readonly (readonly T[] | undefined)[] {
+  let next: readonly T[] | undefined;
+  return lists
+    .toReversed()
+    .map((list) => {
+      if (list.length > 0) next = list;
+      return next;
+    })
+    .reverse();
+}
+
 /** Returns one access period for each entry in the history of declarations. */
 export function accessPeriodsOf(
   history: readonly DeclaredSince[],
@@ -122,6 +140,11 @@ export function accessPeriodsOf(
 ): readonly AccessPeriod[] {
   const entries = fillUndeclaredPeriods(history.map((entry) => checkEntry(entry, known)));
   const present = new People(entries.at(-1)?.facts ?? []);
+  const providersOf = (kind: PartyKind) =>
+    fillFromNext(
+      entries.map(({ facts }) => partiesIn(factsOfKind(facts, 'party').filter((each) => each.kind === kind))),
+    );
+  const [ofBackups, ofDatabase] = [providersOf('backup-provider'), providersOf('database-provider')];
   return entries.map(({ from, servers, facts, atWorst }, index) => {
     const people = new People([...facts, ...factsOfKind(atWorst, 'law')]);
     const keyHosts = known.keyHosts ?? [];
@@ -146,6 +169,10 @@ export function accessPeriodsOf(
       keyHosts: new Map(
         keyHosts.map((host) => [host, joinAccess([accessToHost(people, host), assumedAt(host)])]),
       ),
+      storageProviders: {
+        bucket: ofBackups[index] ?? ['backup-provider'],
+        database: ofDatabase[index] ?? ['database-provider'],
+      },
     };
   });
 }
@@ -186,10 +213,12 @@ function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Decla
         const sealed = factsOfKind(entry.facts, 'sealedmem').filter(({ host }) => host === facts?.[0]?.host);
         return facts ? { index, facts: [...facts, ...(kind === 'provider' ? sealed : [])] } : [];
       });
+      let position = 0;
       for (const [index, entry] of entries.entries()) {
-        const next = declared.find((each) => each.index >= index);
+        if (declared[position]?.index === index - 1) position++;
+        const next = declared[position];
         if (next === undefined || next.index === index || machineOf(entry, machine) !== machine) continue;
-        const removed = declared.findLast((each) => each.index < index)?.facts ?? [];
+        const removed = declared[position - 1]?.facts ?? [];
         const host = nameOf(entry, machine);
         added[index]?.push(...[...removed, ...next.facts].map((fact) => ({ ...fact, host })));
       }
@@ -251,7 +280,7 @@ export function accessSpans(
   for (const [index, period] of accessPeriods.entries())
     for (const party of distinct(partiesOf(period, index))) {
       const { from, to = NEVER } = period;
-      const previous = spans.find((span) => span.party === party && span.to === from);
+      const previous = spans.findLast((span) => span.party === party && span.to === from);
       if (previous) previous.to = to;
       else spans.push({ party, from, to });
     }

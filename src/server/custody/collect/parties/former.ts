@@ -11,7 +11,7 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { parseLaw } from '../../../../custody/laws.ts';
-import { type AccessPeriod, accessSpans, secretHolders } from './exposures.ts';
+import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from './exposures.ts';
 import { type People, SERVER_ROLES } from './people.ts';
 
 /** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
@@ -85,29 +85,43 @@ export function earlierLawFacts(
     const exposed = exposures.get(described.party);
     // A party without a law is under every law.
     if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
-    const declared = accessPeriods.map(({ people }) => lawsOf(people, described.party));
-    const ended = accessPeriods.flatMap((period, index) => {
-      // The first declaration of a law also applies to the periods before it.
-      const source = declared.findIndex((each, later) => later >= index && each.length > 0);
-      const wasYours = accessPeriods[source]?.people
-        .each('selfhosted')
-        .some(({ account }) => account === selfHosted?.account);
-      return (
-        (declared[source] ?? [])
-          .filter(({ law }) => !laws.some((each) => each.law === law))
-          // An order under your own earlier law was an order to you.
-          .filter(({ party }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
-          .map((law) => ({ law, from: index === 0 ? 0 : period.from, to: period.to ?? Infinity }))
-      );
-    });
-    return ended.flatMap(({ law, from, to }) =>
-      underEarlierLaw(
-        described,
-        law,
-        exposed.flatMap((each) => clip(each, from, to)),
-      ),
+    // The first declaration of a law also applies to the periods before it.
+    const declared = fillFromNext(
+      accessPeriods.map(({ people }) => {
+        const wasYours = people.each('selfhosted').some(({ account }) => account === selfHosted?.account);
+        return lawsOf(people, described.party).map((fact) => ({ fact, wasYours }));
+      }),
     );
+    const ended = declared.map((each = []) =>
+      each
+        // An order under your own earlier law was an order to you.
+        .filter(({ fact: { party }, wasYours }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
+        .map(({ fact }) => fact)
+        .filter(({ law }) => !laws.some((present) => present.law === law)),
+    );
+    const distinctLaws = new Map(ended.flat().map((fact) => [lawKey(fact), fact]));
+    return [...distinctLaws].flatMap(([key, law]) => {
+      const applies = (_: AccessPeriod, index: number) => ended[index]?.map(lawKey).includes(key) === true;
+      return underEarlierLaw(described, law, during(accessPeriods, applies, exposed));
+    });
   });
+}
+
+const lawKey = ({ party, law }: FactOf<'law'>): string => `${law} ${party}`;
+
+/**
+ * Returns the parts of the exposures that lie in the selected periods. The first period includes the time
+ * before it. Consecutive periods are joined, so that a long history does not add facts.
+ */
+function during(
+  accessPeriods: readonly AccessPeriod[],
+  isSelected: (period: AccessPeriod, index: number) => boolean,
+  exposures: readonly FactOf<'ever'>[],
+): readonly FactOf<'ever'>[] {
+  const start = accessPeriods[0]?.from;
+  return accessSpans(accessPeriods, (period, index) =>
+    isSelected(period, index) ? ['selected'] : [],
+  ).flatMap(({ from, to }) => exposures.flatMap((each) => clip(each, from === start ? 0 : from, to)));
 }
 
 /**
@@ -126,16 +140,12 @@ export function earlierOperatorFacts(
   const first = accessPeriods.find((each) => isSelfHostedIn(each) || each.people.each('hosted').length > 0);
   if (first === undefined) return [];
   const wasCustomer = (period: AccessPeriod) => !isSelfHostedIn(period.from < first.from ? first : period);
-  const spans = accessSpans(accessPeriods, (period) => (wasCustomer(period) ? [OPERATOR] : []));
   const exposed = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
-  const start = accessPeriods[0]?.from;
   const asCustomer = accessPeriods.filter(wasCustomer);
   return factsOfKind(facts, 'party').flatMap(({ party: name, owner }) => {
     const periods = asCustomer.filter(({ people }) => people.worksForOperator(name));
     if (owner !== TENANT || periods.length === 0) return [];
-    const exposures = spans.flatMap(({ from, to }) =>
-      (exposed.get(name) ?? []).flatMap((each) => clip(each, from === start ? 0 : from, to)),
-    );
+    const exposures = during(accessPeriods, wasCustomer, exposed.get(name) ?? []);
     if (exposures.length === 0) return [];
     // If no law was declared in that time, the party is under every law.
     const laws = new Map(

@@ -36,23 +36,24 @@ export function engineExposures(
     ...(isOnServer ? server.memory : []),
     ...hosts.flatMap(({ host }) => keyHosts.get(host)?.memory ?? []),
   ];
-  const encrypted = (period: AccessPeriod, index: number) =>
-    readersOfStorage(context, period, index).filter((party) => !inMemory(period).includes(party));
+  const encrypted = (period: AccessPeriod) =>
+    readersOfStorage(context, period).filter((party) => !inMemory(period).includes(party));
   return [
     ...exposures(material.id, periods, accessPeriods, inMemory),
     ...exposures(encryptedCopyName(material.id), periods, accessPeriods, encrypted),
   ];
 }
 
-/** Returns the parties that could read the database or its backups in the access period with this index. */
+/** Returns the parties that could read the database or its backups in an access period. */
 export const readersOfStorage = (
-  { accessPeriods, backups }: ExposureContext,
-  { server, people }: AccessPeriod,
-  index: number,
+  { backups }: ExposureContext,
+  { server, people, storageProviders }: AccessPeriod,
 ): readonly string[] => [
   ...server.disks,
   ...people.each('reader').flatMap(({ party, place }) => (place === OBJECT_BUCKET ? [] : party)),
-  ...storageProviders(accessPeriods.slice(index), backups),
+  ...(['bucket', 'database'] as const)
+    .filter((location) => backups.some(({ where }) => where === location))
+    .flatMap((location) => storageProviders[location]),
 ];
 
 /** Extends a storage period that has ended to the last time at which a backup could have had the material. */
@@ -67,17 +68,3 @@ export function untilBackupsExpire(period: StoragePeriod, backups: readonly Know
   const time = expiries.reduce((latest, each) => Math.max(latest, each), end.time);
   return time === Infinity ? { begin } : { begin, end: { ...end, time } };
 }
-
-/**
- * Returns the providers of the database and of backups in a bucket, during the first of `periods`. If that
- * period declares none, the next declaration applies, or else the placeholder.
- */
-const storageProviders = (periods: readonly AccessPeriod[], backups: readonly KnownBackup[]) =>
-  (
-    [
-      ['bucket', 'backup-provider'],
-      ['database', 'database-provider'],
-    ] as const
-  )
-    .filter(([location]) => backups.some(({ where }) => where === location))
-    .flatMap(([, kind]) => periods.find(({ people }) => people.isDeclared(kind))?.people.of(kind) ?? [kind]);
