@@ -15,16 +15,10 @@ import {
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
 import type { People } from '../parties/people.ts';
-import type { KeyHistory, StoragePeriod } from '../secrets/key-history.ts';
+import type { KeyHistory } from '../secrets/key-history.ts';
+import { overlapsBackup } from '../secrets/material-exposures.ts';
 import { type StoredSecret, storedIn } from '../secrets/secrets.ts';
 import type { KnownBackup, Machine } from '../sources.ts';
-
-/**
- * Whether the storage period overlaps the writing of the backup. An unknown completion time counts as
- * unbounded.
- */
-export const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: KnownBackup): boolean =>
-  begin.time <= (completed ?? Number.POSITIVE_INFINITY) && (end === undefined || end.time >= created);
 
 export interface BackupGroup {
   readonly place: string;

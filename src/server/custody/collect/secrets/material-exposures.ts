@@ -3,7 +3,6 @@
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import { encryptedCopyName, OBJECT_BUCKET } from '../../../../custody/names.ts';
-import { overlapsBackup } from '../copies/backups.ts';
 import { keyHostsWith, wasOnServer } from '../machines/key-hosts.ts';
 import { type AccessPeriod, exposures } from '../parties/exposures.ts';
 import type { People } from '../parties/people.ts';
@@ -55,6 +54,13 @@ export const readersOfStorage = (
     .filter((location) => backups.some(({ where }) => where === location))
     .flatMap((location) => storageProviders[location]),
 ];
+
+/**
+ * Whether the storage period overlaps the writing of the backup. An unknown completion time counts as
+ * unbounded.
+ */
+export const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: KnownBackup): boolean =>
+  begin.time <= (completed ?? Number.POSITIVE_INFINITY) && (end === undefined || end.time >= created);
 
 /** Extends a storage period that has ended to the last time at which a backup could have had the material. */
 export function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup[]): StoragePeriod {
