@@ -5,6 +5,9 @@ import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import type { Answers } from '../../../src/cli/custody/declared-answers.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
+import { collectEvidence } from '../../../src/server/custody/ask/evidence.ts';
+import { Collector } from '../../../src/server/custody/collect/collector.ts';
+import { findWithHistory } from '../../../src/server/custody/subjects/subjects.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
 import { type Random, rounds, seeded } from '../../support/random.ts';
 import { overwriteRow } from '../../support/rows.ts';
@@ -79,6 +82,20 @@ test('a government keeps the keys from the time when the provider or the operato
   }
 });
 
+test('a longer history of the same declarations adds no exposures', async () => {
+  const counts = [];
+  for (const length of [1, 200]) {
+    const site = siteWith({ [SERVER]: ACME });
+    const key = await site.createKey();
+    for (let entry = 0; entry < length; entry++) site.declare(SERVER, ACME);
+    const { sources } = site.declare(SERVER, { providerLaw: 'Japan' });
+    const found = await findWithHistory(sources, key);
+    const { facts } = await collectEvidence(sources, await Collector.open(sources), found);
+    counts.push(facts.facts.filter(({ fact }) => fact === 'ever').length);
+  }
+  assert.equal(counts[1], counts[0]);
+});
+
 test('replacing the provider of a volume host protects only volumes with a new data key', async () => {
   const site = siteWith({ [VOLUME_HOST]: ACME });
   const key = await site.createKey();
@@ -99,6 +116,46 @@ test('the provider of HSMs counts after the cluster and its backups are gone', a
     const key = await site.createKeyInStore(cluster);
     await site.deleteCluster();
     await assertExposed(site, cluster, key);
+  }
+});
+
+test('a provider that arrives after the HSMs are gone counts if it could open their backups', async () => {
+  for (const isSaved of [true, false]) {
+    const site = siteWith();
+    const cluster = await site.createCluster(true, isSaved ? { secretsOn: { server: kms.clock.time } } : {});
+    const key = await site.createKeyInStore(cluster);
+    await site.deleteCluster();
+    site.declare(SERVER, ACME);
+    assert.deepEqual(await site.levels(key, US), ['no'], 'there was no copy');
+    await site.expireHsmBackup();
+    if (isSaved) await assertExposed(site, cluster, key);
+    else assert.deepEqual(await site.levels(key, US), ['no'], 'it never had the unlock code');
+  }
+});
+
+test('a provider counts if a server backup may have had HSM images that it has pruned since', async () => {
+  for (const more of [{ start: 'unattended' }, { secretsOn: { server: kms.clock.time } }])
+    for (const days of [1, 10]) {
+      const site = siteWith();
+      const key = await site.createKeyInStore(await site.createCluster(true, more));
+      await site.deleteCluster();
+      await site.passDays(days);
+      site.declare(SERVER, ACME).createBackup({ kind: 'repository', days: 7, completed: undefined });
+      assert.deepEqual(await site.levels(key, US), [days === 1 ? 'not-known' : 'no']);
+    }
+});
+
+test('taking over a server does not undo the access of its earlier operator', async () => {
+  for (const first of ['no', ACCOUNT, undefined]) {
+    const site = new Site(kms).declare(SERVER, { ...OWN, selfHosted: first, law: 'Germany' });
+    for (const host of [HSM_HOST, VOLUME_HOST]) site.declare(host, { root: 'root', ...OWN });
+    if (first === ACCOUNT) site.declare(SERVER, { selfHosted: 'no' });
+    const key = await site.createKey();
+    assert.deepEqual(await site.levels(key, GERMANY), ['for-ever']);
+    site.declare(SERVER, { selfHosted: ACCOUNT });
+    if (first === undefined) assert.deepEqual(await site.levels(key, GERMANY), ['only-through']);
+    else assert.deepEqual(await site.levels(key, GERMANY, 'provider', US), ['not-known', 'not-known', 'no']);
+    assert.deepEqual(await site.levels(await site.createKey(), GERMANY, US), ['only-through', 'no']);
   }
 });
 

@@ -3,7 +3,6 @@
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import { encryptedCopyName, OBJECT_BUCKET } from '../../../../custody/names.ts';
-import { overlapsBackup } from '../copies/backups.ts';
 import { keyHostsWith, wasOnServer } from '../machines/key-hosts.ts';
 import { type AccessPeriod, exposures } from '../parties/exposures.ts';
 import type { People } from '../parties/people.ts';
@@ -36,20 +35,35 @@ export function engineExposures(
     ...(isOnServer ? server.memory : []),
     ...hosts.flatMap(({ host }) => keyHosts.get(host)?.memory ?? []),
   ];
-  const encrypted = (period: AccessPeriod, index: number) =>
-    [
-      ...period.server.disks,
-      ...period.people.each('reader').flatMap(({ party, place }) => (place === OBJECT_BUCKET ? [] : party)),
-      ...storageProviders(accessPeriods.slice(index), backups),
-    ].filter((party) => !inMemory(period).includes(party));
+  const encrypted = (period: AccessPeriod) =>
+    readersOfStorage(context, period).filter((party) => !inMemory(period).includes(party));
   return [
     ...exposures(material.id, periods, accessPeriods, inMemory),
     ...exposures(encryptedCopyName(material.id), periods, accessPeriods, encrypted),
   ];
 }
 
+/** Returns the parties that could read the database or its backups in an access period. */
+export const readersOfStorage = (
+  { backups }: ExposureContext,
+  { server, people, storageProviders }: AccessPeriod,
+): readonly string[] => [
+  ...server.disks,
+  ...people.each('reader').flatMap(({ party, place }) => (place === OBJECT_BUCKET ? [] : party)),
+  ...(['bucket', 'database'] as const)
+    .filter((location) => backups.some(({ where }) => where === location))
+    .flatMap((location) => storageProviders[location]),
+];
+
+/**
+ * Whether the storage period overlaps the writing of the backup. An unknown completion time counts as
+ * unbounded.
+ */
+export const overlapsBackup = ({ begin, end }: StoragePeriod, { created, completed }: KnownBackup): boolean =>
+  begin.time <= (completed ?? Number.POSITIVE_INFINITY) && (end === undefined || end.time >= created);
+
 /** Extends a storage period that has ended to the last time at which a backup could have had the material. */
-function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup[]): StoragePeriod {
+export function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup[]): StoragePeriod {
   const { begin, end } = period;
   if (end === undefined) return period;
   const expiries = backups.map((backup) => {
@@ -60,17 +74,3 @@ function untilBackupsExpire(period: StoragePeriod, backups: readonly KnownBackup
   const time = expiries.reduce((latest, each) => Math.max(latest, each), end.time);
   return time === Infinity ? { begin } : { begin, end: { ...end, time } };
 }
-
-/**
- * Returns the providers of the database and of backups in a bucket, during the first of `periods`. If that
- * period declares none, the next declaration applies, or else the placeholder.
- */
-const storageProviders = (periods: readonly AccessPeriod[], backups: readonly KnownBackup[]) =>
-  (
-    [
-      ['bucket', 'backup-provider'],
-      ['database', 'database-provider'],
-    ] as const
-  )
-    .filter(([location]) => backups.some(({ where }) => where === location))
-    .flatMap(([, kind]) => periods.find(({ people }) => people.isDeclared(kind))?.people.of(kind) ?? [kind]);
