@@ -116,13 +116,20 @@ test('a read under the present permissions that has no path is reported as a def
 });
 
 test('a "No" says until when the actor could see data in use', async () => {
-  const earlier = [
-    declare('party', { party: 'oldhost', kind: 'host-provider', owner: 'oldhost' }),
-    declare('provider', { party: 'oldhost', host: HOST }),
+  const hostedBy = (party: string) => [
+    declare('party', { party, kind: 'host-provider', owner: party }),
+    declare('provider', { party, host: HOST }),
   ];
+  const declared = hostedBy('newhost');
   const declarations = async () =>
-    [earlier, []].map((facts, i) => ({ from: i * 1000, event: '', facts, host: HOST, user: machine.user }));
-  const reporter = reporterOf(kms, { declared: [], sources: { declarations, sessionKeysSince: () => 2000 } });
+    [hostedBy('oldhost'), declared].map((facts, i) => ({
+      from: i * 1000,
+      event: '',
+      facts,
+      host: HOST,
+      user: machine.user,
+    }));
+  const reporter = reporterOf(kms, { declared, sources: { declarations, sessionKeysSince: () => 2000 } });
   const arn = await newKey();
   const notes = async (who: string) => (await reporter.ask(who, arn)).notes.join();
   assert.match(await notes('oldhost'), /Until 1970-01-01T00:00:01.*in use/);
