@@ -68,6 +68,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     'typescript/encrypt-file.ts',
   ),
   'test/system/examples/read-backup.system.test.ts': ['examples/read-backup/read_backup.py'],
+  'test/system/examples/two-credentials.system.test.ts': ['examples/python/two_credentials.py'],
   'test/system/examples/terraform.system.test.ts': under('examples/terraform', 'main.tf', 'volume/main.tf'),
   'test/system/docs/hsm.system.test.ts': under(
     'examples/hsm',

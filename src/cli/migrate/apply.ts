@@ -35,7 +35,7 @@ export class Applier {
     this.#sides = sides;
     this.#plan = plan;
     this.#options = options;
-    this.#missing = new Set(plan.unread);
+    this.#missing = new Set([...plan.unread, ...plan.lacksRestriction]);
   }
 
   isMissing(name: string): boolean {
@@ -69,8 +69,10 @@ export class Applier {
       note('unreadable-here', `${item.name} (${error})`);
       return false;
     }
-    // An undecided item stays as it is, so what needs it can use an earlier copy.
-    if (decision !== undefined && !isAccepted(decision)) return records.get(item.name)?.state === 'done';
+    // An undecided item stays as it is, so what needs it can use an earlier copy, unless that copy may lack
+    // a restriction.
+    if (decision !== undefined && !isAccepted(decision))
+      return records.get(item.name)?.state === 'done' && step.proposals.length === 0;
     if (this.#missing.has(ownerOf(item) ?? '')) return false;
     const before = digestOf(present?.value);
     const record = records.get(item.name);
@@ -89,6 +91,7 @@ export class Applier {
       ...this.#sides,
       ...this.#plan,
       sourceArn,
+      isSupplied: step.isSupplied,
       keyStore: this.#options.keyStore,
     });
     const stored = item.kind === 'key' ? (present ?? item).value : await readBack(item, this.#sides.to);

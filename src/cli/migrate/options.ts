@@ -41,6 +41,11 @@ export const addMigrateOptions = optionGroup((command) =>
       .option('--yes', 'do not ask before the copy; this decides nothing about rights')
       .option('--accept <id>', 'agree to this decision of the plan; may be repeated', repeat)
       .option(
+        '--policies <folder>',
+        'use your edited versions of the policies that cannot be translated, and write the proposals here',
+        parsePath,
+      )
+      .option(
         '--keep-account <number>',
         'keep the Allows and grants for this account, which has the same owner here; may be repeated',
         addAccount,

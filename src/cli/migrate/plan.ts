@@ -13,9 +13,11 @@ import type { Inventory } from './read/inventory.ts';
 import { keysIn } from './read/keys.ts';
 import { findOrganizationStops } from './read/organization.ts';
 import { Records } from './records.ts';
-import { findOwnActions, noteLeftOut, noteNewAccess } from './remarks.ts';
+import { findOwnActions, noteLeftOut, noteNewAccess, noteProposals, noteServiceRoles } from './remarks.ts';
 import { addAwsPolicies } from './rights/aws-policies.ts';
+import { lacksRestriction } from './rights/existing.ts';
 import { chooseIdentities, isIdentity } from './rights/identities.ts';
+import { isMigrator } from './rights/interim.ts';
 import type { Selection } from './selection.ts';
 import type { Sides } from './sides.ts';
 import { planSteps, type Step } from './steps.ts';
@@ -30,6 +32,8 @@ export interface Plan {
   readonly records: Records;
   /** This server's names of the items that cannot be read at the source. */
   readonly unread: ReadonlySet<string>;
+  /** The ARNs of the resources and identities that existed here, and lack a restriction of the source's. */
+  readonly lacksRestriction: ReadonlySet<string>;
   /** Reads the source again, and returns its names of the items that have changed since the plan. */
   findChanges(): Promise<ReadonlySet<string>>;
   /** Reads this server again, and returns the steps that would overwrite a change made since the plan. */
@@ -67,6 +71,7 @@ export async function makePlan(
     toAccount: to.identity.account,
     keptAccounts: options.keepAccount ?? [],
     principals: chosen,
+    uniqueIds: source.uniqueIds,
     copies,
     note,
     stop: (decision) => stops.push(decision),
@@ -75,6 +80,7 @@ export async function makePlan(
     migrator: to.identity,
     hasKeyStore: options.keyStore !== undefined,
     keysHere: new Map(),
+    policyFolder: options.policies,
   };
   const renameAll = (names: Iterable<string>) => new Set([...names].map((name) => renameItem(name, scope)));
   const atSource = renameAll([...source.items.keys(), ...source.unselected, ...source.unread.keys()]);
@@ -89,8 +95,9 @@ export async function makePlan(
   const { inventory: here } = await readAccount(to, hereScope);
   const principals = findPrincipals(scope, here, records);
   const listings = renameAll(source.listings);
+  const wanted = findWanted({ ...scope, principals, keysHere: here.keys });
   const steps = planSteps({
-    wanted: findWanted({ ...scope, principals, keysHere: here.keys }),
+    wanted,
     here,
     records,
     migrator: to.identity,
@@ -107,6 +114,24 @@ export async function makePlan(
     const failed = readsOf(name).find((read) => here.unread.has(read));
     if (failed !== undefined) note('unreadable-here', `${name} (${here.unread.get(failed)})`);
   }
+  const existing = findExisting(steps, records);
+  const bothSides = {
+    wanted: new Map(wanted.map(({ item }) => [item.name, item])),
+    here: here.items,
+    builtIn,
+  };
+  // The migrating user administers the account here, so no restriction of the source's could bind it.
+  const lacking = new Set(
+    [...existing].filter((arn) => !isMigrator(arn, to.identity) && lacksRestriction(arn, bothSides)),
+  );
+  for (const arn of lacking) note('lacks-restriction', arn);
+  const copied = steps.filter(({ item }) => !existing.has(item.arn));
+  noteProposals(
+    copied,
+    wanted.filter(({ item }) => lacking.has(item.arn) && item.kind !== 'trust'),
+    scope,
+  );
+  noteServiceRoles(copied, note);
   await noteLeftOut(sides, scope);
   noteNewAccess({ here, steps, migrator: to.identity, note });
   const items = steps.map(({ item }) => item);
@@ -120,6 +145,7 @@ export async function makePlan(
     here,
     records,
     unread: renameAll(source.unread.keys()),
+    lacksRestriction: lacking,
     async findChanges() {
       const { inventory: now } = await readAccount(from, { ...sourceScope, keyRegions });
       const all = [...source.items.values(), ...now.items.values()].filter(
@@ -144,6 +170,15 @@ export async function makePlan(
     },
   };
 }
+
+/** Returns the ARNs of the resources and identities that existed here before the migration, and still do. */
+const findExisting = (steps: readonly Step[], records: Records): ReadonlySet<string> =>
+  new Set(
+    steps.flatMap(({ item, verdict, present }) => {
+      const isKept = verdict === 'taken' || records.get(item.name)?.state === 'kept';
+      return isKept && item.name === item.arn && item.kind !== 'account-block' && present ? item.arn : [];
+    }),
+  );
 
 const hasKeys = (source: Inventory, region: string): boolean =>
   source.keys.keys().some((arn) => arn.split(':')[3] === region);

@@ -16,6 +16,18 @@ const causes = {
     true,
     'These did not come, because --except leaves out their boundary, or a Deny of theirs.',
   ],
+  'needs-policy': [
+    true,
+    'These policies cannot be translated, so their buckets, keys, users and roles stay closed. Edit each proposal, save it without ".proposed" in its name, and run again with --policies FOLDER.',
+  ],
+  'needs-policy-in-use': [
+    true,
+    'These policies cannot be translated, and the policy that is in use here may lack their restrictions. If you supplied it, add --policies FOLDER to every run. Otherwise check it now: edit the proposal, save it without ".proposed" in its name, and run again with --policies FOLDER.',
+  ],
+  'lacks-restriction': [
+    true,
+    "These existed here before, and lack a Deny or a permissions boundary that they have at the source. What depends on them waits. Add the source's restrictions to them here, or leave them out with --except.",
+  ],
   'key-cannot-move': [
     true,
     'The material of these keys cannot leave the source, and other material would break their users. Keep them there, or replace them, and leave them out with --except.',
@@ -58,12 +70,20 @@ const causes = {
     'Access for other accounts is left out. If an account has the same owner here, add --keep-account NUMBER.',
   ],
   'unknown-principal': [false, 'Access for these principals is left out, because they do not exist here.'],
+  'allow-left-out': [
+    false,
+    'These policies lose an Allow, because its condition key has no value here. Add another Allow if you need the access.',
+  ],
+  'service-role': [
+    false,
+    'These roles for services such as ECS, Lambda and EC2 are copied, but no service can assume them here. Give each application an access key or a web identity token that may assume its role: docs/use/migrate.md',
+  ],
   'unknown-action': [false, 'These actions are left out, because they do not exist here.'],
   'not-selected': [false, 'These lose a policy or a group that --except leaves out.'],
   'aws-role': [false, 'These roles belong to services of AWS or to Identity Center, and do not come.'],
   'policy-copied': [
     false,
-    'These AWS managed policies do not exist here, and come as copies under the path /from-aws/.',
+    'These AWS managed policies do not exist here, or are less restrictive here, and come as copies under the path /from-aws/.',
   ],
   credentials: [
     false,

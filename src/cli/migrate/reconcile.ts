@@ -21,7 +21,7 @@ export interface Facts {
   readonly isResource: boolean;
   /** Whether the value here is one that this command, or the creation of the resource, has left. */
   readonly isInitial: boolean;
-  /** Whether the value here is an interim policy. */
+  /** Whether the value here is an interim policy, and the wanted value is not. */
   readonly isInterim: boolean;
   /** Whether the item takes several writes, so that a kill can leave it with any value. */
   readonly isStepwise: boolean;
@@ -29,6 +29,8 @@ export interface Facts {
   readonly isLateRight: boolean;
   /** Whether a change of the item gives no access and expires no data. */
   readonly isHarmless: boolean;
+  /** Whether the wanted value has a policy that the user has supplied. */
+  readonly isSupplied: boolean;
 }
 
 export type Verdict =
@@ -53,6 +55,10 @@ export function reconcile(facts: Facts): Verdict {
   return reconcileCopied(facts, record);
 }
 
+/** A change that comes from a supplied policy, and not from the source, needs no confirmation. */
+const isUsersOwnChange = ({ isSupplied, source }: Facts, record: ItemRecord): boolean =>
+  isSupplied && source === record.source;
+
 function reconcileNew({ wanted, here, isResource, isInitial, isLateRight }: Facts): Verdict {
   if (here === undefined) return 'unreadable';
   if (isResource && here !== ABSENT) return 'taken';
@@ -61,25 +67,23 @@ function reconcileNew({ wanted, here, isResource, isInitial, isLateRight }: Fact
   return isLateRight ? 'ask-write' : 'write';
 }
 
-function reconcileBegun(
-  { wanted, here, isResource, isInitial, isStepwise, isLateRight }: Facts,
-  record: ItemRecord,
-): Verdict {
+function reconcileBegun(facts: Facts, record: ItemRecord): Verdict {
+  const { wanted, here, isResource, isInitial, isStepwise, isLateRight } = facts;
   if (here === undefined) return 'unreadable';
   if (!isStepwise && here === wanted) return 'record';
   if (!isStepwise && isResource && here === ABSENT && record.here !== ABSENT) return 'removed-here';
   if (!isStepwise && !isInitial && here !== record.here) return 'ask-keep';
-  return wanted !== record.wanted && isLateRight ? 'ask-write' : 'write';
+  return wanted !== record.wanted && isLateRight && !isUsersOwnChange(facts, record) ? 'ask-write' : 'write';
 }
 
 function reconcileCopied(facts: Facts, record: ItemRecord): Verdict {
-  const { source, wanted, here, isResource, isInterim, isHarmless } = facts;
+  const { source, wanted, here, isResource, isInterim, isHarmless, isSupplied } = facts;
   if (isResource && here === ABSENT && record.here !== ABSENT) return 'removed-here';
   // Another run may have set an interim policy after this item was done.
   if (wanted === record.wanted) return isInterim && record.state === 'done' ? 'write' : 'nothing';
   if (here === undefined) return 'unreadable';
   if (here === wanted) return 'record';
   if (record.state === 'done' && (here === record.here || isInterim))
-    return isHarmless ? 'write' : 'ask-write';
-  return source === record.source || isHarmless ? 'nothing' : 'ask-keep';
+    return isHarmless || isUsersOwnChange(facts, record) ? 'write' : 'ask-write';
+  return (source === record.source && !isSupplied) || isHarmless ? 'nothing' : 'ask-keep';
 }

@@ -1,14 +1,17 @@
 /** Lists what a run leaves out, and what gives access here that the source does not. */
+import { isObject } from '../../base/text/json.ts';
 import { type Item, lastPartOf, ofKind, type PolicyJson } from './items.ts';
+import type { Note } from './problems.ts';
 import { findSettingsLeftOut } from './read/buckets.ts';
 import { forEachInLanes, type Inventory } from './read/inventory.ts';
 import { mayAllow } from './rights/compare.ts';
 import { holderOf } from './rights/identities.ts';
-import { isMigrator } from './rights/interim.ts';
-import { statementsOf } from './rights/translate.ts';
+import { isInterim, isMigrator } from './rights/interim.ts';
+import { writeProposal } from './rights/proposals.ts';
+import { isAllow, statementsOf } from './rights/translate.ts';
 import type { Sides } from './sides.ts';
 import type { Step } from './steps.ts';
-import type { WantedScope } from './wanted.ts';
+import type { Wanted, WantedScope } from './wanted.ts';
 
 export async function noteLeftOut(
   { from }: Sides,
@@ -22,6 +25,49 @@ export async function noteLeftOut(
     for (const name of await findSettingsLeftOut(from, lastPartOf(arn), region))
       note('setting-left-out', `${arn}: ${name}`);
   });
+}
+
+/**
+ * Writes a proposal for each policy that cannot be translated, and lists it. `existing` has the items that
+ * are not copied, because their resource existed here.
+ */
+export function noteProposals(
+  steps: readonly Step[],
+  existing: readonly Wanted[],
+  { note, policyFolder }: WantedScope,
+): void {
+  const noteAll = (cause: 'needs-policy' | 'needs-policy-in-use', { proposals }: Wanted) => {
+    for (const proposal of proposals) {
+      const path = writeProposal(policyFolder, proposal);
+      note(cause, `${proposal.subject}: ${proposal.obstacles.join(' ')} Proposal: ${path}`);
+    }
+  };
+  for (const step of steps) {
+    const { verdict, present } = step;
+    if (verdict === 'removed-here') continue;
+    const isClosed =
+      verdict === 'write' || (present ? policiesOf(present).some(isInterim) : verdict !== 'unreadable');
+    noteAll(isClosed ? 'needs-policy' : 'needs-policy-in-use', step);
+  }
+  for (const wanted of existing) noteAll('needs-policy-in-use', wanted);
+}
+
+function policiesOf(item: Item): readonly (PolicyJson | undefined)[] {
+  if (item.kind === 'policy') return [item.value?.document];
+  if (item.kind === 'trust' || item.kind === 'key-policy' || item.kind === 'bucket-policy')
+    return [item.value];
+  return Object.values(holderOf(item)?.inline ?? {});
+}
+
+/** Lists the roles that trust a service of AWS, such as ECS, Lambda or EC2. No service assumes roles here. */
+export function noteServiceRoles(steps: readonly Step[], note: Note): void {
+  for (const { item, proposals } of steps) {
+    if (item.kind !== 'trust') continue;
+    const trustsService = statementsOf(proposals[0]?.proposed ?? item.value).some(
+      (statement) => isAllow(statement) && isObject(statement.Principal) && 'Service' in statement.Principal,
+    );
+    if (trustsService) note('service-role', item.arn);
+  }
 }
 
 interface NewAccess extends Pick<WantedScope, 'migrator' | 'note'> {

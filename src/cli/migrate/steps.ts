@@ -58,7 +58,10 @@ export function planSteps(comparison: Comparison): readonly Step[] {
     const isPreset = owner.verdict === 'write' && kinds[wanted.item.kind].isPreset;
     const verdict = isPreset && step.verdict === 'record' ? 'write' : step.verdict;
     const isPolicy = step.item.kind === 'key-policy' || step.item.kind === 'bucket-policy';
-    const opens = isPolicy && (owner.verdict === 'write' || hasInterimPolicy(step.present));
+    const opens =
+      isPolicy &&
+      wanted.proposals.length === 0 &&
+      (owner.verdict === 'write' || hasInterimPolicy(step.present));
     const needs = [...(step.item.needs ?? []), ...(opens ? [IDENTITIES_UP_TO_DATE] : [])];
     return { ...step, verdict, item: { ...step.item, needs } };
   });
@@ -76,7 +79,13 @@ function findRemovals({ wanted, here, records, isGone, note }: Comparison): read
       note('bucket-deleted', item.arn);
       return [];
     }
-    return { item: { ...item, value: undefined }, sourceName: item.name, source: ABSENT };
+    return {
+      item: { ...item, value: undefined },
+      sourceName: item.name,
+      source: ABSENT,
+      proposals: [],
+      isSupplied: false,
+    };
   });
 }
 
@@ -111,10 +120,11 @@ function planStep(wanted: Wanted, { here, records, migrator, note }: Comparison,
     here: isUnread ? undefined : isReplaced ? ABSENT : digestOf(present?.value),
     isResource: owner === undefined && item.kind !== 'account-block',
     isInitial: hasInitialValue(present),
-    isInterim: hasInterimPolicy(present),
+    isInterim: hasInterimPolicy(present) && !hasInterimPolicy(item),
     isStepwise: traits.isStepwise === true,
     isLateRight: records.has(FIRST_RUN_ENDED) && (isLateItem || opensPrimary),
     isHarmless: traits.isHarmless === true,
+    isSupplied: wanted.isSupplied,
   });
   // This server's block stays if the source has none, since it also protects the buckets that were here.
   if (item.kind === 'account-block' && item.value === undefined && verdict === 'ask-keep')
@@ -122,7 +132,12 @@ function planStep(wanted: Wanted, { here, records, migrator, note }: Comparison,
   if (verdict === 'removed-here') note('removed-here', item.name);
   const isTwin = verdict === 'taken' && canStandIn(present, item, migrator);
   if (isTwin || (record?.state === 'kept' && owner === undefined)) note('kept-here', item.name);
-  return { ...wanted, verdict, present, decision: isTwin ? undefined : decisionFor(verdict, item, present) };
+  return {
+    ...wanted,
+    verdict,
+    present,
+    decision: isTwin ? undefined : decisionFor(verdict, wanted, present),
+  };
 }
 
 /**
@@ -141,7 +156,11 @@ function canStandIn(present: Item | undefined, item: Item, migrator: Identity): 
 
 const show = (value: unknown): string => (value === undefined ? 'none' : JSON.stringify(value));
 
-function decisionFor(verdict: Verdict, item: Item, present: Item | undefined): Decision | undefined {
+function decisionFor(
+  verdict: Verdict,
+  { item, proposals }: Wanted,
+  present: Item | undefined,
+): Decision | undefined {
   // An interim policy does not count, so that the id stays the same once the resource has been created.
   const here = hasInterimPolicy(present) ? undefined : present?.value;
   const both = `At the source: ${show(item.value)}. Here: ${show(here)}.`;
@@ -150,13 +169,17 @@ function decisionFor(verdict: Verdict, item: Item, present: Item | undefined): D
   if (verdict === 'taken')
     return ask(
       kinds[item.kind].isContainer
-        ? "It already exists here. If you accept, it receives the data, and keeps its own policy and settings, so the source's Denies do not apply. A bucket gets only the source's versioning and Object Lock, which cannot be undone."
+        ? "It already exists here. If you accept, it receives the data, and keeps its own policy and settings. That policy must have the source's Denies. A bucket gets only the source's versioning and Object Lock, which cannot be undone."
         : `It already exists here. If you accept, it stays as it is, and what names it at the source names it here. ${both}`,
       true,
     );
   if (verdict === 'ask-keep')
     return ask(`It differs on both sides. If you accept, it stays as it is here. ${both}`);
   if (verdict !== 'ask-write') return undefined;
+  if (proposals.length > 0)
+    return ask(
+      `Its policy cannot be translated. If you accept, an interim policy denies access here until you supply a policy. ${both}`,
+    );
   if (item.value !== undefined)
     return ask(`It is new or changed at the source. If you accept, it is copied. ${both}`);
   const effect =

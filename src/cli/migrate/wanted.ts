@@ -3,7 +3,7 @@
 import type { ServerSideEncryptionRule } from '@aws-sdk/client-s3';
 import { providerName } from '../../base/aws/issuers.ts';
 import { isObject } from '../../base/text/json.ts';
-import { newDecision } from './decisions.ts';
+import { type Decision, newDecision } from './decisions.ts';
 import {
   digestOf,
   type Grant,
@@ -18,9 +18,18 @@ import type { Inventory } from './read/inventory.ts';
 import { aliasesIn, grantName, isPendingDeletion, isReplica, isSymmetric } from './read/keys.ts';
 import { mayAllow } from './rights/compare.ts';
 import { mayOverlap } from './rights/conditions.ts';
-import { isIdentity, translateHolder, translateManaged } from './rights/identities.ts';
-import { emptyTrust, isMigrator } from './rights/interim.ts';
+import { isIdentity, translateHolder } from './rights/identities.ts';
+import {
+  emptyIdentityPolicy,
+  emptyTrust,
+  interimBucketPolicy,
+  interimIdentityPolicy,
+  interimKeyPolicy,
+  interimTrust,
+  isMigrator,
+} from './rights/interim.ts';
 import { canExist, otherAccountIn, rename, type Translation } from './rights/names.ts';
+import { type Proposal, readSuppliedPolicy } from './rights/proposals.ts';
 import { isAllow, statementsOf, stringsOf, translatePolicy } from './rights/translate.ts';
 import type { Identity } from './sides.ts';
 
@@ -30,6 +39,10 @@ export interface Wanted {
   /** The name and the digest of the item at the source. */
   readonly sourceName: string;
   readonly source: string;
+  /** The item's policies that cannot be translated. The item has an interim policy in the place of each. */
+  readonly proposals: readonly Proposal[];
+  /** Whether the user has supplied one of the item's policies. */
+  readonly isSupplied: boolean;
 }
 
 export interface WantedScope extends Translation {
@@ -40,6 +53,35 @@ export interface WantedScope extends Translation {
   readonly hasKeyStore: boolean;
   /** The keys that this server has, by ARN. */
   readonly keysHere: Inventory['keys'];
+  /** The value of `--policies`. */
+  readonly policyFolder: string | undefined;
+  stop(decision: Decision): void;
+}
+
+/** Chooses the policies of one item, and remembers those that could not be translated. */
+class ItemPolicies {
+  readonly proposals: Proposal[] = [];
+  isSupplied = false;
+  readonly #scope: WantedScope;
+
+  constructor(scope: WantedScope) {
+    this.#scope = scope;
+  }
+
+  /**
+   * Returns the translation of a policy, or undefined if no statement is left. If the policy cannot be
+   * translated, returns the one that the user has supplied, or else `interim`, which keeps the item closed.
+   */
+  choose(subject: string, original: PolicyJson | undefined, interim: PolicyJson): PolicyJson | undefined {
+    if (original === undefined) return undefined;
+    const { policy, obstacles } = translatePolicy(subject, original, this.#scope);
+    if (policy === undefined || obstacles.length === 0) return policy;
+    const proposal = { subject, original, proposed: policy, obstacles };
+    const supplied = readSuppliedPolicy(this.#scope.policyFolder, proposal);
+    if (supplied === undefined) this.proposals.push(proposal);
+    else this.isSupplied = true;
+    return supplied ?? interim;
+  }
 }
 
 /** Returns an item's name as it is here. */
@@ -67,11 +109,19 @@ export function findWanted(scope: WantedScope): readonly Wanted[] {
       : [{ kind: 'material', arn, name: `${arn}#material`, region: arn.split(':')[3], value: true }],
   );
   return [...source.items.values(), ...materials].filter(comes).flatMap((original) => {
-    const item = translateItem(original, scope);
+    const policies = new ItemPolicies(scope);
+    const item = translateItem(original, scope, policies);
     if (item === undefined) return [];
     const needs = item.needs?.map((name) => renameItem(name, scope)) ?? [];
     const renamed = { ...item, arn: rename(item.arn, scope), name: renameItem(item.name, scope), needs };
-    return { item: renamed, sourceName: original.name, source: digestOf(original.value) };
+    const { proposals, isSupplied } = policies;
+    return {
+      item: renamed,
+      sourceName: original.name,
+      source: digestOf(original.value),
+      proposals,
+      isSupplied,
+    };
   });
 }
 
@@ -98,23 +148,29 @@ function canMove(arn: string, scope: WantedScope): boolean {
 }
 
 /** Returns undefined if the item is left out. The names of the result are still those of the source. */
-function translateItem(item: Item, scope: WantedScope): Item | undefined {
+function translateItem(item: Item, scope: WantedScope, policies: ItemPolicies): Item | undefined {
   const { source, chosen, note } = scope;
   const part = (word: string) => `${item.arn}#${word}`;
-  const policyOf = (value: PolicyJson | undefined) => value && translatePolicy(item.name, value, scope);
+  const identityPolicyOf = (subject: string, policy: PolicyJson | undefined) =>
+    policies.choose(subject, policy, interimIdentityPolicy);
   switch (item.kind) {
-    case 'policy':
-      return { ...item, value: item.value && translateManaged(item.arn, item.value, scope) };
+    case 'policy': {
+      const document = identityPolicyOf(item.arn, item.value?.document) ?? emptyIdentityPolicy;
+      return { ...item, value: item.value && { ...item.value, document } };
+    }
     case 'provider':
       return { ...item, value: item.value && { ...item.value, url: providerName(item.value.url) } };
     case 'group':
     case 'user':
     case 'role': {
       const isLeftOut = (arn: string) => source.items.has(arn) && !chosen.has(arn) && !scope.copies.has(arn);
-      return { ...item, ...(item.value && translateHolder(item.arn, item.value, isLeftOut, scope)) };
+      return {
+        ...item,
+        ...(item.value && translateHolder(item.arn, item.value, isLeftOut, scope, identityPolicyOf)),
+      };
     }
     case 'trust':
-      return { ...item, value: policyOf(item.value) ?? emptyTrust };
+      return { ...item, value: policies.choose(item.name, item.value, interimTrust()) ?? emptyTrust };
     case 'key': {
       const key = source.keys.get(item.arn);
       return { ...item, needs: isReplica(key) ? [key?.MultiRegionConfiguration?.PrimaryKey?.Arn ?? ''] : [] };
@@ -130,9 +186,10 @@ function translateItem(item: Item, scope: WantedScope): Item | undefined {
     case 'disabled':
       return { ...item, needs: [part('material')] };
     case 'key-policy': {
-      const value = policyOf(item.value);
+      const value = policies.choose(item.name, item.value, interimKeyPolicy(scope.migrator));
+      if (policies.proposals.length > 0) return { ...item, value };
       if (!admitsMigrator(value, scope.migrator)) note('may-refuse-later-runs', item.name);
-      if (canChangePolicy(item.value) && !canChangePolicy(value)) {
+      if (!policies.isSupplied && canChangePolicy(item.value) && !canChangePolicy(value)) {
         const text =
           'None of the principals that may change this policy exists here. If you accept, the policy can never be changed here.';
         scope.stop(newDecision(item.name, text, value));
@@ -156,7 +213,9 @@ function translateItem(item: Item, scope: WantedScope): Item | undefined {
     case 'encryption':
       return { ...item, value: item.value && translateEncryption(item, item.value, scope) };
     case 'bucket-policy': {
-      const value = policyOf(item.value);
+      const interim = interimBucketPolicy(scope.migrator, rename(item.arn, scope));
+      const value = policies.choose(item.name, item.value, interim);
+      if (policies.proposals.length > 0) return { ...item, value };
       const mayRefuse = mayDeny(value, 's3:PutObject');
       if (mayRefuse) note('may-refuse-later-runs', item.name);
       const accountBlock = accountBlockName({ ...scope.migrator, account: scope.fromAccount ?? '' });

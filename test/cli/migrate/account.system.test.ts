@@ -151,32 +151,6 @@ test('later differences in rights need confirmation, and what was changed here s
   await migrate(0);
 });
 
-test('--yes passes neither a Deny that cannot come nor a name that is taken', async () => {
-  const { from, to, migrate, arn } = await newAccount('100000000003');
-  await from.iam.createUser({ UserName: 'taken' });
-  await to.iam.createUser({ UserName: 'taken' });
-  const all = { PolicyName: 'all', PolicyDocument: policy(allow('*')) };
-  await from.iam.putUserPolicy({ UserName: 'taken', ...all });
-  await from.s3.createBucket({ Bucket: 'inside' });
-  await from.s3.deletePublicAccessBlock({ Bucket: 'inside' });
-  const Condition = { StringEquals: { 'aws:SourceVpce': 'vpce-1' } };
-  const deny = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::inside/*' };
-  await from.s3.putBucketPolicy({ Bucket: 'inside', Policy: policy({ ...deny, Condition }) });
-
-  const stopped = await migrate(1);
-  assert.deepEqual(stopped.decisions.map(({ subject }) => subject).sort(), [
-    arn('user/taken'),
-    'arn:aws:s3:::inside#policy',
-  ]);
-  assert.deepEqual((await to.s3.listBuckets({})).Buckets ?? [], []);
-
-  await migrate(0, accepting(stopped));
-  assert.deepEqual((await to.iam.listUserPolicies({ UserName: 'taken' })).PolicyNames, []);
-  await assert.rejects(to.s3.getBucketPolicy({ Bucket: 'inside' }), { name: 'NoSuchBucketPolicy' });
-  await assert.rejects(to.s3.getPublicAccessBlock({ Bucket: 'inside' }), { name: /^NoSuchPublic/ });
-  await migrate(0);
-});
-
 test('a bucket whose policy cannot be read stays closed, and a signing key gets no new material', async () => {
   const { from, to, migrate, arn } = await newAccount('100000000004');
   const Bucket = 'unknown';

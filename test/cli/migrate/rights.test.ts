@@ -5,6 +5,7 @@ import { hasOwnArn } from '../../../src/cli/migrate/read/account.ts';
 import { reconcile } from '../../../src/cli/migrate/reconcile.ts';
 import { findOwnActions } from '../../../src/cli/migrate/remarks.ts';
 import { allowsNoMore } from '../../../src/cli/migrate/rights/compare.ts';
+import { lacksRestriction } from '../../../src/cli/migrate/rights/existing.ts';
 
 const allow = (Action: unknown, more = {}) => ({ Effect: 'Allow', Action, Resource: '*', ...more });
 const allowAllBut = (...NotAction: readonly string[]) => ({ Effect: 'Allow', NotAction, Resource: '*' });
@@ -22,6 +23,27 @@ test('a version of a managed policy passes only if it allows no more than the ot
   ];
   for (const [here, source, passes] of cases)
     assert.equal(allowsNoMore({ Statement: here }, { Statement: source }), passes, JSON.stringify(here));
+});
+
+test('a policy that existed here may allow more than that of the source, unless it is a boundary', () => {
+  const arn = 'arn:aws:iam::111111111111:policy/limit';
+  const entity = { name: 'limit', path: '/', tags: {} };
+  const policyOf = (...Statement: object[]): [string, Item] => [
+    arn,
+    { kind: 'policy', arn, name: arn, value: { ...entity, document: { Statement } } },
+  ];
+  const value = { ...entity, inline: {}, attached: [], groups: [], boundary: arn };
+  const user: Item = { kind: 'user', arn: 'user', name: 'user', value };
+  const here = new Map([
+    policyOf(allow('*')),
+    ['user', { ...user, value: { ...value, boundary: undefined } }],
+  ]);
+  const lacks = (name: string, ...wanted: [string, Item][]) =>
+    lacksRestriction(name, { wanted: new Map(wanted), here, builtIn: new Map() });
+  assert.equal(lacks(arn, policyOf(limited)), false);
+  assert.equal(lacks(arn, policyOf(limited, deny)), true);
+  assert.equal(lacks(arn, policyOf(limited), ['user', user]), true);
+  assert.equal(lacks('user', policyOf(limited), ['user', user]), true);
 });
 
 test("policies that allow Lockholm's own actions are found", () => {
@@ -60,6 +82,14 @@ test('a user that was deleted here after an interrupted change is not brought ba
   const wanted = digestOf('new');
   const record = { state: 'begun', source: wanted, wanted, here: digestOf('old') } as const;
   const traits = { isResource: true, isInitial: true, isInterim: false, isStepwise: false };
-  const facts = { ...traits, record, source: wanted, wanted, isLateRight: true, isHarmless: false };
+  const facts = {
+    ...traits,
+    record,
+    source: wanted,
+    wanted,
+    isLateRight: true,
+    isHarmless: false,
+    isSupplied: false,
+  };
   assert.equal(reconcile({ ...facts, here: ABSENT }), 'removed-here');
 });

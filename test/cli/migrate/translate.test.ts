@@ -8,10 +8,12 @@ const OTHER = '999999999999';
 const KEPT = '222222222222';
 const iam = (account: string, name: string) => `arn:aws:iam::${account}:${name}`;
 const app = iam(OWN, 'role/jobs/app');
+const MANAGED = iam('aws', 'policy/PowerUserAccess');
+const COPY = iam(OWN, 'policy/from-aws/PowerUserAccess');
 
 function translate(statement: object, toAccount = OWN) {
-  const found = { notes: [] as string[], stops: 0 };
-  const policy = translatePolicy(
+  const notes: string[] = [];
+  const { policy, obstacles } = translatePolicy(
     'subject',
     { Statement: statement },
     {
@@ -19,12 +21,12 @@ function translate(statement: object, toAccount = OWN) {
       toAccount,
       keptAccounts: [KEPT],
       principals: new Set([app]),
-      copies: new Map(),
-      note: (cause) => found.notes.push(cause),
-      stop: () => found.stops++,
+      uniqueIds: new Map([['AROAAPP', app]]),
+      copies: new Map([[MANAGED, COPY]]),
+      note: (cause) => notes.push(cause),
     },
   );
-  return { ...found, result: policy?.Statement };
+  return { notes, obstacles, result: policy?.Statement };
 }
 
 const allow = (more: object) => ({ Effect: 'Allow', Action: 's3:GetObject', Resource: '*', ...more });
@@ -34,7 +36,7 @@ const when = (operator: string, key: string, value: unknown) => ({
 });
 const SAME = 'unchanged';
 
-/** Each row has a name, a statement, what is left of it, and `stop` or the cause that is listed. */
+/** Each row has a name, a statement, what is left of it, and `obstacle` or the cause that is listed. */
 const cases: readonly (readonly [string, object, object | typeof SAME | undefined, string?])[] = [
   ['an Allow for a role that comes', allow({ Principal: { AWS: app } }), SAME],
   ['an Allow for its session', allow({ Principal: { AWS: `arn:aws:sts::${OWN}:assumed-role/app/x` } }), SAME],
@@ -68,14 +70,20 @@ const cases: readonly (readonly [string, object, object | typeof SAME | undefine
   [
     'a Deny for a role of another account',
     deny({ Principal: { AWS: iam(OTHER, 'role/a') } }),
-    undefined,
-    'stop',
+    deny({ Principal: { AWS: `REPLACE_ME with the principal for ${iam(OTHER, 'role/a')}` } }),
+    'obstacle',
   ],
   [
     'a Deny that exempts an unknown role',
     deny({ NotPrincipal: { AWS: iam(OWN, 'role/a') } }),
-    deny({ Principal: '*' }),
-    'stop',
+    deny({ NotPrincipal: { AWS: `REPLACE_ME with the principal for ${iam(OWN, 'role/a')}` } }),
+    'obstacle',
+  ],
+  [
+    'a Deny that exempts a known and an unknown role',
+    deny({ NotPrincipal: { AWS: [app, iam(OWN, 'role/a')] } }),
+    deny({ NotPrincipal: { AWS: app } }),
+    'unknown-principal',
   ],
   [
     'a Deny whose condition exempts another account',
@@ -83,17 +91,73 @@ const cases: readonly (readonly [string, object, object | typeof SAME | undefine
     deny(when('ArnNotLike', 'aws:PrincipalArn', app)),
     'other-account',
   ],
-  ['a Deny outside a VPC', deny(when('StringNotEquals', 'AWS:SourceVPCE', 'vpce-1')), undefined, 'stop'],
-  ['a Deny without MFA', deny(when('BoolIfExists', 'aws:MultiFactorAuthPresent', false)), undefined, 'stop'],
-  ["a Deny by a bucket's tag", deny(when('StringEquals', 'aws:ResourceTag/a', 'b')), undefined, 'stop'],
+  [
+    'a Deny outside a VPC',
+    deny(when('StringNotEquals', 'AWS:SourceVPCE', 'vpce-1')),
+    deny(when('NotIpAddress', 'aws:SourceIp', 'REPLACE_ME with the address range for vpce-1')),
+    'obstacle',
+  ],
+  [
+    'an Allow inside a VPC',
+    allow(when('StringEquals', 'aws:SourceVpce', 'vpce-1')),
+    undefined,
+    'allow-left-out',
+  ],
+  [
+    'a Deny for another service',
+    deny({ Action: 'sqs:*', ...when('StringEquals', 'aws:SourceVpc', 'a') }),
+    SAME,
+  ],
+  [
+    'a Deny outside an organization',
+    deny(when('StringNotEquals', 'aws:PrincipalOrgID', 'o-1')),
+    deny(when('StringNotEquals', 'aws:PrincipalAccount', [OWN, KEPT])),
+    'obstacle',
+  ],
+  [
+    'a Deny by unique ids',
+    deny(when('StringNotLike', 'aws:userId', ['AROAAPP:*', OWN, 'AROAAPP:ann'])),
+    deny(
+      when('ArnNotEquals', 'aws:PrincipalArn', [
+        app,
+        iam(OWN, 'root'),
+        'REPLACE_ME with the ARN for AROAAPP:ann',
+      ]),
+    ),
+    'obstacle',
+  ],
+  ...[
+    'aws:MultiFactorAuthPresent',
+    'aws:ResourceTag/a',
+    'aws:PrincipalTag/aws:cloudformation:stack-name',
+    'jwt:groups',
+  ].map(
+    (key) =>
+      [
+        `a Deny by ${key}`,
+        deny(when('StringEquals', key, 'false')),
+        deny(when('StringEquals', `REPLACE_ME ${key}`, 'false')),
+        'obstacle',
+      ] as const,
+  ),
+  [
+    'a Deny for a managed policy that is copied',
+    deny(when('ArnEquals', 'iam:PolicyARN', MANAGED)),
+    deny(when('ArnEquals', 'iam:PolicyARN', [MANAGED, COPY])),
+  ],
   [
     "a Deny by a key's tag",
     deny({ Action: 'kms:*', ...when('StringEquals', 'aws:ResourceTag/a', 'b') }),
     SAME,
   ],
   ['a Deny without TLS', deny(when('Bool', 'aws:SecureTransport', false)), SAME],
-  ['an Allow for an address', allow(when('IpAddress', 'aws:SourceIp', '10.0.0.0/8')), SAME, 'stop'],
-  ['a variable with a unique id', allow({ Resource: `arn:aws:s3:::home/\${aws:userid}/*` }), SAME, 'stop'],
+  ['an Allow for an address', allow(when('IpAddress', 'aws:SourceIp', '10.0.0.0/8')), SAME, 'obstacle'],
+  [
+    'a variable with a unique id',
+    allow({ Resource: `arn:aws:s3:::home/\${aws:userid}/*` }),
+    SAME,
+    'obstacle',
+  ],
   ["MinIO's administration", { Effect: 'Allow', Action: 'admin:*' }, undefined, 'unknown-action'],
 ];
 
@@ -108,9 +172,9 @@ test('an issuer loses its last slash, as the names of providers do here', () => 
 
 for (const [name, statement, left, cause] of cases)
   test(`${name}: ${cause ?? 'no remark'}`, () => {
-    const { result, notes, stops } = translate(statement);
+    const { result, notes, obstacles } = translate(statement);
     assert.equal(digestOf(result), digestOf(left === SAME ? statement : left), JSON.stringify(result));
-    assert.deepEqual([...notes, ...Array(stops).fill('stop')], cause === undefined ? [] : [cause]);
+    assert.deepEqual([...notes, ...obstacles.map(() => 'obstacle')], cause === undefined ? [] : [cause]);
   });
 
 test("another account number changes ARNs, but not a bucket's name or an encryption context", () => {

@@ -45,6 +45,7 @@ export async function readIdentities(iam: IAM, found: Inventory): Promise<void> 
       groups: GroupList.map((name) => groupArns.get(name) ?? name),
     };
     found.add({ kind: 'user', arn, name: arn, listing, value });
+    if (user.UserId) found.uniqueIds.set(user.UserId, arn);
   }
   await forEachInLanes(
     pages.flatMap((page) => page.RoleDetailList ?? []),
@@ -63,6 +64,7 @@ export async function readIdentities(iam: IAM, found: Inventory): Promise<void> 
           listing,
           value: { ...holderOf(arn, role, role.RolePolicyList), ...more },
         });
+        if (role.RoleId) found.uniqueIds.set(role.RoleId, arn);
         found.add({ kind: 'trust', arn, name: `${arn}#trust`, value: trust });
       }),
   );

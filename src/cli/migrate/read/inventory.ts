@@ -18,6 +18,8 @@ export class Inventory {
   readonly s3Keys = new Set<string>();
   /** The ids of the grants that an item stands for, since equal grants are one item. */
   readonly grantIds = new Map<string, string[]>();
+  /** The ARNs of users and roles, by unique id. */
+  readonly uniqueIds = new Map<string, string>();
   readonly #side: string;
 
   constructor(side: string) {

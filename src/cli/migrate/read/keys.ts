@@ -119,5 +119,6 @@ const grantOf = (entry: GrantListEntry): Grant => ({
   GranteePrincipal: entry.GranteePrincipal ?? entry.GranteeServicePrincipal,
   RetiringPrincipal: entry.RetiringPrincipal,
   Operations: entry.Operations,
-  Constraints: digestOf(entry.Constraints) === digestOf(undefined) ? undefined : entry.Constraints,
+  // An empty `EncryptionContextEquals` is a constraint too: it allows only the empty encryption context.
+  Constraints: Object.values(entry.Constraints ?? {}).some(Boolean) ? entry.Constraints : undefined,
 });

@@ -4,25 +4,12 @@ import type { PolicyJson } from '../items.ts';
 import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
 import { forEachInLanes, type Inventory } from '../read/inventory.ts';
 import type { Sides } from '../sides.ts';
-import { allowsNoMore } from './compare.ts';
-import { mayOverlap } from './conditions.ts';
+import { allowsNoMore, hasDeniesOf } from './compare.ts';
+import { isOwnAction } from './conditions.ts';
 import { holderOf, referencesOf } from './identities.ts';
 import { statementsOf, stringsOf } from './translate.ts';
 
 const COPY_PATH = '/from-aws/';
-const SERVICES = [
-  'cloudhsm',
-  'cloudtrail',
-  'ebs',
-  'ec2',
-  'iam',
-  'kms',
-  'lockholm',
-  's3',
-  'sts',
-  'tag',
-  'xks',
-];
 
 export interface AwsPolicies {
   /** The ARNs of the copies, by the ARN of the original. */
@@ -35,7 +22,8 @@ export interface AwsPolicies {
 
 /**
  * Reads the AWS managed policies that the chosen identities use, and adds those that this server lacks to the
- * source's items.
+ * source's items. It also adds a policy if this server's version would lose a restriction: a Deny, or the
+ * limit of a permissions boundary.
  */
 export async function addAwsPolicies(
   { from, to }: Sides,
@@ -52,8 +40,9 @@ export async function addAwsPolicies(
       const policy = await readAwsPolicy(from.iam(), arn);
       if (policy === undefined) throw new Error('the source does not have this policy');
       const document = withOwnServices(policy.document);
-      if (ours !== undefined) {
-        const here = withOwnServices(ours.document);
+      const here = ours && withOwnServices(ours.document);
+      const isBoundary = holders.some(({ boundary }) => boundary === arn);
+      if (here !== undefined && (isBoundary ? allowsNoMore : hasDeniesOf)(here, document)) {
         builtIn.set(arn, here);
         const text = `This server has another version of it, which may allow more. If you accept, that applies: ${JSON.stringify(here)}`;
         if (!allowsNoMore(here, document)) stops.push(newDecision(arn, text, document));
@@ -71,9 +60,7 @@ export async function addAwsPolicies(
 function withOwnServices(policy: PolicyJson): PolicyJson {
   const Statement = statementsOf(policy).flatMap((statement) => {
     if (statement.Action === undefined) return statement;
-    const Action = stringsOf(statement.Action).filter((action) =>
-      SERVICES.some((service) => mayOverlap(`${service}:*`, action)),
-    );
+    const Action = stringsOf(statement.Action).filter(isOwnAction);
     return Action.length === 0 ? [] : { ...statement, Action };
   });
   return { ...policy, Statement };

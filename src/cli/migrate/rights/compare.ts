@@ -18,11 +18,21 @@ export function mayAllow(statement: Statement, action: string): boolean {
     : !stringsOf(statement.NotAction).some((each) => covers(each, action));
 }
 
+const isIn = (all: readonly Statement[]) => (statement: Statement) =>
+  all.some((each) => digestOf({ ...each, Sid: undefined }) === digestOf({ ...statement, Sid: undefined }));
+
+/** Returns whether a policy has every Deny of another, as an equal statement. */
+export const hasDeniesOf = (policy: PolicyJson, other: PolicyJson): boolean =>
+  statementsOf(other)
+    .filter((statement) => !isAllow(statement) && !isNothingLeft(statement))
+    .every(isIn(statementsOf(policy)));
+
+/** Such a statement stands for an empty identity policy, and denies no action. */
+const isNothingLeft = ({ NotAction }: Statement): boolean => stringsOf(NotAction).includes('*');
+
 /** Returns whether a policy certainly has every Deny of another, and allows nothing more. */
 export function allowsNoMore(policy: PolicyJson, other: PolicyJson): boolean {
   const [ours, theirs] = [statementsOf(policy), statementsOf(other)];
-  const isIn = (all: readonly Statement[]) => (statement: Statement) =>
-    all.some((each) => digestOf({ ...each, Sid: undefined }) === digestOf({ ...statement, Sid: undefined }));
   const scopeOf = ({ Sid: _, Action: __, ...rest }: Statement) => digestOf(rest);
   const everywhere = scopeOf({ Effect: 'Allow', Resource: '*' });
   const isCovered = (statement: Statement): boolean => {
@@ -34,6 +44,6 @@ export function allowsNoMore(policy: PolicyJson, other: PolicyJson): boolean {
   };
   return (
     ours.filter(isAllow).every((statement) => isIn(theirs)(statement) || isCovered(statement)) &&
-    theirs.filter((statement) => !isAllow(statement)).every(isIn(ours))
+    hasDeniesOf(policy, other)
   );
 }

@@ -1,6 +1,28 @@
-/** Knows the condition keys that mean something else here. */
+/** Knows the condition keys that mean something else here, and proposes replacements for them. */
 import { matchesPattern } from '../../../custody/aws/judge/selection.ts';
 import { conditionKeyGaps } from '../../../policy/condition-key-gaps.ts';
+import type { Translation } from './names.ts';
+
+/** Marks the places in a proposed policy that the user must edit. */
+export const PLACEHOLDER = 'REPLACE_ME';
+
+const SERVICES = [
+  'cloudhsm',
+  'cloudtrail',
+  'ebs',
+  'ec2',
+  'iam',
+  'kms',
+  'lockholm',
+  's3',
+  'sts',
+  'tag',
+  'xks',
+];
+
+/** Returns whether a pattern of actions may match an action of a service that this server has. */
+export const isOwnAction = (action: string): boolean =>
+  SERVICES.some((service) => mayOverlap(`${service}:*`, action));
 
 export interface Difference {
   readonly reason: string;
@@ -28,6 +50,9 @@ export function mayOverlap(first: string, second: string): boolean {
 /** Returns how a condition key differs here for these patterns of actions, or undefined if it does not. */
 export function findDifference(key: string, actions: readonly string[]): Difference | undefined {
   const name = key.toLowerCase();
+  if (/^(?:jwt:|ldap:|svc:|aws:groups$)/.test(name))
+    return { hasValue: false, reason: 'Only MinIO has this condition key.' };
+  if (name.includes('tag/aws:')) return { hasValue: false, reason: 'Tags that AWS sets are not copied.' };
   const gap = conditionKeyGaps.find(
     (each) =>
       each.keys.some((pattern) => matchesPattern(pattern.toLowerCase(), name)) &&
@@ -37,4 +62,46 @@ export function findDifference(key: string, actions: readonly string[]): Differe
         actions.some((action) => each.actions.some((one) => one.toLowerCase() === action.toLowerCase()))),
   );
   return gap ? { hasValue: false, reason: gap.reason } : differences.get(name);
+}
+
+/** One test in the `Condition` of a statement. */
+export interface ConditionTest {
+  readonly operator: string;
+  readonly key: string;
+  readonly values: readonly string[];
+}
+
+/**
+ * Returns a test to propose instead of one whose key differs here. The result has the source's names, and a
+ * placeholder if only the user can know the right value.
+ */
+export function proposeTest(test: ConditionTest, difference: Difference, source: Translation): ConditionTest {
+  const { operator, key, values } = test;
+  const isComparison = /^String(?:Not)?(?:Equals|Like)(?:IfExists)?$/.test(operator);
+  const isNegated = operator.includes('Not');
+  if (isComparison && /^aws:userid$/i.test(key)) {
+    // The value for all sessions of a role is `AROA…:*`, and that for the root user is the account's number.
+    const arns = values.map((id) =>
+      id === source.fromAccount ? `arn:aws:iam::${id}:root` : source.uniqueIds.get(id.replace(/:?\*$/, '')),
+    );
+    return {
+      operator: isNegated ? 'ArnNotEquals' : 'ArnEquals',
+      key: 'aws:PrincipalArn',
+      values: arns.map((arn, i) => arn ?? `${PLACEHOLDER} with the ARN for ${values[i]}`),
+    };
+  }
+  if (difference.hasValue) return test;
+  if (isComparison && isNegated && /^aws:PrincipalOrgID$/i.test(key))
+    return {
+      operator,
+      key: 'aws:PrincipalAccount',
+      values: [source.fromAccount ?? source.toAccount, ...source.keptAccounts],
+    };
+  if (isComparison && /^aws:SourceVpce?$/i.test(key))
+    return {
+      operator: isNegated ? 'NotIpAddress' : 'IpAddress',
+      key: 'aws:SourceIp',
+      values: values.map((id) => `${PLACEHOLDER} with the address range for ${id}`),
+    };
+  return { operator, key: `${PLACEHOLDER} ${key}`, values };
 }

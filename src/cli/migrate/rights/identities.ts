@@ -1,12 +1,11 @@
 /** Decides which users, groups, roles and policies come, and in what form. */
-import type { Item, ManagedPolicy, PolicyHolder, PolicyJson } from '../items.ts';
+import type { Item, PolicyHolder, PolicyJson } from '../items.ts';
 import type { Note } from '../problems.ts';
 import { isAwsManaged } from '../read/iam.ts';
 import type { Inventory } from '../read/inventory.ts';
 import type { Selection } from '../selection.ts';
-import { emptyIdentityPolicy } from './interim.ts';
 import { rename, type Translation } from './names.ts';
-import { isAllow, statementsOf, translatePolicy } from './translate.ts';
+import { isAllow, statementsOf } from './translate.ts';
 
 type IdentityItem = Extract<Item, { kind: 'policy' | 'provider' | 'group' | 'user' | 'role' }>;
 
@@ -59,11 +58,12 @@ export function translateHolder(
   holder: PolicyHolder,
   isLeftOut: (arn: string) => boolean,
   translation: Translation,
+  translateInline: (subject: string, policy: PolicyJson) => PolicyJson | undefined,
 ): { readonly value: PolicyHolder; readonly needs: readonly string[] } {
   const renameAll = (arns: readonly string[]) =>
     arns.filter((each) => !isLeftOut(each)).map((each) => rename(each, translation));
   const inline = Object.entries(holder.inline).flatMap(([name, policy]) => {
-    const translated = translatePolicy(`${arn}#${name}`, policy, translation);
+    const translated = translateInline(`${arn}#${name}`, policy);
     return translated === undefined ? [] : [[name, translated] as const];
   });
   const value = {
@@ -75,12 +75,3 @@ export function translateHolder(
   };
   return { value, needs: referencesOf(value) };
 }
-
-export const translateManaged = (
-  arn: string,
-  policy: ManagedPolicy,
-  translation: Translation,
-): ManagedPolicy => ({
-  ...policy,
-  document: translatePolicy(arn, policy.document, translation) ?? emptyIdentityPolicy,
-});

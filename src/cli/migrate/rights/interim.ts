@@ -54,6 +54,15 @@ export const interimTrust = (): PolicyJson => ({
   Statement: [{ Sid, Effect: 'Deny', Principal: { AWS: '*' }, Action: 'sts:AssumeRole' }],
 });
 
+/**
+ * Stands for an identity policy or a boundary that cannot be translated. An explicit Deny also overrides the
+ * identity's other policies, and resource policies that name it.
+ */
+export const interimIdentityPolicy: PolicyJson = {
+  Version,
+  Statement: [{ Sid, Effect: 'Deny', Action: '*', Resource: '*' }],
+};
+
 /** A policy needs a statement, so these stand for one of which nothing is left. They allow nothing. */
 export const emptyIdentityPolicy: PolicyJson = {
   Version,

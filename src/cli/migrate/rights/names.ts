@@ -1,5 +1,4 @@
 /** Translates the names in policies and grants: ARNs, accounts and principals. */
-import type { Decision } from '../decisions.ts';
 import type { Note } from '../problems.ts';
 
 export interface Translation {
@@ -10,10 +9,11 @@ export interface Translation {
   readonly keptAccounts: readonly string[];
   /** The source's ARNs of the users, roles and providers that exist here after the run. */
   readonly principals: ReadonlySet<string>;
+  /** The source's ARNs of its users and roles, by unique id. */
+  readonly uniqueIds: ReadonlyMap<string, string>;
   /** The ARNs of the copies of AWS managed policies, by the ARN of the original. */
   readonly copies: ReadonlyMap<string, string>;
   readonly note: Note;
-  stop(decision: Decision): void;
 }
 
 type Accounts = Pick<Translation, 'fromAccount' | 'toAccount' | 'copies'>;

@@ -1,15 +1,15 @@
 /**
  * Translates a policy of the source into one for this server, so that rights never grow silently.
  *
- * A change that can only take rights away is made and listed: an Allow loses a principal that does not exist
- * here. A change that could add rights is a stop: a Deny loses such a principal, or a condition means
- * something else. The result assumes that the user accepts the stops, since nothing is copied otherwise.
+ * A change that can only remove permissions is made and listed as a note: an Allow is left out, or loses a
+ * principal that does not exist here. A Deny is never left out. If a Deny or another restriction would mean
+ * something else here, that is an obstacle. The result is then only a proposal for the user to edit, and
+ * MUST NOT be written to the server.
  */
 import { isObject } from '../../../base/text/json.ts';
 import { variablesIn } from '../../../policy/pattern.ts';
-import { newDecision } from '../decisions.ts';
 import type { PolicyJson } from '../items.ts';
-import { findDifference } from './conditions.ts';
+import { findDifference, isOwnAction, PLACEHOLDER, proposeTest } from './conditions.ts';
 import { canExist, otherAccountIn, rename, type Translation } from './names.ts';
 
 type Statement = Record<string, unknown>;
@@ -19,8 +19,14 @@ type Step = (statement: Statement, place: Place) => Statement | undefined;
 
 interface Place extends Translation {
   readonly subject: string;
-  /** Stops the plan. `text` continues a sentence about the statement. */
-  ask(text: string): void;
+  /** Reports a part of the statement that cannot be translated. `text` is a full sentence. */
+  addObstacle(text: string): void;
+}
+
+export interface Translated {
+  /** It is undefined if no statement is left. If there are obstacles, it is only a proposal. */
+  readonly policy: PolicyJson | undefined;
+  readonly obstacles: readonly string[];
 }
 
 export const statementsOf = (policy: PolicyJson | undefined): readonly Statement[] =>
@@ -33,19 +39,19 @@ export const isAllow = (statement: Statement): boolean => statement.Effect === '
 
 const entriesOf = (value: unknown) => (isObject(value) ? Object.entries(value) : []);
 
-/** Returns undefined if no statement is left. `subject` names the policy in messages. */
-export function translatePolicy(
-  subject: string,
-  policy: PolicyJson,
-  translation: Translation,
-): PolicyJson | undefined {
+/** `subject` names the policy in notes. */
+export function translatePolicy(subject: string, policy: PolicyJson, translation: Translation): Translated {
+  const obstacles = new Set<string>();
   const Statement = statementsOf(policy).flatMap((original) => {
-    const ask = (text: string) =>
-      translation.stop(newDecision(subject, `This statement ${text} ${JSON.stringify(original)}`, original));
-    const place = { ...translation, subject, ask };
-    return steps.reduce<Statement | undefined>((next, step) => next && step(next, place), original) ?? [];
+    const found: string[] = [];
+    const place = { ...translation, subject, addObstacle: (text: string) => found.push(text) };
+    const result = steps.reduce<Statement | undefined>((next, step) => next && step(next, place), original);
+    // The obstacles of an Allow that is left out do not matter.
+    if (result === undefined) return [];
+    for (const text of found) obstacles.add(text);
+    return result;
   });
-  return Statement.length === 0 ? undefined : { ...policy, Statement };
+  return { policy: Statement.length === 0 ? undefined : { ...policy, Statement }, obstacles: [...obstacles] };
 }
 
 /** MinIO's policies can have actions of its own administration. */
@@ -58,49 +64,69 @@ const withoutUnknownActions: Step = (statement, { note, subject }) => {
   return Action.length === 0 ? undefined : { ...statement, Action };
 };
 
-const checkConditionKeys: Step = (statement, { ask }) => {
-  const keys = [
-    ...entriesOf(statement.Condition).flatMap(([, tests]) => entriesOf(tests).map(([key]) => key)),
-    ...variablesIn(JSON.stringify(statement)).map(({ key }) => key),
-  ];
+const checkConditionKeys: Step = (statement, place) => {
   const actions = statement.Action === undefined ? ['*'] : stringsOf(statement.Action);
-  const found = [...new Set(keys)].flatMap((key) => {
+  // A statement about other services, such as DynamoDB, has no effect here.
+  if (!actions.some(isOwnAction)) return statement;
+  const tests = entriesOf(statement.Condition).flatMap(([operator, keys]) =>
+    entriesOf(keys).map(([key, values]) => ({ operator, key, values: stringsOf(values) })),
+  );
+  const found = [...tests, ...variablesIn(JSON.stringify(statement))].flatMap(({ key }) => {
     const difference = findDifference(key, actions);
     return difference ? { key, ...difference } : [];
   });
+  if (found.length === 0) return statement;
   const missing = found.find(({ hasValue }) => !hasValue);
-  if (missing === undefined) {
-    for (const { key, reason } of found) ask(`tests ${key}. ${reason} If you accept, it comes as it is:`);
-    return statement;
+  if (missing !== undefined && isAllow(statement)) {
+    place.note('allow-left-out', `${place.subject}: ${missing.key}`);
+    return undefined;
   }
-  const effect = isAllow(statement) ? 'allows' : 'denies';
-  ask(`tests ${missing.key}. ${missing.reason} If you accept, it is left out, and ${effect} nothing here:`);
-  return undefined;
+  for (const { key, reason } of found) place.addObstacle(`A statement depends on ${key}. ${reason}`);
+  if (tests.length === 0) return statement;
+  const Condition: Record<string, Record<string, unknown>> = Object.create(null);
+  for (const test of tests) {
+    const difference = findDifference(test.key, actions);
+    const { operator, key, values } = difference ? proposeTest(test, difference, place) : test;
+    const earlier = Object.hasOwn(Condition[operator] ?? {}, key)
+      ? stringsOf(Condition[operator]?.[key])
+      : [];
+    // Two negated tests of one key equal one test with all values. Two positive tests do not.
+    const conflict =
+      earlier.length > 0 && !operator.includes('Not') ? [`${PLACEHOLDER}: two tests were merged`] : [];
+    Condition[operator] = { ...Condition[operator], [key]: [...earlier, ...conflict, ...values] };
+  }
+  return { ...statement, Condition };
 };
 
 const translatePrincipals: Step = (statement, place) => {
   const element = statement.NotPrincipal === undefined ? 'Principal' : 'NotPrincipal';
   const { [element]: given, ...rest } = statement;
   if (!isObject(given)) return statement;
-  const onlyNarrows = isAllow(statement) && element === 'Principal';
   // The principals of an Allow, and the exceptions of a Deny, are those who get access.
   const admits = isAllow(statement) === (element === 'Principal');
-  const isKept = (kind: string, name: string): boolean => {
-    const other = admits ? otherAccountIn(name, place) : undefined;
-    if (other === undefined && canExist(kind, name, place)) return true;
-    if (onlyNarrows) place.note(other ? 'other-account' : 'unknown-principal', `${place.subject}: ${name}`);
-    else place.ask(`names ${name}, which does not exist here. If you accept, it comes without that name:`);
-    return false;
+  const isOther = (name: string) => admits && otherAccountIn(name, place) !== undefined;
+  const exists = (kind: string, name: string) => !isOther(name) && canExist(kind, name, place);
+  // A Deny that loses its last exception would lock out every principal, including the administrators.
+  const canLeaveOut =
+    admits &&
+    (isAllow(statement) ||
+      Object.entries(given).some(([kind, names]) => stringsOf(names).some((name) => exists(kind, name))));
+  const translate = (kind: string, name: string): string[] => {
+    if (exists(kind, name))
+      return [rename(/^\d{12}$/.test(name) ? `arn:aws:iam::${name}:root` : name, place)];
+    if (canLeaveOut) {
+      place.note(isOther(name) ? 'other-account' : 'unknown-principal', `${place.subject}: ${name}`);
+      return [];
+    }
+    place.addObstacle(`A restriction names ${name}, which does not exist here.`);
+    return [`${PLACEHOLDER} with the principal for ${name}`];
   };
   const kept = Object.entries(given).flatMap(([kind, names]) => {
-    const left = stringsOf(names)
-      .filter((name) => isKept(kind, name))
-      .map((name) => (/^\d{12}$/.test(name) ? `arn:aws:iam::${name}:root` : name))
-      .map((name) => rename(name, place));
+    const left = stringsOf(names).flatMap((name) => translate(kind, name));
     return left.length === 0 ? [] : [[kind, left] as const];
   });
   if (kept.length > 0) return { ...rest, [element]: Object.fromEntries(kept) };
-  return element === 'NotPrincipal' && admits ? { ...rest, Principal: '*' } : undefined;
+  return isAllow(statement) && admits ? undefined : statement;
 };
 
 /** The values of these condition keys are accounts, or ARNs in them. */
@@ -124,9 +150,12 @@ const translateConditions: Step = (statement, place) => {
       }
       // An application chooses its encryption context, which stays as it is.
       const isOwnText = /^kms:EncryptionContext:(?!aws:)/i.test(key);
+      // A restriction on an AWS managed policy must cover both its copy and this server's own version.
+      const originals = admits ? [] : values.filter((value) => place.copies.has(value));
+      const renamed = [...values.map((value) => renameValue(key, value, place)), ...originals];
       Condition[operator] = {
         ...Condition[operator],
-        [renameKey(key)]: isOwnText ? values : values.map((value) => renameValue(key, value, place)),
+        [renameKey(key)]: isOwnText ? values : renamed,
       };
     }
   }
@@ -155,7 +184,7 @@ const translateResources: Step = (statement, place) => {
   return kept.length === 0 ? undefined : { ...statement, [element]: kept.map((arn) => rename(arn, place)) };
 };
 
-/** An Allow that loses all its principals is left out before its conditions could stop the plan. */
+/** An Allow that loses all its principals is left out before its conditions are checked. */
 const steps: readonly Step[] = [
   withoutUnknownActions,
   translatePrincipals,

@@ -117,12 +117,13 @@ export const keyWriters: Writers<KeyKind> = {
   disabled: ({ arn: KeyId, region, value }, _, { to }) =>
     value ? to.kms(region).disableKey({ KeyId }) : to.kms(region).enableKey({ KeyId }),
 
-  async 'key-policy'({ arn: KeyId, region, value }, _, { to }) {
+  async 'key-policy'({ arn: KeyId, region, value }, _, { to, isSupplied }) {
     if (value === undefined)
       throw new Error('no statement of the policy can come, so the key needs a new one');
     const Policy = policyText(value);
+    // A mistake in an edited policy must not make the key unmanageable.
     await to
       .kms(region)
-      .putKeyPolicy({ KeyId, PolicyName: 'default', Policy, BypassPolicyLockoutSafetyCheck: true });
+      .putKeyPolicy({ KeyId, PolicyName: 'default', Policy, BypassPolicyLockoutSafetyCheck: !isSupplied });
   },
 };

@@ -10,6 +10,8 @@ export interface WriteContext extends Sides {
   readonly records: Records;
   /** The source's ARN of the item's resource. */
   readonly sourceArn: string;
+  /** Whether the user has supplied the item's policy. */
+  readonly isSupplied: boolean;
   /** The name or id of the key store for new encryption keys. */
   readonly keyStore: string | undefined;
 }
