@@ -1,9 +1,11 @@
 /** Takes the steps of a plan, and keeps their records. */
+import type { Report } from './contract.ts';
 import type { Decision } from './decisions.ts';
-import { describeError, throwIfFatal } from './errors.ts';
+import { describeError, statusOf, throwIfFatal } from './errors.ts';
 import { digestOf, type ItemOf, type Kind, ownerOf } from './items.ts';
 import type { Plan } from './plan.ts';
-import type { Note } from './problems.ts';
+import { type Note, problemOf } from './problems.ts';
+import { findUnblockCommand } from './public-access.ts';
 import type { ItemRecord } from './records.ts';
 import type { Sides } from './sides.ts';
 import type { Step } from './steps.ts';
@@ -20,7 +22,10 @@ const write = <K extends Kind>(item: ItemOf<K>, present: ItemOf<Kind> | undefine
 
 export interface ApplyContext {
   readonly keyStore: string | undefined;
+  /** The destination's profile, for the commands that are printed. */
+  readonly profile: string | undefined;
   readonly note: Note;
+  readonly report: Report;
   isAccepted(decision: Decision): boolean;
 }
 
@@ -49,13 +54,21 @@ export class Applier {
   /** A step that fails is reported. Rejects only with an error that ends the run. */
   async take(step: Step): Promise<void> {
     const { name } = step.item;
-    const isInPlace = await this.#attempt(step).catch((error: unknown) => {
+    const isInPlace = await this.#attempt(step).catch(async (error: unknown) => {
       throwIfFatal(error, this.#sides.to.label);
       if (error instanceof MaterialMissing) this.#options.note('key-needs-material', step.item.arn);
-      else this.#options.note('not-written', `${name} (${describeError(error)})`);
+      else await this.#reportRefusal(step, error);
       return false;
     });
     if (!isInPlace) this.#missing.add(name);
+  }
+
+  async #reportRefusal({ item, sourceName }: Step, error: unknown): Promise<void> {
+    const { profile, note, report } = this.#options;
+    const refusal = { item, sourceName, source: this.#plan.source, to: this.#sides.to, profile };
+    const command = statusOf(error) === 403 && (await findUnblockCommand(refusal).catch(() => undefined));
+    if (command) report({ ...problemOf('public-blocked', item.name), command });
+    else note('not-written', `${item.name} (${describeError(error)})`);
   }
 
   async #attempt(step: Step): Promise<boolean> {

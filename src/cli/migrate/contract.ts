@@ -1,6 +1,6 @@
 /**
  * The types between the command and its two parts that handle data: `objects/` copies buckets, and
- * `ciphertexts/` adopts the KMS blobs that it finds. Neither part prints anything or reads a profile.
+ * `ciphertexts/` adopts the KMS blobs that it finds. Neither part prints results or reads a profile.
  */
 import type { KMSClient } from '@aws-sdk/client-kms';
 import type * as model from '../../base/aws/shapes/lockholm.ts';
@@ -54,7 +54,7 @@ export interface Scanner {
   scan(subject: string, head: Uint8Array, metadata: Readonly<Record<string, string>>): Promise<boolean>;
 }
 
-/** Calls Lockholm's own API at the destination. Rejects with ApiFailure if the call is refused. */
+/** Calls Lockholm's own API at the destination, with retries. Rejects with ApiFailure after a refusal. */
 export type CallLockholm = <N extends NameIn<typeof model>>(
   name: N,
   input: InputOf<typeof model, N>,
@@ -81,6 +81,8 @@ export interface CopyJob {
    * the AWS managed key. If it returns undefined, the version is listed and not copied.
    */
   keyFor(sourceKeyArn: string): string | undefined;
+  /** Whether noncurrent versions in an archive storage class are left out, even if they are restored. */
+  readonly skipsArchived?: boolean;
   readonly lockholm: CallLockholm;
   readonly scanner?: Scanner;
   readonly report: Report;

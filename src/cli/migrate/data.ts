@@ -5,12 +5,13 @@ import { announcePause } from '../backup-pause.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { Adopter } from './ciphertexts/adopter.ts';
 import type { CopyJob, Report, Totals } from './contract.ts';
+import { type Decision, newDecision } from './decisions.ts';
 import { type Item, lastPartOf } from './items.ts';
 import { compareBucket } from './objects/compare.ts';
 import { copyBucket } from './objects/copy.ts';
 import { surveyBucket } from './objects/survey.ts';
 import type { MigrateOptions } from './options.ts';
-import type { Plan } from './plan.ts';
+import { acceptanceOf, type Plan } from './plan.ts';
 import { problemOf } from './problems.ts';
 import type { Sides } from './sides.ts';
 import { findSourceKey } from './wanted.ts';
@@ -21,10 +22,26 @@ function addTotals(sum: Totals, more: Totals): void {
   for (const name of ['versions', 'markers', 'bytes', 'archived'] as const) sum[name] += more[name];
 }
 
+/** The id depends only on the bucket, because lifecycle rules archive more versions between two runs. */
+const skipDecisionOf = ({ arn }: Item): Decision =>
+  newDecision(
+    `${arn}#archived`,
+    'It has noncurrent versions in GLACIER or DEEP_ARCHIVE. Until you restore them, the newer versions of their objects ' +
+      'are not copied. If you accept, this run and later runs skip all such versions of this bucket, restored or not. ' +
+      'A skipped version cannot be added later, and is lost when you delete the source.',
+    undefined,
+    false,
+  );
+
 export class DataMover {
   /** The buckets that come, without those that were deleted here. */
   readonly buckets: readonly Item[];
   readonly copied = noTotals();
+  /** The decisions that the survey has found. They do not count as a problem while they are open. */
+  readonly decisions: Decision[] = [];
+  /** The ids of the decisions that the user has accepted in this run. */
+  readonly #accepted: Set<string>;
+  readonly #keptAccounts: readonly string[];
   readonly #sides: Sides;
   readonly #plan: Plan;
   readonly #report: Report;
@@ -33,12 +50,15 @@ export class DataMover {
   readonly #keys: Map<string, string>;
   readonly #adopter: Adopter;
 
-  constructor(sides: Sides, plan: Plan, { context, profile }: MigrateOptions, report: Report) {
+  constructor(sides: Sides, plan: Plan, options: MigrateOptions, report: Report) {
+    const { context, profile, accept, keepAccount = [] } = options;
     const coming = plan.steps.filter(
       ({ item, verdict }) => item.value !== undefined && verdict !== 'removed-here',
     );
     const keys = coming.filter(({ item }) => item.kind === 'key');
     this.buckets = coming.flatMap(({ item }) => (item.kind === 'bucket' ? item : []));
+    this.#accepted = new Set(accept);
+    this.#keptAccounts = keepAccount.filter((account) => account !== sides.from.identity?.account);
     this.#sides = sides;
     this.#plan = plan;
     this.#report = report;
@@ -71,13 +91,23 @@ export class DataMover {
     const progress = progressLine();
     for (const bucket of this.buckets) {
       progress.show(`Listing ${lastPartOf(bucket.arn)}`);
-      addTotals(totals, (await surveyBucket(this.#job(bucket)).finally(progress.end)).toCopy);
+      const { toCopy, canSkip } = await surveyBucket(this.#job(bucket)).finally(progress.end);
+      addTotals(totals, toCopy);
+      if (canSkip) this.decisions.push(skipDecisionOf(bucket));
     }
     return totals;
   }
 
+  /** Accepts each of `decisions` that is not in `open`. */
+  acceptAllBut(open: readonly Decision[]): void {
+    for (const decision of this.decisions) if (!open.includes(decision)) this.#accepted.add(decision.id);
+  }
+
   /** Resolves to whether all versions of the bucket are here. `planned` is the result of the survey. */
   async copy(bucket: Item, planned: Totals): Promise<boolean> {
+    // Without this record, a later run would take the skipped versions for missing ones.
+    const skip = skipDecisionOf(bucket);
+    if (this.#accepted.has(skip.id)) await this.#plan.records.put(acceptanceOf(skip), true);
     const progress = progressLine();
     let { bytes } = this.copied;
     let count = this.copied.versions + this.copied.markers;
@@ -128,7 +158,9 @@ export class DataMover {
     }
   }
 
-  #job({ arn, region = 'us-east-1' }: Item): CopyJob {
+  #job(bucket: Item): CopyJob {
+    const { arn, region = 'us-east-1' } = bucket;
+    const skip = skipDecisionOf(bucket);
     const { from, to } = this.#sides;
     const found = new Map<string, string | undefined>();
     return {
@@ -147,9 +179,14 @@ export class DataMover {
           this.#report(problemOf('store-key', name));
           return 'aws/s3';
         }
+        // The key of another account has come with that account's own migration, and has kept its ARN.
+        const [, , service, keyRegion, account = '', resource] = name.split(':');
+        if (service === 'kms' && this.#keptAccounts.includes(account))
+          return `arn:aws:kms:${keyRegion}:${account}:${resource}`;
         const key = found.getOrInsertComputed(name, () => findSourceKey(name, region, this.#plan.source));
         return key === 'aws/s3' ? key : this.#keys.get(key ?? '');
       },
+      skipsArchived: this.#accepted.has(skip.id) || this.#plan.records.has(acceptanceOf(skip)),
       lockholm: to.lockholm,
       report: this.#report,
       onCopied: () => {},

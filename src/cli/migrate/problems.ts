@@ -4,11 +4,19 @@ import type { Problem, Report } from './contract.ts';
 /** The causes that this part of the command reports, each with whether it makes the selection incomplete. */
 const causes = {
   unreadable: [true, 'These cannot be read at the source. Allow the call, or leave them out with --except.'],
+  'region-unreadable': [
+    true,
+    'The keys of these Regions cannot be listed at the source. Allow kms:ListKeys, or name each Region that you use with --region NAME.',
+  ],
   'unreadable-here': [
     true,
     'These cannot be read here, and so were not compared. Allow the call, or run the command as the user or role that began the migration.',
   ],
   'not-written': [true, 'The server refused these. Remove the cause, or set them yourself, and run again.'],
+  'public-blocked': [
+    true,
+    'These bucket policies are public, and Block Public Access refuses them here. If a bucket is meant to be public, run its command, and run again. An s3control command affects the whole account.',
+  ],
   waiting: [true, 'These were not set, because they wait for something else in this list.'],
   undecided: [true, 'These differ from the source, and need a decision. Add --accept with the id of each.'],
   'changed-meanwhile': [true, 'These changed during the run, or another run is copying them. Run again.'],

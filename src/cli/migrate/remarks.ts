@@ -2,6 +2,7 @@
 import { type Item, lastPartOf, ofKind, type PolicyJson } from './items.ts';
 import { findSettingsLeftOut } from './read/buckets.ts';
 import { forEachInLanes, type Inventory } from './read/inventory.ts';
+import { keysIn } from './read/keys.ts';
 import { mayAllow } from './rights/compare.ts';
 import { holderOf } from './rights/identities.ts';
 import { isMigrator } from './rights/interim.ts';
@@ -15,7 +16,8 @@ export async function noteLeftOut(
   { source, chosen, copies, note }: WantedScope,
 ): Promise<void> {
   if (from.identity === undefined) note('buckets-only', from.name);
-  for (const [name, error] of source.unread) note('unreadable', `${name} (${error})`);
+  for (const [name, error] of source.unread)
+    note(name.startsWith(keysIn('')) ? 'region-unreadable' : 'unreadable', `${name} (${error})`);
   for (const arn of copies.keys()) note('policy-copied', arn);
   for (const { arn } of ofKind(source.items.values(), 'user')) if (chosen.has(arn)) note('credentials', arn);
   await forEachInLanes(ofKind(source.items.values(), 'bucket'), async ({ arn, region }) => {

@@ -8,12 +8,10 @@ import { ask } from '../hsm/prompt.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { Applier } from './apply.ts';
-import type { Totals } from './contract.ts';
+import type { Report, Totals } from './contract.ts';
 import { DataMover } from './data.ts';
 import type { Decision } from './decisions.ts';
 import { estimateFees } from './fees.ts';
-import { lastPartOf } from './items.ts';
-import { findKeysToKeep } from './keys-to-keep.ts';
 import { kinds } from './kinds.ts';
 import type { MigrateOptions } from './options.ts';
 import { acceptanceOf, makePlan, type Plan } from './plan.ts';
@@ -66,9 +64,11 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
 
   const open = await decide(plan.decisions, options, show);
   for (const { id, subject } of open) problems.note('undecided', `${subject}: --accept ${id}`);
+  const unskipped = await decide(data.decisions, options, show);
+  data.acceptAllBut(unskipped);
   const outcome = (keysToKeep: readonly string[] = []): Outcome => ({
     plan: summary,
-    decisions: open,
+    decisions: [...open, ...unskipped],
     copied: data.copied,
     adopted: Object.fromEntries(data.adopted),
     problems: problems.groups,
@@ -86,8 +86,9 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
       `The destination (${placeOf(sides.to)})`,
       'may have an incomplete copy, with missing objects and policies. Do not switch to it yet. Run the command again, as the same user, to continue.',
     );
-    const complete = await carryOut({ sides, plan, data, planned, open, options, note: problems.note });
-    const result = outcome(await findKeysToKeep(sides.from, plan.source, complete));
+    const { note, report } = problems;
+    await carryOut({ sides, plan, data, planned, open, options, note, report });
+    const result = outcome(findKeysToKeep(plan));
     if (options.json) printJson(result);
     show(
       resultLines(
@@ -100,6 +101,15 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
   }
   if (problems.isIncomplete) process.exitCode = EXIT_INCOMPLETE;
 }
+
+/**
+ * Returns the ARN of each selected key that decrypts. The command adopts the ciphertexts that it is shown,
+ * and cannot know of others, such as those in a database. Only the source's key can still decrypt those.
+ */
+const findKeysToKeep = ({ source }: Plan): readonly string[] =>
+  [...source.keys]
+    .flatMap(([arn, { KeyUsage = 'ENCRYPT_DECRYPT' }]) => (KeyUsage === 'ENCRYPT_DECRYPT' ? arn : []))
+    .sort();
 
 const placeOf = ({ endpoint, identity }: Sides['from' | 'to']): string =>
   `${endpoint.url?.host ?? 'AWS'}${identity ? `, account ${identity.account}` : ''}`;
@@ -143,23 +153,14 @@ interface Work {
   readonly open: readonly Decision[];
   readonly options: MigrateOptions;
   readonly note: Note;
+  readonly report: Report;
 }
 
-/**
- * Creates everything closed, fills it, and only then gives it the source's policies. Returns the names of the
- * buckets whose objects have all been copied.
- */
-async function carryOut({
-  sides,
-  plan,
-  data,
-  planned,
-  open,
-  options,
-  note,
-}: Work): Promise<ReadonlySet<string>> {
+/** Creates everything closed, fills it, and only then gives it the source's policies. */
+async function carryOut({ sides, plan, data, planned, open, options, note, report }: Work): Promise<void> {
   const isAccepted = ({ id }: Decision) => !open.some((decision) => decision.id === id);
-  const applier = new Applier(sides, plan, { keyStore: options.keyStore, note, isAccepted });
+  const { keyStore, profile } = options;
+  const applier = new Applier(sides, plan, { keyStore, profile, note, report, isAccepted });
   for (const stop of plan.decisions.filter(({ isStop }) => isStop))
     await plan.records.put(acceptanceOf(stop), true);
   // Hours or days pass between the plan and a step, and what was written here meanwhile must stay.
@@ -201,5 +202,4 @@ async function carryOut({
   if (isUnknown || plan.steps.some(isOutdated)) applier.setMissing(IDENTITIES_UP_TO_DATE);
   await takeAll(plan.steps.filter((step) => isLate(step) && !changed.has(step.sourceName)));
   if (!plan.records.has(FIRST_RUN_ENDED)) await plan.records.put(FIRST_RUN_ENDED, true);
-  return new Set(ready.flatMap(({ arn }) => (applier.isMissing(objectsOf(arn)) ? [] : lastPartOf(arn))));
 }

@@ -4,7 +4,6 @@
  * Both profiles are in one environment, where AWS_ENDPOINT_URL would redirect the calls of either. So the
  * source's endpoint comes only from its profile, and each client gets its endpoint explicitly.
  */
-import { CloudTrail } from '@aws-sdk/client-cloudtrail';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { Organizations } from '@aws-sdk/client-organizations';
@@ -26,6 +25,7 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { CallLockholm, Endpoint } from './contract.ts';
 import { describeError, throwIfFatal } from './errors.ts';
 import type { MigrateOptions } from './options.ts';
+import { isOutage, retryOutages, withRetries } from './retries.ts';
 import { explainProfileError, resolveSource, type SourceProfile } from './source-profile.ts';
 
 export interface Identity {
@@ -57,7 +57,7 @@ export interface Sides {
 }
 
 const AWS_HOST = /\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)$/;
-const READ = /^(?:Get|List|Describe|Head)|^(?:LookupEvents|Decrypt|GenerateMac)Command$/;
+const READ = /^(?:Get|List|Describe|Head)|^(?:Decrypt|GenerateMac)Command$/;
 const ATTEMPTS = 5;
 
 /** Rejects with a Failure if a profile is unusable, or if both name the same account of one server. */
@@ -95,7 +95,7 @@ export async function openDestination({
   return {
     ...clients,
     identity: await identify(clients),
-    lockholm: (operation, input) => api.call(model, operation, input),
+    lockholm: withRetries((operation, input) => api.call(model, operation, input)),
   };
 }
 
@@ -135,7 +135,7 @@ async function isLockholm(url: URL, { region, ca, credentials }: Endpoint): Prom
       (usage) => typeof usage.RowBytes === 'number',
       (error: unknown) => {
         // Without an answer, a Lockholm would be taken for AWS, and its records would not be found.
-        if (error instanceof Failure && !(error instanceof ApiFailure)) throw error;
+        if (isOutage(error) || (error instanceof Failure && !(error instanceof ApiFailure))) throw error;
         return messageOf(error).includes('lockholm:GetAccountUsage');
       },
     );
@@ -168,7 +168,9 @@ interface Connection {
 }
 
 interface SdkClient {
-  readonly middlewareStack: { add(middleware: typeof refuseWrites, options: { step: 'initialize' }): void };
+  readonly middlewareStack: {
+    add(middleware: typeof refuseWrites | typeof retryOutages, options: { step: 'initialize' }): void;
+  };
 }
 
 /** Keeps a mistake in this program from changing the source. */
@@ -191,12 +193,16 @@ function openClients({ label, endpoint, credentials, isReadOnly, profile, newHan
     maxAttempts: ATTEMPTS,
     ...endpointSettings(url?.href, profile),
   });
-  const perRegion = <Client extends SdkClient>(create: (given: ReturnType<typeof settings>) => Client) => {
+  const perRegion = <Client extends SdkClient>(
+    create: (given: ReturnType<typeof settings>) => Client,
+    { failsFast = false } = {},
+  ) => {
     const clients = new Map<string, Client>();
     return (region = endpoint.region): Client =>
       clients.getOrInsertComputed(region, () => {
         const client = create(settings(region));
         if (isReadOnly) client.middlewareStack.add(refuseWrites, { step: 'initialize' });
+        if (!failsFast) client.middlewareStack.add(retryOutages, { step: 'initialize' });
         return client;
       });
   };
@@ -204,13 +210,13 @@ function openClients({ label, endpoint, credentials, isReadOnly, profile, newHan
     label,
     endpoint,
     settings,
-    sts: perRegion((given) => new STS(given)),
+    // STS gets the first call, whose failure more likely means a wrong address than an outage.
+    sts: perRegion((given) => new STS(given), { failsFast: true }),
     iam: perRegion((given) => new IAM(given)),
     kms: perRegion((given) => new KMS(given)),
     s3: perRegion((given) => new S3({ ...given, forcePathStyle: url !== undefined })),
     s3Control: perRegion((given) => new S3Control({ ...given, ...(url && withoutAccountPrefix(url)) })),
     organizations: perRegion((given) => new Organizations(given)),
-    cloudTrail: perRegion((given) => new CloudTrail(given)),
     close: () => requestHandler.destroy(),
   };
 }

@@ -74,7 +74,7 @@ test('an application keeps its rights, its objects and its ciphertexts', async (
   const blob = Buffer.from(CiphertextBlob).toString('base64');
   const first = await migrate(0, ['--stdin'], JSON.stringify({ CiphertextBlob: blob, EncryptionContext }));
   assert.equal(first.copied.versions, 3);
-  assert.deepEqual(first.keysToKeep, [KeyId]);
+  assert.deepEqual(first.keysToKeep, [KeyId, onlyForS3, disabled].sort());
   assert.deepEqual(first.subjects('other-account'), [`${KeyId}#policy: arn:aws:iam::999999999999:root`]);
 
   const app = signIn(servers[1], 'app', (await to.iam.createAccessKey({ UserName })).AccessKey);
@@ -383,8 +383,8 @@ test('an unmanageable key stops the plan, and a revoked grant counts where grant
     stopped.decisions.map(({ subject }) => subject),
     [`${orphan?.Arn}#policy`],
   );
-  // Only S3 has used the key, but for a bucket that stays behind.
-  assert.deepEqual((await migrate(0, [...flags, ...accepting(stopped)])).keysToKeep, [KeyId]);
+  const { keysToKeep } = await migrate(0, [...flags, ...accepting(stopped)]);
+  assert.deepEqual(keysToKeep, [KeyId, orphan?.Arn].sort());
 
   await from.kms.revokeGrant({ KeyId, GrantId });
   const hidden = allow('kms:ListGrants', { Effect: 'Deny', Principal: '*' });

@@ -2,6 +2,7 @@
  * The adoption of ciphertexts between two servers. The stories in test/system/migrate/ use the real clients.
  */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -116,13 +117,13 @@ test("the examples' files in a folder need their context, and links are not foll
   assert.deepEqual([await opensHere(shell), await opensHere(binary, context)], [true, true]);
 });
 
-test('a blob is decrypted at the source only once, and one that was made here is left alone', async () => {
+test('a blob that names its key is decrypted at the source only once, and one that was made here is left alone', async () => {
   let calls = 0;
   const sourceKms = () => {
     calls += 1;
     return old;
   };
-  const line = { CiphertextBlob: await encrypt() };
+  const line = { CiphertextBlob: await encrypt(), KeyId: key };
   for (const _ of [1, 2]) await newAdopter({ sourceKms }).adopter.readLines(linesOf(line, line));
   assert.equal(calls, 1);
   const { adopter, causes } = newAdopter();
@@ -130,6 +131,35 @@ test('a blob is decrypted at the source only once, and one that was made here is
     linesOf({ CiphertextBlob: await encrypt({}, keyHere, kms) }, 'text', { CiphertextBlob: '' }),
   );
   assert.deepEqual([causes, adopter.counts.size], [['bad-line', 'bad-line'], 0]);
+});
+
+test('a blob that was adopted under another key is reported, and one under its own key is not', async () => {
+  const Tags = [
+    { TagKey: KEY_ID_TAG, TagValue: randomUUID() },
+    { TagKey: KEY_SOURCE_TAG, TagValue: 'aws' },
+  ];
+  const { Arn: wrongKey = '' } = (await kms.createKey({ Tags })).KeyMetadata ?? {};
+  const [taken, honest] = [await encrypt(), await encrypt()];
+  await lockholmOf(storeOf(second))('AdoptCiphertext', {
+    SourceCiphertextBlob: Buffer.from(taken, 'base64'),
+    CiphertextBlob: Buffer.from(await encrypt({}, wrongKey, kms), 'base64'),
+  });
+  const { adopter, causes } = newAdopter();
+  await adopter.readLines(linesOf({ CiphertextBlob: honest }, { CiphertextBlob: honest }));
+  assert.deepEqual([causes, [...adopter.counts]], [[], [[keyHere, 1]]]);
+  await adopter.readLines(linesOf({ CiphertextBlob: taken }, { CiphertextBlob: taken, KeyId: key }));
+  assert.deepEqual(causes, ['blob-differs', 'blob-differs']);
+});
+
+test('a scanned file without a known format is listed, but a copied object is not', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'lockholm-scan-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const raw = Buffer.from(await encrypt(), 'base64');
+  writeFileSync(join(folder, 'raw'), raw);
+  const { adopter, causes } = newAdopter();
+  await adopter.scan('object', raw, {});
+  await adopter.scanFolder(folder);
+  assert.deepEqual(causes, ['(no-blob-found)']);
 });
 
 test("a file cannot move another key's plaintext, or a service's, under a key that came over", async () => {

@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { STS } from '@aws-sdk/client-sts';
 import { compareBucket } from '../../../src/cli/migrate/objects/compare.ts';
 import { copyBucket } from '../../../src/cli/migrate/objects/copy.ts';
+import { encodeWords } from '../../../src/server/platform/api/rest-xml/encoded-words.ts';
 import { copyJob } from '../../support/migration.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
@@ -15,6 +16,8 @@ import { s3Of } from '../../system/migrate/sides.ts';
 
 type Reply = readonly [status: number, body: string, headers?: OutgoingHttpHeaders];
 type Script = (key: string, query: URLSearchParams) => Reply;
+
+const MAX_PUT_BYTES = 400_000;
 
 const server = await startServer();
 const to = { endpoint: server.endpoint, credentials: readCredentials(server.credentialsFile) };
@@ -45,7 +48,7 @@ async function copyFrom(bucket: string, script: Script, { compares = false, hasA
     await s3.createBucket({ Bucket: bucket });
     const from = { ...to, endpoint: `http://127.0.0.1:${(store.address() as AddressInfo).port}` };
     const { job, problems } = copyJob(from, to, { bucket, toAccount });
-    await copyBucket(job);
+    await copyBucket(job, { maxPutBytes: MAX_PUT_BYTES, partBytes: 5 * 1024 ** 2 });
     if (compares) await compareBucket(job);
     const { Contents = [] } = await s3.listObjectsV2({ Bucket: bucket });
     return {
@@ -107,6 +110,62 @@ test('a store without versions is copied, with dots in keys and only the known h
   });
   assert.deepEqual([Metadata, LastModified], [{ name: '=?UTF-8?Q?J=C3=BCrgen?=' }, new Date('2020-01-01')]);
   assert.equal(ContentDisposition, disposition);
+});
+
+test('every byte of the headers and metadata arrives, on each upload path', async () => {
+  const bytesOf = (text: string) => Buffer.from(text).toString('latin1');
+  /** Returns bytes that HTTP allows in a header. The seed determines them. */
+  const arbitrary = (seed: string) => {
+    const bytes = hash('sha512', seed, 'buffer').toString('latin1');
+    return `<${bytes.replaceAll(/[^ -~\x80-\xff]/g, '\t')}>`;
+  };
+  const texts = [
+    bytesOf('attachment; filename="日本.pdf"'),
+    // The low bytes of these two letters are CR and LF.
+    bytesOf('ačĊx-amz-meta-injected: 1'),
+    'two  spaces,\ta tab and "=?%+',
+    '=?UTF-8?Q?plain?=',
+    '=?utf-8?b?w7w=?= =?utf-8?q?=0D=0A?=',
+    '=?UTF-8?Q?J=C3=BCrgen?=',
+    ...['a', 'b', 'c'].map(arbitrary),
+  ];
+  const paths = { empty: 0, buffered: 1, streamed: 300_000, trailer: 1, parts: MAX_PUT_BYTES + 1 };
+  const names = ['cache-control', 'content-disposition', 'content-encoding', 'content-language'];
+  const objects = new Map<string, { text: string; body: string }>();
+  for (const [path, size] of Object.entries(paths))
+    for (const [i, text] of texts.entries()) objects.set(`${path}-${i}`, { text, body: 'x'.repeat(size) });
+  const all = listing(...[...objects].map(([key, { body }]) => entry(key, body.length)));
+  const { problems } = await copyFrom('bytes', (key) => {
+    const object = objects.get(key);
+    if (object === undefined) return all;
+    const headers = [...names, 'content-type', 'expires', 'x-amz-meta-a'].map((name) => [name, object.text]);
+    const digest = key.startsWith('trailer') ? {} : { etag: `"${hash('md5', object.body)}"` };
+    return [200, object.body, { ...Object.fromEntries(headers), ...digest }];
+  });
+  assert.deepEqual(problems, []);
+  for (const [Key, { text }] of objects) {
+    const head = await s3.headObject({ Bucket: 'bytes', Key });
+    const { CacheControl, ContentDisposition, ContentEncoding, ContentLanguage, ContentType } = head;
+    assert.deepEqual(
+      [CacheControl, ContentDisposition, ContentEncoding, ContentLanguage, ContentType, head.ExpiresString],
+      Array(6).fill(text),
+      Key,
+    );
+    // S3 returns metadata outside ASCII as encoded words.
+    assert.deepEqual(head.Metadata, { a: encodeWords(text) }, Key);
+  }
+});
+
+test('metadata that fits the size limit only when it is decoded is copied', async () => {
+  const headers = { 'x-amz-meta-a': `=?utf-8?q?${'=C3=BC'.repeat(1000)}?=` };
+  const copied = await copyFrom('long', (key) => (key ? [200, 'x', headers] : listing(entry('a', 1))));
+  assert.deepEqual(copied, { problems: [], keys: ['a'] });
+});
+
+test('the checksum of a list of parts is not taken for that of the content, whatever the ETag is', async () => {
+  const headers = { etag: `"${hash('md5', 'x')}"`, 'x-amz-checksum-crc32': 'AAAAAA==-2' };
+  const copied = await copyFrom('composite', (key) => (key ? [200, 'x', headers] : listing(entry('a', 1))));
+  assert.deepEqual(copied, { problems: [], keys: ['a'] });
 });
 
 test('a version that appears behind one that was copied is missing, and does not count as deleted here', async () => {

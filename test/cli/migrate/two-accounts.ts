@@ -30,7 +30,11 @@ interface AccessKey {
   readonly SessionToken?: string | undefined;
 }
 
-export function signIn({ endpoint }: TestServer, profile: string, key: AccessKey | undefined) {
+export function signIn(
+  { endpoint }: Pick<TestServer, 'endpoint'>,
+  profile: string,
+  key: AccessKey | undefined,
+) {
   const credentials = {
     accessKeyId: key?.AccessKeyId ?? '',
     secretAccessKey: key?.SecretAccessKey ?? '',
@@ -52,7 +56,12 @@ export function signIn({ endpoint }: TestServer, profile: string, key: AccessKey
 
 interface Result {
   readonly decisions: readonly { id: string; subject: string }[];
-  readonly problems: readonly { cause: string; subjects: string[]; isIncomplete: boolean }[];
+  readonly problems: readonly {
+    cause: string;
+    subjects: string[];
+    commands?: string[];
+    isIncomplete: boolean;
+  }[];
   readonly copied: { versions: number };
   readonly keysToKeep: readonly string[];
 }

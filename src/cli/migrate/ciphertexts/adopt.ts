@@ -6,8 +6,11 @@
  * migrating user. So only the source's reply says which key it has, that key must be one that came over, and
  * the context is the one under which it decrypted. Its readers here are then those that the key's policy
  * admitted there.
+ *
+ * Another user may have adopted the blob first, under a key that this user controls. So an existing adoption
+ * counts only if its key is the one that the file names, or else the one that the source's reply names.
  */
-import { timingSafeEqual } from 'node:crypto';
+import { hash, timingSafeEqual } from 'node:crypto';
 import { DecryptCommand, EncryptCommand, type KMSClient, KMSServiceException } from '@aws-sdk/client-kms';
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -37,6 +40,11 @@ export async function adoptBlob(
   blob: FoundBlob,
 ): Promise<string | problems.Outcome | undefined> {
   const named = blob.keyName?.startsWith('arn:') && blob.keyName.includes(':key/') ? blob.keyName : undefined;
+  const adoptedUnder = await findAdoptedKey(job, blob).catch((error: unknown) =>
+    problems.notAdopted(refusalOf('destination', error)),
+  );
+  if (typeof adoptedUnder === 'object') return adoptedUnder;
+  if (named !== undefined && idOf(named) === adoptedUnder) return undefined;
   if (named !== undefined && job.keyFor(named) === undefined) return problems.otherKey;
   if (Object.keys(blob.context ?? {}).some(isReserved)) return problems.serviceContext;
   const regions = job.regions.filter((region) => named === undefined || region === regionOf(named));
@@ -49,6 +57,7 @@ export async function adoptBlob(
     contexts,
   );
   if (typeof opened === 'string') {
+    if (adoptedUnder !== undefined) return problems.notDecrypted(opened);
     // An application that has already switched writes blobs that only this side knows.
     const native = await decrypt(
       'destination',
@@ -61,6 +70,8 @@ export async function adoptBlob(
     return undefined;
   }
   try {
+    if (adoptedUnder !== undefined)
+      return adoptedUnder === idOf(opened.keyArn) ? undefined : problems.otherMeaning;
     const keyArn = job.keyFor(opened.keyArn);
     return keyArn === undefined ? problems.otherKey : await store(job, blob, { ...opened, keyArn });
   } catch (error) {
@@ -75,6 +86,15 @@ const isReserved = (name: string): boolean =>
   name.toLowerCase().startsWith('aws:') && name !== CONTENT_ALGORITHM;
 
 const regionOf = (arn: string): string => arn.split(':')[3] ?? '';
+
+/** A key keeps its id in a migration, and the replicas of a key share one. */
+const idOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') + 1);
+
+/** Returns the id of the key under which the blob is adopted, or undefined if it is not adopted. */
+async function findAdoptedKey(job: AdoptJob, { ciphertext }: FoundBlob): Promise<string | undefined> {
+  const { Adopted } = await job.lockholm('ListAdoptedCiphertexts', { Hashes: [hash('sha256', ciphertext)] });
+  return Adopted[0]?.KeyId;
+}
 
 /** Tries each client with each context. If all fail, returns the most telling code. */
 async function decrypt(
@@ -110,7 +130,9 @@ async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintex
   } catch (error) {
     if (!(error instanceof ApiFailure && error.code === 'AlreadyExistsException')) throw error;
   }
-  // Another run was faster. Two encryptions differ, so the plaintexts are compared.
+  // Another run was faster. Two encryptions differ, so the keys and the plaintexts are compared.
+  const adoptedUnder = await findAdoptedKey(job, blob);
+  if (adoptedUnder !== undefined && adoptedUnder !== idOf(keyArn)) return problems.otherMeaning;
   const stored = await decrypt('destination', [kms], blob, [context]);
   if (typeof stored === 'string') return stored === INVALID ? problems.otherMeaning : undefined;
   const isSame = stored.plaintext.length === plaintext.length && timingSafeEqual(stored.plaintext, plaintext);

@@ -7,8 +7,7 @@ import { createInterface } from 'node:readline';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
 import type { AdoptJob, Scanner } from '../contract.ts';
-import { withRetries } from '../objects/retries.ts';
-import { adoptBlob, refusalOf } from './adopt.ts';
+import { adoptBlob } from './adopt.ts';
 import { asContext, type FoundBlob, readJson } from './blob.ts';
 import { parseSdkMessage } from './encryption-sdk.ts';
 import { parseExampleFile } from './example-files.ts';
@@ -30,11 +29,11 @@ export class Adopter implements Scanner {
   readonly limit = 8 * 1024 ** 2;
   readonly #job: AdoptJob;
   readonly #counts = new Map<string, number>();
-  /** Messages with a cached data key share a blob. They take turns, so that it is decrypted only once. */
+  /** Messages with a cached data key share a blob. They take turns, so that it is adopted only once. */
   readonly #turns = new TaskQueue();
 
   constructor(job: AdoptJob) {
-    this.#job = { ...job, lockholm: withRetries(job.lockholm) };
+    this.#job = job;
   }
 
   /** The number of blobs that this run has adopted, by the ARN of their key here. */
@@ -47,17 +46,23 @@ export class Adopter implements Scanner {
     head: Uint8Array,
     metadata: Readonly<Record<string, string>>,
   ): Promise<boolean> {
+    return (await this.#scan(subject, head, metadata)).isAdopted;
+  }
+
+  /** `isRecognized` is false if there is neither a blob to adopt nor a problem to report. */
+  async #scan(subject: string, head: Uint8Array, metadata: Readonly<Record<string, string>>) {
     const content = Buffer.from(head.buffer, head.byteOffset, head.byteLength);
     const sops = hasSopsValue(content) ? parseSopsFile(content) : [];
     if (sops === undefined) this.#report(subject, problems.sopsWithoutKeys);
-    const isAdopted = await this.#adoptAll(subject, [
+    const blobs = [
       ...parseSdkMessage(content),
       ...parseExampleFile(content),
       ...parseInstructionFile(content),
       ...parseClientMetadata(metadata),
       ...(sops ?? []),
-    ]);
-    return isAdopted && sops !== undefined;
+    ].filter(hasValidSize);
+    const isAdopted = (await this.#adoptAll(subject, blobs)) && sops !== undefined;
+    return { isAdopted, isRecognized: blobs.length > 0 || sops === undefined };
   }
 
   /** Scans the regular files in and below a folder. `path` may also name one file. */
@@ -97,32 +102,26 @@ export class Adopter implements Scanner {
   async #scanFile(path: string, flags: number): Promise<void> {
     const head = await readStart(path, flags, this.limit).catch(() => undefined);
     if (head === undefined) this.#report(path, problems.unreadable);
-    else await this.scan(path, head, {});
+    else if (!(await this.#scan(path, head, {})).isRecognized) this.#report(path, problems.noBlob);
   }
 
   /** Resolves to false if it has reported anything. Later runs then try again, and list it again. */
   async #adoptAll(subject: string, found: readonly FoundBlob[]): Promise<boolean> {
-    const blobs = new Map(found.filter(hasValidSize).map((blob) => [hash('sha256', blob.ciphertext), blob]));
+    const blobs = new Map(found.map((blob) => [hash('sha256', blob.ciphertext), blob]));
     if (blobs.size > MAX_BLOBS) {
       this.#report(subject, problems.tooMany);
       return false;
     }
     const outcomes = new Map<string, problems.Outcome>();
     for (const [digest, blob] of blobs) {
-      const outcome = await this.#turns.run(() => this.#adopt(digest, blob), digest);
+      const outcome = await this.#turns.run(() => this.#adopt(blob), digest);
       if (outcome !== undefined) outcomes.set(outcome.cause, outcome);
     }
     for (const outcome of outcomes.values()) this.#report(subject, outcome);
     return outcomes.size === 0;
   }
 
-  async #adopt(digest: string, blob: FoundBlob): Promise<problems.Outcome | undefined> {
-    try {
-      const { Adopted } = await this.#job.lockholm('ListAdoptedCiphertexts', { Hashes: [digest] });
-      if (Adopted.length > 0) return undefined;
-    } catch (error) {
-      return problems.notAdopted(refusalOf('destination', error));
-    }
+  async #adopt(blob: FoundBlob): Promise<problems.Outcome | undefined> {
     const result = await adoptBlob(this.#job, blob);
     if (typeof result !== 'string') return result;
     this.#counts.set(result, (this.#counts.get(result) ?? 0) + 1);

@@ -19,6 +19,10 @@ export const sopsWithoutKeys = listed(
   'sops-unread',
   'These have values of SOPS, but are over 8 MiB or lack its metadata. Pass their ciphertexts with --stdin.',
 );
+export const noBlob = listed(
+  'no-blob-found',
+  'No KMS ciphertext of a known format was found in these files. If one has a ciphertext, such as the output of aws kms encrypt, pass that with --stdin.',
+);
 export const link = listed(
   'symbolic-link',
   'These symbolic links were not followed. Name their targets with --scan.',
@@ -37,7 +41,7 @@ export const tooMany = incomplete(
 );
 export const otherMeaning = incomplete(
   'blob-differs',
-  'These have a ciphertext that was adopted with another plaintext. Look for AdoptCiphertext in the audit log.',
+  'These have a ciphertext that was adopted under another key, or with another plaintext. Look for AdoptCiphertext in the audit log.',
 );
 
 export const notDecrypted = (code: string): Outcome =>

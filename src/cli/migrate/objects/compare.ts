@@ -1,6 +1,6 @@
 /** Compares the two buckets after a copy. It only reads. */
 import type { IncomingHttpHeaders } from 'node:http';
-import { quoteForShell } from '../../../base/text/printable.ts';
+import { awsCommand } from '../aws-command.ts';
 import type { CopyJob } from '../contract.ts';
 import { type BucketConnection, type OpenJob, withConnections } from './connection.ts';
 import { addressOf, lockOf, type VersionAddress, VersionDetails, type VersionLock } from './details.ts';
@@ -51,6 +51,7 @@ async function compareKey(
   const replaced = isOverwritten ? here.filter(({ sourceName }) => isReplaced(sourceName, plan)).length : 0;
   if (pending.length > 0) reportCause(job, 'not-copied', key);
   if (plan.isOutOfOrder) reportCause(job, 'out-of-order', key);
+  if (plan.hasSkipped) reportCause(job, 'archived-skipped', key);
   if (isLockExtended) reportCause(job, 'lock-extended', key);
   const removed = findRemovedMarkers(plan);
   if (paired + replaced + removed.length < copies.size) reportCause(job, 'deleted-at-source', key);
@@ -98,20 +99,12 @@ async function currentAtSource({ origin }: OpenJob, key: string): Promise<string
   }
 }
 
-/** The command names the server, because the user's default profile may be that of the source. */
-function deleteCommand({ to, toProfile, toBucket }: CopyJob, key: string, id?: string): string {
-  const values = {
-    profile: toProfile,
-    'endpoint-url': to.url?.origin,
-    bucket: toBucket,
-    key,
-    'version-id': id,
-  };
-  const options = Object.entries(values).flatMap(([name, value]) =>
-    value === undefined ? [] : `--${name}${value.startsWith('-') ? '=' : ' '}${quoteForShell(value)}`,
+const deleteCommand = ({ to, toProfile, toBucket }: CopyJob, key: string, id?: string): string =>
+  awsCommand(
+    's3api delete-object',
+    { profile: toProfile, url: to.url },
+    { bucket: toBucket, key, 'version-id': id },
   );
-  return `aws s3api delete-object ${options.join(' ')}`;
-}
 
 const isReplaced = (sourceName: string | undefined, { there: [current] }: KeyPlan): boolean =>
   current !== undefined &&

@@ -12,14 +12,15 @@ import { commandRoute, createAgent, startRequest } from '../../../base/net/outgo
 import { retry } from '../../../base/scheduling/retry.ts';
 import { parseXmlError, type S3Query, s3Path } from '../../../server/platform/bucket/s3-wire.ts';
 import type { CopyJob, Endpoint } from '../contract.ts';
+import { retryPolicy } from '../retries.ts';
 import { isTransient, RequestError, type Side } from './errors.ts';
-import { RETRIES, withRetries } from './retries.ts';
 
 const IDLE_MS = 120_000;
 const MAX_ERROR_BYTES = 64 * 1024;
 /** A page of 1,000 versions whose keys are 1,024 encoded bytes each takes under 4 MiB. */
 const MAX_DOCUMENT_BYTES = 8 * 1024 ** 2;
 
+/** Each character of a value is one byte, as in the headers that Node receives. */
 export type Headers = Readonly<Record<string, string>>;
 
 export interface ReadRequest {
@@ -60,7 +61,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   retry<T>(attempt: () => Promise<T>): Promise<T> {
     this.#signal.throwIfAborted();
     const beforeRetry = () => this.#signal.throwIfAborted();
-    return retry(attempt, { ...RETRIES, isTransient, beforeRetry });
+    return retry(attempt, { ...retryPolicy(isTransient), beforeRetry });
   }
 
   /** Sends a request with retries, and returns the body of its reply. Rejects with RequestError. */
@@ -95,7 +96,10 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
 
   /** Returns the error for a connection that failed. */
   lost(error: unknown): RequestError {
-    return new RequestError(this.side, 0, 'ConnectionFailed', `(${this.#url.origin}: ${messageOf(error)})`);
+    const message = `(${this.#url.origin}: ${messageOf(error)})`;
+    // A Unix socket belongs to a child process, which is not restarted, so its errors are never an outage.
+    const cause = this.#endpoint.socketPath === undefined ? error : undefined;
+    return new RequestError(this.side, 0, 'ConnectionFailed', message, cause);
   }
 
   /** Ends all requests in progress. */
@@ -124,7 +128,12 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
     );
     return new Promise((resolve, reject) => {
       const { socketPath } = this.#endpoint;
-      const call = startRequest(this.#url, this.#agent, { method, path, headers, socketPath });
+      // Once Node knows the length of the body, it decodes Content-Disposition as UTF-8, and sends the low
+      // byte of each character. That corrupts the value, and turns U+010D and U+010A into a line break. So
+      // Content-Length is the last header, and the body is never passed to `end`, which sets the length too.
+      const ordered = Object.entries(headers).sort(([a], [b]) => Number(isLength(a)) - Number(isLength(b)));
+      const options = { method, path, headers: Object.fromEntries(ordered), socketPath };
+      const call = startRequest(this.#url, this.#agent, options);
       call.on('timeout', () => call.destroy(new Error(`silent for ${IDLE_MS / 1000} seconds`)));
       call.on('error', (error) => reject(this.lost(error)));
       call.on('upgrade', (_, socket) => {
@@ -136,7 +145,8 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
         reply.on('close', () => call.writableFinished || call.destroy());
         resolve(reply);
       });
-      if (body === undefined || Buffer.isBuffer(body)) return void call.end(body);
+      if (Buffer.isBuffer(body)) call.write(body);
+      if (body === undefined || Buffer.isBuffer(body)) return void call.end();
       writeBody(call, body).catch((error: unknown) => {
         reject(error);
         call.destroy();
@@ -145,10 +155,13 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   }
 }
 
+const isLength = (name: string): boolean => name.toLowerCase() === 'content-length';
+
 /** These headers can have bytes outside ASCII, which aws4 would sign in another encoding than Node sends. */
 const UNSIGNED_HEADERS = {
   'cache-control': true,
   'content-disposition': true,
+  'content-encoding': true,
   'content-language': true,
   'content-type': true,
   expires: true,
@@ -198,7 +211,7 @@ export async function withConnections<T>(job: CopyJob, work: (job: OpenJob) => P
   };
   signal.addEventListener('abort', close);
   try {
-    return await work({ ...job, lockholm: withRetries(job.lockholm), origin, destination });
+    return await work({ ...job, origin, destination });
   } finally {
     signal.removeEventListener('abort', close);
     close();

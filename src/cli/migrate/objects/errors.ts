@@ -14,8 +14,8 @@ export class RequestError extends Error {
   readonly status: number;
   readonly code: string;
 
-  constructor(side: Side, status: number, code: string, message = '') {
-    super(printable(`${code} ${message}`.trim().slice(0, 300)));
+  constructor(side: Side, status: number, code: string, message = '', cause?: unknown) {
+    super(printable(`${code} ${message}`.trim().slice(0, 300)), { cause });
     this.side = side;
     this.status = status;
     this.code = /^[\w.]{1,64}$/.test(code) ? code : 'Unknown';
@@ -38,10 +38,12 @@ const AGAIN = 'Then run the command again.';
 const UNTIL_DELETED = 'They are listed until you delete those versions at the source.';
 
 const incomplete = {
-  archived: `These objects have archived versions. Restore those with: aws s3api restore-object. ${AGAIN}`,
+  archived:
+    'These objects have archived versions, and their newer versions wait. Restore those with aws s3api restore-object, ' +
+    `or accept the plan's decision to skip them, if it has one. ${AGAIN}`,
   'customer-key': `These objects have versions under a key that their client supplies (SSE-C). Copy them with that client. ${UNTIL_DELETED}`,
   'event-hold': `These objects have versions under an event hold, which Lockholm lacks. Release it at the source. ${AGAIN}`,
-  'key-missing': `These objects have versions under a KMS key that did not come over. Select that key too. ${AGAIN}`,
+  'key-missing': `These objects have versions under a KMS key that did not come over. Select that key too. If it belongs to another account, migrate that account first, and add --keep-account NUMBER to both migrations. ${AGAIN}`,
   'not-versioned': `These objects have versions, but their bucket here would keep only one. Enable its versioning. ${AGAIN}`,
   'changed-here':
     'These objects have new versions at the source, but were also written or deleted here, and are left as they are. ' +
@@ -70,6 +72,8 @@ const incomplete = {
 };
 
 const listed = {
+  'archived-skipped':
+    'These objects have archived noncurrent versions that you chose to skip. Those exist only at the source.',
   'deleted-here':
     'These objects have versions that were deleted here after they were copied, and are not brought back.',
   'deleted-at-source':

@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { statedHeaders } from '../../../base/aws/migration.ts';
 import { algorithms } from '../../../server/platform/api/rest-xml/checksums.ts';
-import { encodeWords } from '../../../server/platform/api/rest-xml/encoded-words.ts';
+import { decodeWords, encodeWords } from '../../../server/platform/api/rest-xml/encoded-words.ts';
 import type { CopyJob } from '../contract.ts';
 import type { Headers } from './connection.ts';
 import { LEGAL_HOLD, LOCK_MODE, LOCK_UNTIL, type VersionLock } from './details.ts';
@@ -13,6 +13,8 @@ import { type Cause, Obstacle } from './errors.ts';
 import { type ListedVersion, nameOf } from './page.ts';
 
 const META = 'x-amz-meta-';
+/** S3's limit for the names and decoded values of an object's user metadata. */
+const MAX_METADATA_BYTES = 2048;
 const SSE = 'x-amz-server-side-encryption';
 const KEY_ID = `${SSE}-aws-kms-key-id`;
 const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
@@ -54,11 +56,28 @@ export function objectHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Heade
   const headers: Record<string, string> = { 'content-type': 'binary/octet-stream' };
   for (const [name, value] of Object.entries(reply)) {
     if (typeof value !== 'string') continue;
-    if (name.startsWith(META)) headers[name] = encodeWords(value);
-    else if (CONTENT_HEADERS.includes(name)) headers[name] = value;
+    if (CONTENT_HEADERS.includes(name)) headers[name] = value;
     else if (name === STORAGE_CLASS && STORAGE_CLASSES.includes(value)) headers[name] = value;
   }
-  return { ...headers, ...encryptionHeadersOf(job, reply) };
+  return { ...headers, ...metadataHeadersOf(reply), ...encryptionHeadersOf(job, reply) };
+}
+
+/**
+ * Returns the headers that make the server return the user metadata as the source did.
+ *
+ * The server decodes encoded words (RFC 2047) when it stores a value, and encodes bytes outside ASCII when it
+ * returns one. A value that this would change is wrapped in one more encoded word, and so stored literally.
+ * Metadata that is too large for that can only have been encoded by the source, and is stored decoded.
+ */
+function metadataHeadersOf(reply: IncomingHttpHeaders): Headers {
+  const entries = Object.entries(metadataOf(reply));
+  const fits = entries.flat().join('').length <= MAX_METADATA_BYTES;
+  const encode = (value: string): string => {
+    const encoded = encodeWords(value);
+    if (encoded !== value || !fits || encodeWords(decodeWords(value)) === value) return encoded;
+    return `=?UTF-8?B?${Buffer.from(value, 'latin1').toString('base64')}?=`;
+  };
+  return Object.fromEntries(entries.map(([name, value]) => [META + name, encode(value)]));
 }
 
 /** A version that the source does not encrypt gets the bucket's default. None gets a weaker encryption. */
@@ -104,7 +123,10 @@ export function checksumOf(reply: IncomingHttpHeaders) {
   const type = reply['x-amz-checksum-type'] ?? (reply.etag?.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT');
   const algorithm = algorithms.find((name) => reply[`x-amz-checksum-${name}`] !== undefined);
   if (algorithm === undefined || type !== 'FULL_OBJECT') return undefined;
-  return { algorithm, value: String(reply[`x-amz-checksum-${algorithm}`]) };
+  const value = String(reply[`x-amz-checksum-${algorithm}`]);
+  // MinIO gives the copy of a multipart object a plain ETag, but keeps its checksum, which ends in
+  // `-<parts>`.
+  return value.includes('-') ? undefined : { algorithm, value };
 }
 
 /**

@@ -33,6 +33,8 @@ export interface KeyPlan extends KeyPair {
   readonly isDeletedHere: boolean;
   /** Whether the source has a version that was never copied, behind one that was. */
   readonly isOutOfOrder: boolean;
+  /** Whether the source has an archived version that is left out because of `skipsArchived`. */
+  readonly hasSkipped: boolean;
 }
 
 const NOTHING_MISSING = {
@@ -41,6 +43,7 @@ const NOTHING_MISSING = {
   isChangedHere: false,
   isDeletedHere: false,
   isOutOfOrder: false,
+  hasSkipped: false,
 };
 
 /** Yields a plan for each key that has a version on either side. */
@@ -97,10 +100,21 @@ async function readMarks(job: OpenJob, Keys: readonly string[]): Promise<Readonl
   }
 }
 
-function planKey({ source }: OpenJob, pair: KeyPair, mark: CopyMark | undefined): KeyPlan {
+/** Whether `skipsArchived` applies to a version of the source. It never applies to the current version. */
+export const isSkippable = (version: ListedVersion, { there }: KeyPair): boolean =>
+  version.isArchived && version !== there[0];
+
+/** Returns the source's versions without the skippable ones. Those that were copied earlier remain. */
+function withoutArchived(pair: KeyPair, mark: CopyMark | undefined): readonly ListedVersion[] {
+  const copied = new Set([...namesHere(pair), mark?.SourceVersionId]);
+  return pair.there.filter((version) => !isSkippable(version, pair) || copied.has(nameOf(version)));
+}
+
+function planKey({ source, skipsArchived }: OpenJob, pair: KeyPair, mark: CopyMark | undefined): KeyPlan {
   const isOurs = mark?.Source === source;
   const isChangedHere = mark === undefined ? pair.here.length > 0 : !(isOurs && mark.IsIntact);
-  const { newest, older } = findGaps(pair, isOurs ? mark.Copies : 0);
+  const there = skipsArchived ? withoutArchived(pair, mark) : pair.there;
+  const { newest, older } = findGaps({ ...pair, there }, isOurs ? mark.Copies : 0);
   const count = isOurs ? countNew(mark, newest) : newest.missing.length;
   const pending = newest.missing.slice(0, count).reverse();
   const gaps = [{ ...newest, missing: newest.missing.slice(count) }, ...older];
@@ -113,6 +127,7 @@ function planKey({ source }: OpenJob, pair: KeyPair, mark: CopyMark | undefined)
     isChangedHere,
     isDeletedHere: gaps.some(({ missing, deleted }) => missing.length > 0 && deleted > 0),
     isOutOfOrder: gaps.some(({ missing, deleted }) => missing.length > Math.max(deleted, 0)),
+    hasSkipped: there.length < pair.there.length,
   };
 }
 

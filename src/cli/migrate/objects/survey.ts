@@ -3,6 +3,7 @@ import type { CopyJob, Totals } from '../contract.ts';
 import { withConnections } from './connection.ts';
 import { forEachKey } from './for-each-key.ts';
 import type { ListedVersion } from './page.ts';
+import { isSkippable } from './plan.ts';
 
 export const emptyTotals = (): Totals => ({ versions: 0, markers: 0, bytes: 0, archived: 0 });
 
@@ -13,16 +14,26 @@ export function addToTotals(totals: Totals, { size, isArchived }: ListedVersion)
   if (isArchived) totals.archived += 1;
 }
 
-/**
- * Returns the totals of the source's bucket, and of what `copyBucket` would copy. The destination's bucket
- * need not exist. Reports and rejects as `copyBucket` does.
- */
-export const surveyBucket = (job: CopyJob): Promise<{ all: Totals; toCopy: Totals }> =>
+export interface Survey {
+  /** The totals of the source's bucket. */
+  readonly all: Totals;
+  /** The totals of what `copyBucket` would copy. */
+  readonly toCopy: Totals;
+  /** Whether `skipsArchived` would leave out a version of `toCopy`. */
+  readonly canSkip: boolean;
+}
+
+/** The destination's bucket need not exist. Reports and rejects as `copyBucket` does. */
+export const surveyBucket = (job: CopyJob): Promise<Survey> =>
   withConnections(job, async (open) => {
     const [all, toCopy] = [emptyTotals(), emptyTotals()];
-    await forEachKey(open, async ({ there, pending, isChangedHere }) => {
+    let canSkip = false;
+    await forEachKey(open, async (plan) => {
+      const { there, pending, isChangedHere } = plan;
       for (const version of there) addToTotals(all, version);
-      if (!isChangedHere) for (const version of pending) addToTotals(toCopy, version);
+      if (isChangedHere) return;
+      for (const version of pending) addToTotals(toCopy, version);
+      canSkip ||= pending.some((version) => isSkippable(version, plan));
     });
-    return { all, toCopy };
+    return { all, toCopy, canSkip };
   });

@@ -1,0 +1,84 @@
+/**
+ * Retries the requests of a run, which takes hours, and so must survive a restart or an overload of either
+ * side.
+ *
+ * An outage affects every request, and is retried for five minutes. Other transient errors, such as a status
+ * of 500 or a truncated body, can recur forever for one damaged object, and are retried for about six
+ * seconds.
+ */
+import { exponentialBackoff, type RetryPolicy, retry } from '../../base/scheduling/retry.ts';
+import { ApiFailure } from '../api-client.ts';
+import { Failure } from '../failure.ts';
+import { printNotice } from '../output.ts';
+import { progressLine } from '../progress.ts';
+import type { CallLockholm } from './contract.ts';
+import { statusOf } from './errors.ts';
+
+const SHORT_ATTEMPTS = 7;
+const OUTAGE_MS = 5 * 60_000;
+const backoff = exponentialBackoff(100, 3000);
+
+const OUTAGE_STATUSES: readonly unknown[] = [429, 502, 503, 504];
+const OUTAGE_CODES: readonly unknown[] = [
+  'ThrottlingException',
+  'EAI_AGAIN',
+  'ECONNREFUSED',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+];
+
+/** Whether an error or one of its causes shows that the server is overloaded or down. */
+export function isOutage(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { status = statusOf(error), code = error.name } = Object(error);
+  return OUTAGE_STATUSES.includes(status) || OUTAGE_CODES.includes(code) || isOutage(error.cause);
+}
+
+let announcedAt = Number.NEGATIVE_INFINITY;
+
+function announceOutage(): void {
+  if (performance.now() - announcedAt < OUTAGE_MS) return;
+  announcedAt = performance.now();
+  progressLine().end();
+  printNotice('A server is unavailable or overloaded. Retrying for up to five minutes.');
+}
+
+/**
+ * Returns the policy for one request. It counts time instead of attempts during an outage, so that nested
+ * retries do not multiply. `now` returns milliseconds.
+ */
+export function retryPolicy(
+  isTransient: (error: unknown) => boolean,
+  { now = () => performance.now(), onOutage = announceOutage } = {},
+): Pick<RetryPolicy, 'isTransient'> & { pauseMs(failures: number): number } {
+  let failures = 0;
+  let otherFailures = 0;
+  let deadline: number | undefined;
+  return {
+    pauseMs: backoff,
+    isTransient(error) {
+      if (!isTransient(error)) return false;
+      if (!isOutage(error)) return ++otherFailures < SHORT_ATTEMPTS;
+      if (++failures === SHORT_ATTEMPTS) onOutage();
+      deadline ??= now() + OUTAGE_MS;
+      return now() < deadline;
+    },
+  };
+}
+
+const isTransientCall = (error: unknown): boolean =>
+  error instanceof ApiFailure ? error.status >= 500 || isOutage(error) : error instanceof Failure;
+
+/**
+ * Repeats calls that got no reply or a transient error. A write whose reply was lost then meets its own row.
+ */
+export const withRetries =
+  (call: CallLockholm): CallLockholm =>
+  (name, input) =>
+    retry(() => call(name, input), retryPolicy(isTransientCall));
+
+/** Middleware for a client of the SDK, whose own retries end after a few seconds. */
+export const retryOutages =
+  <Arguments, Result>(next: (args: Arguments) => Promise<Result>) =>
+  (args: Arguments): Promise<Result> =>
+    retry(() => next(args), retryPolicy(isOutage));
