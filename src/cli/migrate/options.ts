@@ -42,7 +42,7 @@ export const addMigrateOptions = optionGroup((command) =>
       .option('--accept <id>', 'agree to this decision of the plan; may be repeated', repeat)
       .option(
         '--keep-account <number>',
-        'keep the Allows and grants for this account, which has the same owner here; may be repeated',
+        'keep Allows, grants and key ARNs of this account, which has the same owner here; may be repeated',
         addAccount,
       )
       .option('--key-store <name>', 'create the encryption keys in the HSMs of this key store')

@@ -17,18 +17,27 @@ test('an archived old version is skipped only on request, and a public bucket ge
     version('a', 'v2', 'GLACIER'),
     version('a', 'v1', 'STANDARD'),
   ];
-  const everybodyReads = allow('s3:GetObject', { Principal: '*', Resource: `arn:aws:s3:::${Bucket}/*` });
   // The SDK gives up after five attempts.
   let outages = 5;
   function answer({ pathname, searchParams: query }: URL): readonly [number, string] {
     const names = [...query.keys()].filter((name) => name !== 'x-id').join();
     if (pathname === '/' && query.has('max-buckets')) {
       if (outages-- > 0) return [503, '<Error><Code>ServiceUnavailable</Code></Error>'];
-      const bucket = `<Bucket><Name>${Bucket}</Name><BucketRegion>us-east-1</BucketRegion></Bucket>`;
-      return [200, `<ListAllMyBucketsResult><Buckets>${bucket}</Buckets></ListAllMyBucketsResult>`];
+      const buckets = [Bucket, 'restricted'].map(
+        (name) => `<Bucket><Name>${name}</Name><BucketRegion>us-east-1</BucketRegion></Bucket>`,
+      );
+      return [200, `<ListAllMyBucketsResult><Buckets>${buckets.join('')}</Buckets></ListAllMyBucketsResult>`];
     }
-    if (query.has('versions')) return [200, `<ListVersionsResult>${versions.join('')}</ListVersionsResult>`];
-    if (names === 'policy') return [200, policy(everybodyReads)];
+    const [, bucket] = pathname.split('/');
+    if (query.has('versions'))
+      return [200, `<ListVersionsResult>${bucket === Bucket ? versions.join('') : ''}</ListVersionsResult>`];
+    if (names === 'policy')
+      return [200, policy(allow('s3:GetObject', { Principal: '*', Resource: `arn:aws:s3:::${bucket}/*` }))];
+    if (names === 'publicAccessBlock' && bucket === 'restricted') {
+      const settings =
+        '<BlockPublicPolicy>true</BlockPublicPolicy><RestrictPublicBuckets>true</RestrictPublicBuckets>';
+      return [200, `<PublicAccessBlockConfiguration>${settings}</PublicAccessBlockConfiguration>`];
+    }
     if (names === 'versioning')
       return [200, '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'];
     if (names !== 'versionId') return [501, '<Error><Code>NotImplemented</Code></Error>'];
@@ -43,15 +52,17 @@ test('an archived old version is skipped only on request, and a public bucket ge
   t.after(() => store.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(store.address() as AddressInfo).port}`;
   signIn({ endpoint }, 'store', { AccessKeyId: 'store-user', SecretAccessKey: 'store-secret' });
-  const flags = ['--from', 'store'];
+  const flags = ['--from', 'store', '--only', 'arn:aws:s3:::website'];
   const read = async () => (await to.s3.getObject({ Bucket, Key: 'a' })).Body?.transformToString();
 
-  const first = await migrate(3, flags);
+  const first = await migrate(3, ['--from', 'store']);
   assert.deepEqual([first.subjects('archived'), first.copied.versions], [['s3://website/a'], 1]);
   assert.deepEqual(
     first.decisions.map(({ subject }) => subject),
     ['arn:aws:s3:::website#archived'],
   );
+  // The other bucket is not public at the source, so no command may make it public here.
+  assert.match(first.subjects('not-written')?.[0] ?? '', /^arn:aws:s3:::restricted#policy/);
   assert.deepEqual(first.problems.find(({ cause }) => cause === 'public-blocked')?.commands, [
     `aws s3api put-public-access-block --profile to-200000000001 --endpoint-url ${servers[1].endpoint} --bucket website ` +
       '--public-access-block-configuration BlockPublicAcls=true,IgnorePublicAcls=true',
