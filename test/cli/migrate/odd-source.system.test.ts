@@ -162,7 +162,7 @@ test('metadata that fits the size limit only when it is decoded is copied', asyn
   assert.deepEqual(copied, { problems: [], keys: ['a'] });
 });
 
-test('the checksum of a list of parts is not taken for that of the content, whatever the ETag is', async () => {
+test('a composite checksum is recognized even if the object has a plain ETag', async () => {
   const headers = { etag: `"${hash('md5', 'x')}"`, 'x-amz-checksum-crc32': 'AAAAAA==-2' };
   const copied = await copyFrom('composite', (key) => (key ? [200, 'x', headers] : listing(entry('a', 1))));
   assert.deepEqual(copied, { problems: [], keys: ['a'] });

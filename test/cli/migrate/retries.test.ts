@@ -5,7 +5,10 @@ import { ApiFailure } from '../../../src/cli/api-client.ts';
 import { isTransient, RequestError } from '../../../src/cli/migrate/objects/errors.ts';
 import { retryPolicy } from '../../../src/cli/migrate/retries.ts';
 
-/** Returns the simulated seconds until a request that always fails is given up, and the number of notices. */
+/**
+ * Returns the simulated seconds until the last retry of a request that always fails, and the number of
+ * notices.
+ */
 function giveUpOn(error: Error, isRetried = isTransient): readonly [seconds: number, notices: number] {
   let [time, notices] = [0, 0];
   const policy = retryPolicy(isRetried, { now: () => time, onOutage: () => void notices++ });
