@@ -25,6 +25,22 @@ const MAX_MESSAGE_LENGTH = 300;
 export const statusOf = (error: unknown): unknown =>
   isObject(error) && isObject(error.$metadata) ? error.$metadata.httpStatusCode : undefined;
 
+const OUTAGE_STATUSES: readonly unknown[] = [429, 502, 503, 504];
+const OUTAGE_CODES: readonly unknown[] = [
+  'ThrottlingException',
+  'EAI_AGAIN',
+  'ECONNREFUSED',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+];
+
+/** Whether an error or one of its causes shows that the server is overloaded or down. */
+export function isOutage(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { status = statusOf(error), code = error.name } = Object(error);
+  return OUTAGE_STATUSES.includes(status) || OUTAGE_CODES.includes(code) || isOutage(error.cause);
+}
+
 /** Returns an error's code and the beginning of its message, which a hostile source may have chosen. */
 export const describeError = (error: unknown): string =>
   printable(`${errorName(error)}: ${messageOf(error).split('\n', 1)[0]?.slice(0, MAX_MESSAGE_LENGTH)}`);
@@ -48,6 +64,9 @@ export function throwIfFatal(error: unknown, side: string): void {
   if (isNetworkError(name))
     throw fail(`The server of ${side} cannot be reached (${name}). Check its endpoint_url and the network`);
   if (statusOf(error) === 507) throw fail(`The server of ${side} has no disk space left. Free some`);
+  // Otherwise, every remaining item would be retried for minutes.
+  if (isOutage(error))
+    throw fail(`The server of ${side} is unavailable or overloaded (${describeError(error)}). Wait`);
 }
 
 /** Returns a handler for `catch` that turns the errors with these codes into undefined. */

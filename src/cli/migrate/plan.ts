@@ -32,7 +32,7 @@ export interface Plan {
   readonly records: Records;
   /** This server's names of the items that cannot be read at the source. */
   readonly unread: ReadonlySet<string>;
-  /** The ARNs of the resources and identities that existed here, and lack a restriction of the source's. */
+  /** The ARNs of the resources and identities that existed here, and may lack a restriction of the source. */
   readonly lacksRestriction: ReadonlySet<string>;
   /** Reads the source again, and returns its names of the items that have changed since the plan. */
   findChanges(): Promise<ReadonlySet<string>>;
@@ -125,6 +125,9 @@ export async function makePlan(
     [...existing].filter((arn) => !isMigrator(arn, to.identity) && lacksRestriction(arn, bothSides)),
   );
   for (const arn of lacking) note('lacks-restriction', arn);
+  const unread = renameAll(source.unread.keys());
+  // A policy that cannot be read at the source may have a Deny.
+  const unchecked = [...existing].filter((arn) => unread.has(`${arn}#policy`));
   const copied = steps.filter(({ item }) => !existing.has(item.arn));
   noteProposals(
     copied,
@@ -144,8 +147,8 @@ export async function makePlan(
     source,
     here,
     records,
-    unread: renameAll(source.unread.keys()),
-    lacksRestriction: lacking,
+    unread,
+    lacksRestriction: new Set([...lacking, ...unchecked]),
     async findChanges() {
       const { inventory: now } = await readAccount(from, { ...sourceScope, keyRegions });
       const all = [...source.items.values(), ...now.items.values()].filter(

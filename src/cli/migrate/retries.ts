@@ -12,27 +12,11 @@ import { Failure } from '../failure.ts';
 import { printNotice } from '../output.ts';
 import { progressLine } from '../progress.ts';
 import type { CallLockholm } from './contract.ts';
-import { statusOf } from './errors.ts';
+import { isOutage } from './errors.ts';
 
 const SHORT_ATTEMPTS = 7;
 const OUTAGE_MS = 5 * 60_000;
 const backoff = exponentialBackoff(100, 3000);
-
-const OUTAGE_STATUSES: readonly unknown[] = [429, 502, 503, 504];
-const OUTAGE_CODES: readonly unknown[] = [
-  'ThrottlingException',
-  'EAI_AGAIN',
-  'ECONNREFUSED',
-  'EHOSTUNREACH',
-  'ENETUNREACH',
-];
-
-/** Whether an error or one of its causes shows that the server is overloaded or down. */
-export function isOutage(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
-  const { status = statusOf(error), code = error.name } = Object(error);
-  return OUTAGE_STATUSES.includes(status) || OUTAGE_CODES.includes(code) || isOutage(error.cause);
-}
 
 let announcedAt = Number.NEGATIVE_INFINITY;
 

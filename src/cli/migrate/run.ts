@@ -173,6 +173,9 @@ async function carryOut({ sides, plan, data, planned, open, options, note, repor
       } else await applier.take(step);
     }
   };
+  // Trust policies are written before the objects, and so before the full check of identities below.
+  if (plan.lacksRestriction.values().some((arn) => arn.includes(':iam:')))
+    applier.setMissing(IDENTITIES_UP_TO_DATE);
   await takeAll(plan.steps.filter((each) => !isLate(each)));
 
   data.dropKeys((arn) => applier.isMissing(arn));

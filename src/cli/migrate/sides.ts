@@ -23,9 +23,9 @@ import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { askMfaCode } from '../custody/aws/mfa.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { CallLockholm, Endpoint } from './contract.ts';
-import { describeError, throwIfFatal } from './errors.ts';
+import { describeError, isOutage, throwIfFatal } from './errors.ts';
 import type { MigrateOptions } from './options.ts';
-import { isOutage, retryOutages, withRetries } from './retries.ts';
+import { retryOutages, withRetries } from './retries.ts';
 import { explainProfileError, resolveSource, type SourceProfile } from './source-profile.ts';
 
 export interface Identity {

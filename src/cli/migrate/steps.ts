@@ -18,7 +18,7 @@ export const FIRST_RUN_ENDED = 'first run';
 
 /**
  * The name of a condition that holds if no user or role here has rights that the source has since changed. A
- * new key or bucket stays closed until then, because a Deny for it may be among those changes.
+ * new key, bucket or role stays closed until then, because a Deny for it may be among those changes.
  */
 export const IDENTITIES_UP_TO_DATE = 'the changes of users, groups, roles and policies';
 
@@ -57,7 +57,7 @@ export function planSteps(comparison: Comparison): readonly Step[] {
     // The bucket does not exist yet, and gets this setting when it is created, so it must be removed.
     const isPreset = owner.verdict === 'write' && kinds[wanted.item.kind].isPreset;
     const verdict = isPreset && step.verdict === 'record' ? 'write' : step.verdict;
-    const isPolicy = step.item.kind === 'key-policy' || step.item.kind === 'bucket-policy';
+    const isPolicy = ['key-policy', 'bucket-policy', 'trust'].includes(step.item.kind);
     const opens =
       isPolicy &&
       wanted.proposals.length === 0 &&

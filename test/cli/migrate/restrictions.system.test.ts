@@ -143,6 +143,10 @@ test("a name that is taken needs a decision, and does not stand in without the s
   await from.iam.putGroupPolicy(limit);
   await from.iam.createUser({ UserName: 'member' });
   await from.iam.addUserToGroup({ GroupName: 'staff', UserName: 'member' });
+  const trust = { Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS: arn('root') } };
+  await from.iam.createRole({ RoleName: 'job', AssumeRolePolicyDocument: policy(trust) });
+  const readTrust = async () =>
+    (await to.iam.getRole({ RoleName: 'job' })).Role?.AssumeRolePolicyDocument ?? '';
   await from.s3.putObject({ Bucket, Key: 'a', Body: 'a' });
   const Policy = policy(deny('s3:DeleteObject', { Principal: '*', Resource: 'arn:aws:s3:::taken/*' }));
   await from.s3.putBucketPolicy({ Bucket, Policy });
@@ -156,9 +160,17 @@ test("a name that is taken needs a decision, and does not stand in without the s
   ]);
   assert.equal(accepted.copied.versions, 0);
   await assert.rejects(to.iam.getUser({ UserName: 'member' }), { name: 'NoSuchEntityException' });
+  // The missing Deny could be one that keeps the group's members from assuming the role.
+  assert.doesNotMatch(await readTrust(), /Allow/);
 
   await to.iam.putGroupPolicy(limit);
+  const hidden = { UserName: 'administrator', PolicyName: 'hidden' };
+  await from.iam.putUserPolicy({ ...hidden, PolicyDocument: policy(deny('s3:GetBucketPolicy')) });
+  assert.equal((await migrate(3, ['--except', 'kind:iam-*'])).copied.versions, 0);
+  await from.iam.deleteUserPolicy(hidden);
+
   await to.s3.putBucketPolicy({ Bucket, Policy });
   assert.equal((await migrate(0, accepting(await migrate(3, ['--plan'])))).copied.versions, 1);
   assert.deepEqual((await to.iam.listUserPolicies({ UserName: 'taken' })).PolicyNames, []);
+  assert.match(await readTrust(), /Allow/);
 });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ApiFailure } from '../../../src/cli/api-client.ts';
+import { throwIfFatal } from '../../../src/cli/migrate/errors.ts';
 import { isTransient, RequestError } from '../../../src/cli/migrate/objects/errors.ts';
 import { retryPolicy } from '../../../src/cli/migrate/retries.ts';
 
@@ -34,4 +35,13 @@ test('an error that one damaged object can cause is retried for seconds, and a r
   assert.deepEqual(giveUpOn(new RequestError('source', 500, 'InternalError')), [6, 0]);
   assert.deepEqual(giveUpOn(lost('ECONNRESET')), [6, 0]);
   assert.deepEqual(giveUpOn(new RequestError('source', 403, 'AccessDenied')), [0, 0]);
+});
+
+test('an outage that outlasts the retries ends the run, instead of being retried for each further item', () => {
+  const reply = (httpStatusCode: number) => Object.assign(new Error('no'), { $metadata: { httpStatusCode } });
+  assert.throws(
+    () => throwIfFatal(reply(503), 'the profile old'),
+    /profile old is unavailable or overloaded/,
+  );
+  for (const status of [403, 500]) throwIfFatal(reply(status), 'the profile old');
 });

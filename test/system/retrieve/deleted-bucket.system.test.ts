@@ -24,6 +24,7 @@ import {
   other,
   policyOf,
   put,
+  putWithDisposition,
   rowOf,
   s3,
   server,
@@ -50,7 +51,8 @@ await s3.putBucketPolicy({ Bucket, Policy: policyOf(grant) });
 await put(Bucket, 'a +ü.txt', 'second', { Tagging: 'team=a%20b', Metadata: { by: 'ana' } });
 await s3.deleteObject({ Bucket, Key: 'a +ü.txt' });
 await put(Bucket, 'a +ü.txt', 'third', { ContentType: 'text/plain' });
-await put(Bucket, 'hidden', 'under a marker');
+const disposition = 'attachment; filename="日本.pdf"čĊx-amz-meta-injected: 1';
+await putWithDisposition(Bucket, 'hidden', disposition);
 await s3.deleteObject({ Bucket, Key: 'hidden' });
 const upload = { Bucket, Key: 'parts', UploadId: '' };
 upload.UploadId = (await s3.createMultipartUpload({ Bucket, Key: 'parts' })).UploadId ?? '';
@@ -169,6 +171,7 @@ test('a versioned bucket is deleted, and one command brings it back, while anoth
   const { Policy = '' } = await retrieving;
 
   assert.deepEqual(await historyOf(Bucket), history);
+  assert.ok(JSON.stringify(history).includes(Buffer.from('日本.pdf').toString('latin1')));
   assert.equal((await other.listObjectsV2({ Bucket: 'theirs', Prefix: 'new/' })).KeyCount, written);
   const { ServerSideEncryptionConfiguration: encryption } = await s3.getBucketEncryption({ Bucket });
   assert.deepEqual(encryption?.Rules?.[0]?.ApplyServerSideEncryptionByDefault, byDefault);

@@ -1,4 +1,5 @@
 /** A server that `init` made, with a second account, and a user who has only the rights to retrieve. */
+import { Readable } from 'node:stream';
 import { after } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
@@ -90,13 +91,43 @@ export function stating(headers: Readonly<Record<string, string>>): S3 {
   return client;
 }
 
+/** Writes an object with a Content-Disposition in UTF-8, which the SDK itself can neither sign nor send. */
+export function putWithDisposition(Bucket: string, Key: string, disposition: string) {
+  const client = new S3(settings);
+  client.middlewareStack.add(
+    (next) => (args) => {
+      const request = Object(args.request);
+      // Node keeps the bytes only if the header precedes Content-Length, and the body is a stream.
+      request.headers = {
+        'content-disposition': Buffer.from(disposition).toString('latin1'),
+        ...request.headers,
+      };
+      request.body = Readable.from([Buffer.from(request.body)]);
+      return next(args);
+    },
+    { step: 'deserialize' },
+  );
+  return client.putObject({ Bucket, Key, Body: Key });
+}
+
 export async function historyOf(Bucket: string) {
   const { Versions = [], DeleteMarkers = [] } = await s3.listObjectVersions({ Bucket });
   const versions = await Array.fromAsync(Versions, async ({ Key, VersionId, IsLatest, LastModified }) => {
-    const { Body, Metadata, ContentType, SSEKMSKeyId } = await s3.getObject({ Bucket, Key, VersionId });
+    const object = await s3.getObject({ Bucket, Key, VersionId });
+    const { Body, Metadata, ContentType, ContentDisposition, SSEKMSKeyId } = object;
     const { TagSet } = await s3.getObjectTagging({ Bucket, Key, VersionId });
     const content = await Body?.transformToString('base64');
-    return { Key, IsLatest, LastModified, Metadata, ContentType, SSEKMSKeyId, TagSet, content };
+    return {
+      Key,
+      IsLatest,
+      LastModified,
+      Metadata,
+      ContentType,
+      ContentDisposition,
+      SSEKMSKeyId,
+      TagSet,
+      content,
+    };
   });
   return [versions, DeleteMarkers.map(({ Key, IsLatest, LastModified }) => [Key, IsLatest, LastModified])];
 }

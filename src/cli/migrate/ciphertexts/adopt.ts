@@ -17,6 +17,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { ApiFailure } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
 import type { AdoptJob } from '../contract.ts';
+import { isOutage } from '../errors.ts';
 import { fromApiFailure, throwIfFatal } from '../objects/errors.ts';
 import type { FoundBlob } from './blob.ts';
 import * as problems from './problems.ts';
@@ -144,7 +145,7 @@ async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintex
 export function refusalOf(side: string, error: unknown): string {
   if (error instanceof ApiFailure) throwIfFatal(fromApiFailure(error));
   const code = error instanceof ApiFailure ? error.code : error instanceof KMSServiceException && error.name;
-  if (code === false)
+  if (code === false || isOutage(error))
     throw error instanceof Failure
       ? error
       : new Failure(`A call to the ${side}'s KMS failed: ${messageOf(error)}`);

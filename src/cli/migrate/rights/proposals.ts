@@ -8,6 +8,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isObject } from '../../../base/text/json.ts';
+import { printableJson } from '../../../base/text/printable.ts';
 import { parseJson } from '../../../custody/aws/collect/fields.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { digestOf, type PolicyJson } from '../items.ts';
@@ -52,14 +53,14 @@ export function readSuppliedPolicy(folder: string | undefined, proposal: Proposa
 
 /**
  * Writes a proposal, and returns its path. An existing file is kept, because it may have the user's edits.
+ * Invisible characters are escaped, so that a policy cannot hide a part of itself from the user.
  */
 export function writeProposal(folder: string | undefined, proposal: Proposal): string {
   const parent = folder ?? DEFAULT_FOLDER;
   const path = join(parent, `${fileNameOf(proposal)}.proposed.json`);
   try {
     mkdirSync(parent, { recursive: true, mode: 0o700 });
-    if (!existsSync(path))
-      writeFileSync(path, `${JSON.stringify(proposal.proposed, undefined, 2)}\n`, { flag: 'wx' });
+    if (!existsSync(path)) writeFileSync(path, `${printableJson(proposal.proposed, 2)}\n`, { flag: 'wx' });
   } catch (error) {
     const text = `Cannot write the proposed policy ${path}. Name a writable folder with --policies.`;
     throw new Failure(text, EXIT_USAGE, error);
