@@ -9,7 +9,8 @@
 # Earlier runs share unchanged files with that folder, so no program may write a file there in place.
 # This machine's clock alone names the runs, and decides which are removed.
 #
-# Exit codes: 0 the run is good; 3 it is good, but the server could not back up something; 1 anything else.
+# Exit codes: 0 the run is good; 3 it is good, but earlier runs are damaged or the server could not back up
+# something; 1 anything else.
 set -euo pipefail
 shopt -s nullglob
 umask 077
@@ -66,6 +67,36 @@ verify() {
   [ "$status" = 0 ] || [ "$status" = 3 ]
 }
 
+# Prints the names of the files whose content differs between the previous run and .new, each followed by NUL.
+# Only files that this pull has fetched can differ. A repository's files do not change once they are written.
+changed_files() {
+  local name
+  find .new -type f -links 1 -printf '%P\0' | while IFS= read -r -d '' name; do
+    if [ -f "$previous/$name" ] && ! cmp --silent "$previous/$name" ".new/$name"; then printf '%s\0' "$name"; fi
+  done
+}
+
+# Names the earlier runs that share a damaged file, and then sets `status` to 3. The server can send different
+# content at will, so a difference counts as damage only if the previous run fails its own verification.
+report_damaged_runs() {
+  local names name each code=0
+  mapfile -t -d '' names < <(changed_files)
+  [ "${#names[@]}" -gt 0 ] || return 0
+  lockholm backup verify "$previous" > /dev/null 2>&1 || code=$?
+  if [ "$code" = 0 ] || [ "$code" = 3 ]; then return 0; fi
+  echo 'DAMAGED: these earlier runs have a damaged file, so a restore from them may be incomplete:'
+  for each in $run_pattern; do
+    for name in "${names[@]}"; do
+      if [ "$each/$name" -ef "$previous/$name" ]; then
+        echo "  $FOLDER/$each"
+        break
+      fi
+    done
+  done
+  echo "The new run does not share the damage. Check this machine's disk. For the files: lockholm backup verify RUN"
+  status=3
+}
+
 newest_point() {
   find "$1/points" -maxdepth 1 -regextype posix-extended -regex '.*/[0-9]{12}' -printf '%f\n' | sort | tail -n 1
 }
@@ -110,6 +141,7 @@ if ! verify; then
     fail "The repository is damaged. It is kept as $FOLDER/$run, and no run was removed."
   fi
 fi
+if [ -n "$previous" ]; then report_damaged_runs >&2; fi
 
 if [ -n "$previous" ] && ! cmp --silent "$previous/repository.json" .new/repository.json; then
   keep ''

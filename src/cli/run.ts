@@ -20,6 +20,8 @@ import { showChanged } from './seal/show.ts';
 /** `path` is the file of the request, or `-`, and `input` is what it asks for. */
 type FollowUp<Output> = (output: Output, data: string, path: string, input: object) => Promise<void> | void;
 
+type FollowUps = { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Name>> };
+
 const showCredentials: FollowUp<OperatorOutput<'CreateAccount' | 'CreateAccessKey'>> = async (
   { AccountId = '', EncryptedCredentials },
   data,
@@ -42,7 +44,7 @@ const showMembers: FollowUp<object> = (output) =>
   );
 
 /** Shows the results of the operations for which a list of members is not enough. */
-const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Name>> } = {
+const followUps: FollowUps = {
   CreateAccount: showCredentials,
   CreateAccessKey: showCredentials,
   ApproveSettings: () =>
@@ -50,11 +52,17 @@ const followUps: { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Nam
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
   GiveUpHsmHost: () => print(HSM_HOST_GIVEN_UP),
   GiveUpVolumeHost: () => print(VOLUME_HOST_GIVEN_UP),
-  PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
+  PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),
   RotateSeal: (state, data, _path, input) => followRotation(state, data, input),
+};
+
+/** With `--json`, these operations still need their exit codes. */
+const jsonFollowUps: FollowUps = {
+  PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
+  RotateSeal: (state, data, _path, input) => followRotation(state, data, input, true),
 };
 
 const ROTATE_NEXT =
@@ -82,11 +90,14 @@ export async function runSigned(
   if (operation === 'RetrieveObjects')
     throw new Failure(`Nothing was done. To run this request, ${howToRun(operation, quoteForShell(path))}.`);
   // The file names the operation, so the compiler cannot relate the output to its follow-up.
-  const followUp = (followUps as Readonly<Record<string, FollowUp<object>>>)[operation];
+  const followUp = ((json ? jsonFollowUps : followUps) as Readonly<Record<string, FollowUp<object>>>)[
+    operation
+  ];
   const output = await callUnchecked<object>(data, operation, { ...input, Approval: JSON.stringify(file) });
   try {
-    if (json) printJson(output);
-    else await (followUp ?? showMembers)(output, data, path, input);
+    if (followUp !== undefined) await followUp(output, data, path, input);
+    else if (json) printJson(output);
+    else await showMembers(output, data, path, input);
     if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
   } finally {
     if (needsReview(file))

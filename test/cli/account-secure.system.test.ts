@@ -69,8 +69,9 @@ const { KeyId } = JSON.parse(succeeded(await call('kms:CreateKey', {}, stolen)))
 test('an approved rotation reports the theft, and the tenant’s check says what to do', async () => {
   assert.match(await shop.run(1, ...SECURE), /reported no theft/);
   const input = JSON.stringify(await approvedRequest(data, 'RotateSeal', { Stolen: true }));
-  const { stdout, stderr } = await lockholm(['custodians', 'run', '-', '--data', data], { input });
-  assert.match(stdout, /The theft is recorded/, stderr);
+  const { code, stdout, stderr } = await lockholm(['custodians', 'run', '-', '--data', data], { input });
+  assert.match(stdout, /The theft is recorded.*is ACTIVE.*lockholm account secure/s, stderr);
+  assert.equal(code, 3);
   await callOperator(data, 'CreateCheckpoint', {});
   assert.match(await shop.run(0, 'audit', 'verify'), /RotateSeal.*Approved by.*lockholm account secure/s);
 });

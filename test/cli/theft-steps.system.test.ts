@@ -64,7 +64,8 @@ let list = '';
 
 test('the status points to the list, whose steps give both users the new CA', async () => {
   await tenant('aws s3 mb s3://files --profile shop; aws s3 cp - s3://files/note --profile shop <<< note');
-  await operator(`lockholm seal rotate --stolen --yes --data ${data}`);
+  const rotated = await operator(`lockholm seal rotate --stolen --yes --data ${data}`, 3);
+  for (const id of ['000000000000', SHOP]) assert.ok(rotated.includes(`${id} is ACTIVE`), rotated);
   const status = await operator(`lockholm status --data ${data}`);
   assert.match(status, /2 accounts are NOT SECURED/);
   list = await operator(commandIn(status, 'lockholm custody report'));

@@ -8,12 +8,15 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
+import { loadProfile } from '../../src/cli/api-profile.ts';
+import { initRepository } from '../../src/server/backup/repository/folder.ts';
 import { BucketClient } from '../../src/server/platform/bucket/client.ts';
 import { folderByHand } from '../server/backup/made-by-hand.ts';
 import { filesIn, startSite } from '../server/backup/site.ts';
 import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
+import { freeAddress } from '../support/free-address.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 
@@ -55,6 +58,8 @@ const pathsIn = (folder: string) =>
   fs.readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name));
 const largeFileIn = (folder: string) =>
   pathsIn(join(folder, 'files')).find((file) => fs.statSync(file).size > LARGE.length) ?? assert.fail();
+
+const damagedRunsIn = (printed: string) => printed.match(/(?<=^ {2})\S+Z$/gm);
 
 /** Returns all that the server must not change: contents, modes and times. */
 const stateOf = async (run: string) => ({
@@ -128,14 +133,24 @@ test('days without a good run do not count, so a long outage expires no more tha
   assert.equal(puller.days(), '02 10.damaged 20');
 });
 
-test('damage on the pulling machine is not passed on to the next run', async () => {
+test('damage on the pulling machine is reported for each run that shares it, and is not passed on', async () => {
   const file = largeFileIn(puller.run(20));
   const { size, atime, mtime } = fs.statSync(file);
   fs.writeFileSync(file, Buffer.alloc(size));
   fs.utimesSync(file, atime, mtime);
   await site.saved();
-  await puller.pull(21, path('repo'));
+  const printed = await puller.pull(21, path('repo'), 3);
+  assert.deepEqual(damagedRunsIn(printed), [puller.run(2), puller.run(20)]);
   assert.equal(puller.days(), '20 21');
+});
+
+test('damage that changes the size of a file is reported too, and only for the runs that share it', async () => {
+  const other = newPuller('truncated');
+  await other.pull(1, path('repo'));
+  fs.cpSync(other.run(1), other.run(2), { recursive: true, preserveTimestamps: true });
+  fs.truncateSync(largeFileIn(other.run(2)), 10);
+  await site.saved();
+  assert.deepEqual(damagedRunsIn(await other.pull(3, path('repo'), 3)), [other.run(2)]);
 });
 
 test('another repository that verifies cleanly is reported, and expires nothing', async (t) => {
@@ -182,4 +197,64 @@ test('a bucket is pulled with rclone, and its encrypted files are verified and r
   assert.match((await lockholm(['backup', 'verify', run, ...seal])).stdout, /oldest data.*is authentic/s);
   const restored = await lockholm(['backup', 'restore', run, '--data', owner.path('back'), ...seal]);
   assert.equal(restored.code, 0, restored.stderr);
+});
+
+const ACCOUNT = '000000000000';
+const NEW_ROOT = `new-root-${ACCOUNT}`;
+const operatorEnv = {
+  PATH: process.env.PATH ?? '',
+  HOME: path('.'),
+  XDG_STATE_HOME: path('.'),
+  AWS_CONFIG_FILE: path('operator-config'),
+  AWS_SHARED_CREDENTIALS_FILE: path('operator-credentials'),
+};
+
+async function operator(line: string, expectedCode = 0): Promise<string> {
+  const options = { cwd: path('.'), env: operatorEnv };
+  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${line}`, options);
+  assert.equal(code, expectedCode, `${line}\n${stdout}${stderr}`);
+  return stdout + stderr;
+}
+
+const commandsIn = (printed: string) =>
+  [...printed.matchAll(/^ +(lockholm .*)/gm)].map(([, line = '']) => line);
+const newRootKey = () => loadProfile({ data: path('.'), profile: NEW_ROOT }, operatorEnv);
+
+test('after a restore from a run, the stolen root access key works after none of the printed steps', async () => {
+  // The site's own calls are signed with the root access key from before the restore.
+  const assertShutOut = async () => assert.equal((await site.s3('GET', '/files/large')).status, 403);
+  await initRepository(path('new'), 'new');
+  await site.use('back', 'new', { listen: await freeAddress() });
+  const promoted = await operator('lockholm backup promote --data back');
+  const [rotate, ...others] = commandsIn(promoted);
+  assert.deepEqual([rotate, others], [`lockholm seal rotate --stolen --data ${path('back')}`, []]);
+
+  const steps = commandsIn(await operator(`${rotate} --yes`));
+  const resume = steps.pop() ?? assert.fail();
+  assert.deepEqual(commandsIn(await operator('lockholm backup promote --data back', 3)), [...steps, resume]);
+  for (const step of steps) {
+    assert.match(await operator(`${resume} --yes`, 1), /cannot be resumed/);
+    await assertShutOut();
+    await operator(step.includes('account secure') ? `${step} --yes` : step);
+  }
+  const { credentials } = await newRootKey();
+  assert.notEqual((await site.call('lockholm:ResumeAccount', {}, { credentials })).status, 200);
+  assert.deepEqual((await site.status()).SuspendedAccounts, [ACCOUNT]);
+  await operator(`${resume} --yes`);
+  await assertShutOut();
+  assert.ok((await site.s3('GET', '/files/large', { credentials })).text === LARGE);
+});
+
+test('a compromise names the active accounts, and --up-to-date does not resume them after a restore', async () => {
+  const { credentials } = await newRootKey();
+  const rotated = await operator('lockholm seal rotate --stolen --yes --data back', 3);
+  assert.match(rotated, new RegExp(`${ACCOUNT} is ACTIVE.*lockholm account secure`, 's'));
+
+  await site.server().stop();
+  await site.restore('newest', undefined, 'new');
+  await site.use('newest', 'new');
+  const promoted = await operator('lockholm backup promote --up-to-date --data newest', 3);
+  assert.match(promoted, /lockholm account secure/);
+  assert.equal((await site.s3('GET', '/files/large', { credentials })).status, 403);
+  assert.deepEqual(await site.operator('DescribeRecovery'), {});
 });

@@ -9,9 +9,10 @@ import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
-import { callOperator } from '../operator-client.ts';
+import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
+import { describeSecuring, findStepsTarget } from './recovery-steps.ts';
 
 export function registerResume(account: Command): void {
   const command = account
@@ -20,7 +21,7 @@ export function registerResume(account: Command): void {
     .description('end the suspension of an account after a restore')
     .option('--yes', 'do not ask');
   addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
-    const facts = await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
+    const facts = await previewResume(data, AccountId);
     const show = json || options.request ? printNotice : print;
     show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
     for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
@@ -33,6 +34,17 @@ export function registerResume(account: Command): void {
     if (json) printJson(facts);
     else print(`Account ${AccountId} is resumed.`);
   });
+}
+
+/** Returns what resuming would do. If the server refuses an unsecured account, the error has the steps. */
+async function previewResume(data: string, AccountId: string): Promise<ResumeFacts> {
+  try {
+    return await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
+  } catch (error) {
+    if (!(error instanceof OperatorFailure && error.code === 'AccountNotSecuredException')) throw error;
+    const steps = describeSecuring([{ id: AccountId, isSuspended: true }], await findStepsTarget(data));
+    throw new Failure([error.message, ...steps].join('\n'));
+  }
 }
 
 async function* laterCalls(

@@ -3,7 +3,15 @@ import { printable } from '../../base/text/printable.ts';
 import { restoreCommand } from '../../keys/hsm/client/address.ts';
 import type { PendingRestore } from '../../server/backup/restore/pending-restore.ts';
 import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
+import {
+  describeSecuring,
+  findStepsTarget,
+  requestFlags,
+  resumeCommand,
+  type StepsTarget,
+} from '../account/recovery-steps.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
+import { EXIT_INCOMPLETE } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -15,31 +23,71 @@ export function registerPromote(backup: Command): void {
     .option(
       '--up-to-date',
       'declare that no key or right was revoked after the restored time, and resume all accounts',
+    )
+    .addHelpText(
+      'after',
+      '\nExit code 3: promoted, but a compromise is recorded, and some accounts must be secured before they can resume.',
     );
   addServerOptions(withRequestOptions(command)).action(
     async ({ data, json, upToDate = false, ...options }) => {
       if (await writeRequest(data, 'PromoteServer', { UpToDate: upToDate }, options)) return;
-      const promoted = await callOperator(data, 'PromoteServer', { UpToDate: upToDate });
-      if (json) printJson(promoted);
-      else await showPromoted(promoted, data);
+      await showPromoted(await callOperator(data, 'PromoteServer', { UpToDate: upToDate }), data, json);
     },
   );
 }
 
+type Promoted = OperatorOutput<'PromoteServer'>;
+
+/** Sets the exit code of a promotion that has left accounts to be secured. */
+export function setPromotionExitCode({ UnsecuredAccounts }: Promoted): void {
+  if (UnsecuredAccounts.length > 0) process.exitCode = EXIT_INCOMPLETE;
+}
+
+/**
+ * Returns the lines that say what to do with the accounts after a promotion. A backup from before a
+ * compromise has no record of it, so the server cannot refuse to resume them until the operator has recorded
+ * it.
+ */
+export function describeAccountSteps(
+  { SuspendedAccounts, UnsecuredAccounts, MayBeCompromised }: Promoted,
+  target: StepsTarget,
+): readonly string[] {
+  if (SuspendedAccounts.length === 0) return ['All accounts are resumed.'];
+  const recordCompromise = `  lockholm seal rotate --stolen --data ${quoteForShell(target.data)}${requestFlags(target, 'rotate', 'The server was compromised')}`;
+  if (MayBeCompromised)
+    return [
+      'It was restored from an off-site copy. The accounts stay suspended, because an attacker may have their access keys.',
+      'If you are sure that there was no attacker, see "Going back in time" in docs/operate/backup.md.',
+      'Otherwise record the compromise, and follow docs/operate/intrusion.md:',
+      recordCompromise,
+    ];
+  const unsecured = new Set(UnsecuredAccounts);
+  const others = SuspendedAccounts.filter((id) => !unsecured.has(id));
+  return [
+    ...(others.length === 0
+      ? []
+      : [
+          'Resuming an account makes its old access keys work again. If an attacker may have them, resume no account, and run:',
+          recordCompromise,
+          'Otherwise review and resume each account:',
+          ...others.map((id) => `  ${resumeCommand(id, target)}`),
+        ]),
+    ...(unsecured.size === 0
+      ? []
+      : ['A compromise is recorded, so the following accounts cannot be resumed yet.']),
+    ...describeSecuring(
+      UnsecuredAccounts.map((id) => ({ id, isSuspended: true })),
+      target,
+    ),
+  ];
+}
+
 /** Prints the result of a promotion, and what is left for the operator and the tenants to do. */
-export async function showPromoted(
-  { RestoredTo, SuspendedAccounts }: OperatorOutput<'PromoteServer'>,
-  data: string,
-  hasCustodians = false,
-): Promise<void> {
-  print(`This server continues from ${RestoredTo}.`);
-  print(SuspendedAccounts.length === 0 ? 'All accounts are resumed.' : 'Review and resume each account:');
-  for (const id of SuspendedAccounts) {
-    const request = hasCustodians
-      ? ` --request resume-${id}.json --by NAME --reason 'Reviewed after the restore'`
-      : '';
-    print(`  lockholm account resume ${id} --data ${quoteForShell(data)}${request}`);
-  }
+export async function showPromoted(promoted: Promoted, data: string, json = false): Promise<void> {
+  setPromotionExitCode(promoted);
+  if (json) return printJson(promoted);
+  print(`This server continues from ${promoted.RestoredTo}.`);
+  print(describeAccountSteps(promoted, await findStepsTarget(data)).join('\n'));
   const { HsmClusters, KeyStores } = await callOperator(data, 'GetStatus', {});
   const waiting = HsmClusters.filter(
     ({ ClusterId, Elsewhere, Start }) =>
@@ -58,6 +106,7 @@ export async function showPromoted(
 export const UP_TO_DATE_ADVICE = [
   'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
   'If it does, or if the log is incomplete, leave out --up-to-date: see "Going back in time" in docs/operate/backup.md.',
+  'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operate/intrusion.md.',
 ];
 
 /**

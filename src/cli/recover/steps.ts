@@ -1,10 +1,12 @@
 /** The steps of `lockholm recover` on a running server. Each needs the custodians. */
 
+import { findStepsTarget } from '../account/recovery-steps.ts';
+import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
 import { writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';
-import { printNotice, quoteForShell } from '../output.ts';
+import { printNotice } from '../output.ts';
 import { findRowStep } from './rows.ts';
 import type { Step } from './step.ts';
 
@@ -95,12 +97,9 @@ const promote = (
     : 'This accepts that later changes are lost, including revocations. Each account must then be resumed.',
   async run(options) {
     if (await writeRequest(data, 'PromoteServer', { UpToDate }, options)) return false;
-    const { SuspendedAccounts } = await callOperator(data, 'PromoteServer', { UpToDate });
-    printNotice(
-      SuspendedAccounts.length === 0 ? 'All accounts are resumed.' : 'Review and resume each account:',
-    );
-    for (const id of SuspendedAccounts)
-      printNotice(`  lockholm account resume ${id} --data ${quoteForShell(data)}`);
+    const promoted = await callOperator(data, 'PromoteServer', { UpToDate });
+    setPromotionExitCode(promoted);
+    printNotice(describeAccountSteps(promoted, await findStepsTarget(data)).join('\n'));
     printNotice(NEW_LOG);
     return true;
   },

@@ -1,8 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { SealState } from '../../keys/seal/state.ts';
+import { describeSecuring, findStepsTarget } from '../account/recovery-steps.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
-import { EXIT_USAGE, Failure } from '../failure.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
 import { askServer, callOperator } from '../operator-client.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { addServerOptions } from '../program.ts';
@@ -31,7 +32,11 @@ export function registerRotate(seal: Command): void {
       '--stolen',
       'the seal and a backup may be in other hands: tell every account, and list what remains',
     )
-    .option('--yes', 'confirm that the server pauses, and that all STS sessions end');
+    .option('--yes', 'confirm that the server pauses, and that all STS sessions end')
+    .addHelpText(
+      'after',
+      '\nExit code 3, with --stolen: the theft is recorded, but stolen credentials still work in active accounts.',
+    );
   addServerOptions(withPermitOption(withRequestOptions(command))).action(async (options) => {
     const { data, json, yes } = options;
     if (options.permit) return permitForServer(data, { change: 'rotate' });
@@ -58,6 +63,24 @@ export async function followRotation(
   if (state.Next !== undefined) (json ? printJson : showChanged)(state);
   else (json ? printJson : showRotated)(await waitForRotation(data));
   if (!json) print(Stolen ? AFTER_THEFT : AFTER_ROUTINE);
+  if (Stolen) await showUnsecuredAccounts(data, state, json ? printNotice : print);
+}
+
+/** Prints the steps that secure each account. The exit code is 3 unless all of them are suspended. */
+async function showUnsecuredAccounts(data: string, { Next }: SealState, show: typeof print): Promise<void> {
+  const { Theft, Backup } = await callOperator(data, 'GetStatus', {});
+  if (Theft === undefined)
+    throw new Failure(
+      'The accounts cannot be listed, because the database is damaged. Assume that stolen credentials still work: ' +
+        'run lockholm status, and then lockholm account secure in each account.',
+      EXIT_INCOMPLETE,
+    );
+  const suspended = new Set(Backup.SuspendedAccounts);
+  const accounts = Theft.UnsecuredAccountIds.map((id) => ({ id, isSuspended: suspended.has(id) }));
+  if (accounts.some(({ isSuspended }) => !isSuspended)) process.exitCode = EXIT_INCOMPLETE;
+  const order =
+    Next === undefined ? [] : ['The following steps work only after the rotation is complete on all nodes.'];
+  show(['', ...order, ...describeSecuring(accounts, await findStepsTarget(data))].join('\n'));
 }
 
 async function waitForRotation(data: string): Promise<SealState> {

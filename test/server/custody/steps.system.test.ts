@@ -107,7 +107,7 @@ class Reader {
   async recoverKeyHost(): Promise<readonly string[]> {
     const remaining = () => this.#server.run('lockholm custody report');
     await this.#own.run('lockholm seal rotate --permit');
-    await this.#server.run('lockholm seal rotate --stolen --yes');
+    await this.#server.run('lockholm seal rotate --stolen --yes || test $? = 3');
     const before = await remaining();
     const printed = await this.#own.run('lockholm machine cut-off; lockholm machine code');
     await this.#server.run(`echo ${CODE.exec(printed)?.[0]} | lockholm machine add -`);

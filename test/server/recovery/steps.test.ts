@@ -25,6 +25,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
   const answers: Record<string, object> = {
     CheckRows: { Count: 0, Incomplete: false, Digest: '', Rows: [], LostEntries: [] },
     CreateCheckpoint: {},
+    DescribeCustodians: { Custodians: 'null' },
     GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })) },
     DescribeRecovery: state === 'held' ? { Pending: { RestoredTo: 'noon', UpToDate: true } } : {},
   };
@@ -34,7 +35,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
     if (!(name in answers)) changes.push(name);
     if (state === 'held' && !existsSync(choicePath(data)))
       response.writeHead(503).end(JSON.stringify({ code: HELD, message: 'held', hold }));
-    else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [] }));
+    else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [], UnsecuredAccounts: [] }));
   });
   closing.defer(() => server.close().closeAllConnections());
   closing.defer(await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening')));

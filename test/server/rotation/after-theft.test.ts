@@ -2,8 +2,12 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import type { SecureAccountResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { signInTrust } from '../../../src/base/aws/sign-in-trust.ts';
+import { planResumption, RESTORE_ROW, restoreTable } from '../../../src/server/backup/restore/suspension.ts';
+import { announceRootRecipient } from '../../../src/server/operator/accounts/announce-root-recipient.ts';
+import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
@@ -109,4 +113,57 @@ test('the owner can keep the role of its administrators, and is told no step tha
     ['aws iam get-role --role-name administrators'],
   );
   assert.equal((await secure({ KeepRights: RightsDigest })).IsSecured, true);
+});
+
+async function suspendedAccount(t: TestContext, secured?: number) {
+  const rows = await temporaryRows(t);
+  await overwriteRow(rows, 'account', account, {
+    id: account,
+    name: 'shop',
+    created: 1,
+    secured,
+    suspendedBy: 'restore',
+  });
+  await overwriteRow(rows, restoreTable.name, RESTORE_ROW, { id: 'restore', promoted: 'rolled-back' });
+  const stored = (await rows.get(accountTable, account)) ?? assert.fail();
+  const restore = (await rows.get(restoreTable, RESTORE_ROW)) ?? assert.fail();
+  return {
+    rows,
+    plan: () => planResumption(rows, [stored], restore),
+    async recordTheft() {
+      await rows.commit(await reportTheft(rows, 2));
+      await recordStolenSealEnded(rows, async () => ({ rotated: 3 }));
+    },
+  };
+}
+
+test('a resume that began before a theft was recorded does not commit', async (t) => {
+  const { rows, plan, recordTheft } = await suspendedAccount(t);
+  const { change, unsecured } = await plan();
+  assert.equal(unsecured.size, 0);
+  await recordTheft();
+  await assert.rejects(rows.commit(change));
+  assert.equal((await rows.get(accountTable, account))?.value.suspendedBy, 'restore');
+  assert.deepEqual([...(await plan()).unsecured], [account]);
+});
+
+test('a secured account is not resumed if a stolen access key was activated again', async (t) => {
+  const { rows, plan, recordTheft } = await suspendedAccount(t, 4);
+  await recordTheft();
+  assert.equal((await plan()).unsecured.size, 0);
+  await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 1 });
+  assert.deepEqual([...(await plan()).unsecured], [account]);
+});
+
+test('custodians can announce a recipient to a suspended account only if it must be secured first', async (t) => {
+  const { rows, recordTheft } = await suspendedAccount(t);
+  const { approval } = announceRootRecipient({
+    rows,
+    clockGuard: new ClockGuard({ rows, lastTime: () => 0 }),
+  });
+  assert.ok(approval !== 'none');
+  const input = { AccountId: account, Recipient: await identityToRecipient(await generateX25519Identity()) };
+  await assert.rejects(async () => approval.describe(input), { code });
+  await recordTheft();
+  assert.match((await approval.describe(input)).effects.join(' '), /cannot object/);
 });

@@ -155,7 +155,10 @@ test('the rotation ends sessions and connection keys, and renews the default key
     await shell('lockholm seal rotate --stolen', 2),
     /Connections to volumes end.*--stolen --yes/s,
   );
-  assert.match(await shell('lockholm seal rotate --stolen --yes'), /what remains.*lockholm custody report/);
+  assert.match(
+    await shell('lockholm seal rotate --stolen --yes', 3),
+    /what remains.*lockholm custody report/,
+  );
   await Promise.all([listening.closed, mounted.closed]);
   const { Identity: identity, PreSharedKey } = await connection();
   mounted = await NbdClient.open({ port: Port, identity, psk: Buffer.from(PreSharedKey, 'hex') }, existing);

@@ -14,11 +14,14 @@ export const describeRecovery = ({ suspension }: BackupParts) =>
       const restore = suspension.restore?.value;
       if (!restore?.isRecovery) return {};
       const UpToDate = restore.newestPoint !== null;
-      // A promotion that was interrupted has not resumed the accounts.
-      const isUnfinished =
-        UpToDate && suspension.accounts.some(({ value }) => value.suspendedBy === restore.id);
-      return suspension.isDrill() || isUnfinished
+      return suspension.isDrill() || (UpToDate && (await hasAccountsToResume(suspension, restore.id)))
         ? { Pending: { RestoredTo: isoTime(restore.time), UpToDate } }
         : {};
     },
   });
+
+/** A promotion that was interrupted has not resumed the accounts. No promotion resumes an unsecured one. */
+async function hasAccountsToResume(suspension: BackupParts['suspension'], restore: string): Promise<boolean> {
+  const unsecured = await suspension.findUnsecured();
+  return suspension.accounts.some(({ id, value }) => value.suspendedBy === restore && !unsecured.has(id));
+}

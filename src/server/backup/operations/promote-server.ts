@@ -1,13 +1,14 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { messageOf, validationError } from '../../../base/errors.ts';
+import { getTheft } from '../../platform/auth/theft.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import { joinChanges } from '../../platform/database/table.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { backupTable, getBackup } from '../record.ts';
 import { unknownBackupsId } from '../restore/finish.ts';
 import type { RestoreRecord } from '../restore/suspension.ts';
-import { restoreTable, resumption } from '../restore/suspension.ts';
+import { planResumption, restoreTable } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
 
@@ -23,7 +24,16 @@ export const promoteServer = (parts: BackupParts) =>
       /** The operator declares that the old server stopped at the restored time. */
       UpToDate: flag,
     }),
-    output: structure({ RestoredTo: text, SuspendedAccounts: listOf(text) }),
+    output: structure({
+      RestoredTo: text,
+      SuspendedAccounts: listOf(text),
+      /**
+       * The suspended accounts that cannot be resumed before they are secured, because a theft is recorded.
+       */
+      UnsecuredAccounts: listOf(text),
+      /** Whether an off-site copy was restored, and no theft has been recorded since. */
+      MayBeCompromised: flag,
+    }),
     readOnly: false,
     approval: {
       // A repeated call only completes the promotion that was approved.
@@ -70,13 +80,16 @@ export const promoteServer = (parts: BackupParts) =>
         await retryConflicts(async () => {
           await suspension.load();
           const accounts = suspension.accounts.filter(({ value }) => value.suspendedBy === restore.value.id);
-          await rows.commit(resumption(accounts, suspension.restore ?? restore));
+          await rows.commit((await planResumption(rows, accounts, suspension.restore ?? restore)).change);
         });
         await suspension.load();
       }
+      const { isCopy = false, started } = restore.value;
       return {
         RestoredTo: isoTime(restore.value.time),
         SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+        UnsecuredAccounts: [...(await suspension.findUnsecured())],
+        MayBeCompromised: isCopy && ((await getTheft(rows))?.reported ?? 0) < started,
       };
     },
   });

@@ -1,13 +1,13 @@
 import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { accountId, flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
-import { validationError } from '../../../base/errors.ts';
+import { ServiceError, validationError } from '../../../base/errors.ts';
 import { rootArn } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanSkippingDamage } from '../../platform/database/scan-all.ts';
 import { jobTable } from '../../platform/jobs/job-record.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { bucketTable } from '../../services/s3/index.ts';
-import { resumption } from '../restore/suspension.ts';
+import { planResumption } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 
 const output = structure({
@@ -34,7 +34,7 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
       isExempt: ({ DryRun }) => DryRun === true,
       async describe({ AccountId, DryRun }) {
         if (DryRun) throw validationError('A dry run needs no approval.');
-        const { account, restore } = await findSuspended(suspension, AccountId);
+        const { account, restore } = await planResume(rows, suspension, AccountId);
         const time = account.value.suspendedBy === restore.id ? isoTime(restore.time) : 'an earlier restore';
         const effects = [
           `Resume account ${AccountId} (${JSON.stringify(account.value.name)}) as it was at ${time}.`,
@@ -45,11 +45,11 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
     },
     audit: ['AccountId', 'DryRun'],
     async run({ AccountId, DryRun }, call) {
-      const { account, restore, restoreRow } = await findSuspended(suspension, AccountId);
+      const { account, restore, change } = await planResume(rows, suspension, AccountId);
       const Overdue = await Array.fromAsync(overdue(rows, AccountId, call.time));
       if (!DryRun) {
         call.record.resources.push(rootArn(account.value.id));
-        await call.commit(resumption([account], restoreRow));
+        await call.commit(change);
         await suspension.load();
       }
       return {
@@ -60,7 +60,8 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
     },
   });
 
-async function findSuspended(suspension: BackupParts['suspension'], AccountId: string) {
+/** Rejects with AccountNotSecuredException if stolen credentials would work again. */
+async function planResume(rows: Rows, suspension: BackupParts['suspension'], AccountId: string) {
   await suspension.load();
   const account = suspension.accounts.find(({ id }) => id === AccountId);
   const restoreRow = suspension.restore;
@@ -68,7 +69,14 @@ async function findSuspended(suspension: BackupParts['suspension'], AccountId: s
     throw validationError(`Account ${AccountId} is not suspended.`);
   if (suspension.isDrill())
     throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
-  return { account, restore: restoreRow.value, restoreRow };
+  const { change, unsecured } = await planResumption(rows, [account], restoreRow);
+  if (unsecured.has(AccountId))
+    throw new ServiceError(
+      'AccountNotSecuredException',
+      `Account ${AccountId} cannot be resumed, because a compromise is recorded. ` +
+        'Its owner must first revoke the stolen credentials and review external access, with lockholm account secure.',
+    );
+  return { account, restore: restoreRow.value, change };
 }
 
 async function* overdue(rows: Rows, account: string, now: number): AsyncGenerator<string> {

@@ -60,6 +60,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         time,
         newestPoint,
         ...(pendingRestore.isRecovery && { isRecovery: true }),
+        ...(pendingRestore.isCopy && { isCopy: true }),
         started,
         postdatedKeys,
         ...(unmarked.length > 0 && { unmarkedAccounts: Object.fromEntries(unmarked) }),

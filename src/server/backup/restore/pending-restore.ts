@@ -26,6 +26,8 @@ export interface PendingRestore {
   readonly newestPoint: string | null;
   /** Set by `lockholm recover`, which also promotes the server. */
   readonly isRecovery?: true;
+  /** Set for an off-site copy, which is usually restored after a compromise. It is used only in messages. */
+  readonly isCopy?: true;
   /** See `Point.seal`. */
   readonly seal?: number;
   /**

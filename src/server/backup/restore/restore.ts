@@ -312,6 +312,7 @@ async function restorePoint(
       clusters,
       proofs,
       ...(options.isRecovery && { isRecovery: true }),
+      ...(options.isCopy && { isCopy: true }),
       ...(database && { store: 'filled' }),
       ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
       ...(point.seal !== undefined && { seal: point.seal }),

@@ -2,6 +2,7 @@
  * The state of a restored server. A backup may predate revocations, so every account is suspended until the
  * operator vouches for it. Until it is promoted, the server is a drill and touches nothing outside its
  * folder. An account whose row is damaged or refused may have been suspended, so it counts as suspended too.
+ * After a recorded theft, an account stays suspended until its owner has secured it.
  */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';
@@ -10,13 +11,15 @@ import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
+import { findUnsecuredAccounts } from '../../platform/auth/theft.ts';
 import { isDamaged } from '../../platform/database/damage.ts';
 import { RowError, type Rows, type RowsChange, type Stored } from '../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../platform/database/table.ts';
 import type { PendingRestore } from './pending-restore.ts';
 
-export interface RestoreRecord extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery'> {
+export interface RestoreRecord
+  extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery' | 'isCopy'> {
   /** The time of the first start, in milliseconds since the epoch. */
   readonly started: number;
   /** Restored access keys that look newer than `started`, because a clock was wrong. */
@@ -40,8 +43,31 @@ export const isRestoredCopy = async (rows: Rows): Promise<boolean> =>
 export const suspendingRestore = (account: Account, restore: RestoreRecord | undefined): string | undefined =>
   account.suspendedBy ?? restore?.unmarkedAccounts?.[account.id];
 
-/** Returns the change that ends the suspension of accounts. */
-export function resumption(accounts: readonly Stored<Account>[], restore: Stored<RestoreRecord>): RowsChange {
+export interface Resumption {
+  /** Ends the suspension of every account that is not in `unsecured`. */
+  readonly change: RowsChange;
+  /** The ids of the accounts that stay suspended, because their stolen credentials would work again. */
+  readonly unsecured: ReadonlySet<string>;
+}
+
+/** Prepares to resume suspended accounts. This is the only way to end a suspension. */
+export async function planResumption(
+  rows: Rows,
+  accounts: readonly Stored<Account>[],
+  restore: Stored<RestoreRecord>,
+): Promise<Resumption> {
+  const { ids: unsecured, unchanged } = await findUnsecuredAccounts(
+    rows,
+    accounts.map(({ value }) => value),
+  );
+  const secured = accounts.filter(({ id }) => !unsecured.has(id));
+  return {
+    change: secured.length === 0 ? {} : joinChanges(endSuspension(secured, restore), unchanged),
+    unsecured,
+  };
+}
+
+function endSuspension(accounts: readonly Stored<Account>[], restore: Stored<RestoreRecord>): RowsChange {
   const unmarked = Object.entries(restore.value.unmarkedAccounts ?? {});
   const kept = unmarked.filter(([id]) => !accounts.some((account) => account.id === id));
   return joinChanges(
@@ -100,6 +126,16 @@ export class Suspension {
   /** The suspended accounts, as of the last load. */
   get accounts(): readonly Stored<Account>[] {
     return [...this.#accounts.values()];
+  }
+
+  /** Returns the ids of the suspended accounts that cannot be resumed before their owners secure them. */
+  async findUnsecured(): Promise<ReadonlySet<string>> {
+    return (
+      await findUnsecuredAccounts(
+        this.#rows,
+        this.accounts.map(({ value }) => value),
+      )
+    ).ids;
   }
 
   readonly isDrill = (): boolean => !this.#isLoaded || this.#restore?.value.promoted === 'no';

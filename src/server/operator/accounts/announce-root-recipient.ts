@@ -3,8 +3,9 @@ import { DAY_MS } from '../../../base/clock.ts';
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
 import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../backup/restore/suspension.ts';
-import { accountTable } from '../../platform/auth/accounts.ts';
+import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import { accessKeysOf } from '../../platform/auth/damaged-owners.ts';
+import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import {
   ageRecipient,
@@ -23,7 +24,7 @@ import type { OperatorParts } from '../parts.ts';
  * Replaces the age recipient of an account that has lost all its keys, after a delay in which the account can
  * object.
  */
-export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
+export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 'rows' | 'clockGuard'>) =>
   operatorOperation({
     name: 'AnnounceRootRecipient',
     input: structure({ AccountId: accountId, Recipient: ageRecipient }),
@@ -34,13 +35,10 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
         await requireRecipient(Recipient);
         const account = (await rows.get(accountTable, AccountId))?.value;
         if (account === undefined) throw noSuchAccount(AccountId);
-        if (suspendingRestore(account, (await rows.get(restoreTable, RESTORE_ROW))?.value) !== undefined)
-          throw validationError(
-            `Account ${AccountId} is suspended, so it could not object. Resume it first.`,
-          );
         const effects = [
           `Announce to account ${AccountId} (${JSON.stringify(account.name)}) that its age recipient will be ${Recipient}.`,
           `Unless the account objects within ${NOTICE_DAYS} days, the holder of that age key can then be given its root access keys.`,
+          ...(await checkSuspension(rows, account)),
           ...(await inactiveKeys(rows, AccountId)),
         ];
         const stored = await rows.get(recipientTable, AccountId);
@@ -65,6 +63,20 @@ export const announceRootRecipient = ({ rows, clockGuard }: OperatorParts) =>
       return { Effective: isoTime(effective) };
     },
   });
+
+/**
+ * Rejects for a suspended account, because it cannot object. The exception is an account that must be secured
+ * before it can be resumed: that needs a new root access key, and so a recipient. Approvers get a warning.
+ */
+async function checkSuspension(rows: Rows, account: Account): Promise<readonly string[]> {
+  if (suspendingRestore(account, (await rows.get(restoreTable, RESTORE_ROW))?.value) === undefined) return [];
+  const theft = await getTheft(rows);
+  if (theft === undefined || Number.isFinite(accessEnded(theft, account)))
+    throw validationError(`Account ${account.id} is suspended, so it could not object. Resume it first.`);
+  return [
+    'The account is suspended after a compromise, so it cannot object. Confirm the recipient with its owner.',
+  ];
+}
 
 /** One operator can deactivate access keys, so approvers must learn of it. */
 async function inactiveKeys(rows: Rows, account: string): Promise<readonly string[]> {

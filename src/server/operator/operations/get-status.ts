@@ -12,8 +12,8 @@ import { hasKeyInClearIn, sealShape } from '../../../keys/seal/state.ts';
 import { backupStatusShape } from '../../backup/status.ts';
 import type { Declared } from '../../custody/records/declarations.ts';
 import { checkpointShape, describeCheckpoint } from '../../log-tree/operations/tree.ts';
-import { accountTable } from '../../platform/auth/accounts.ts';
-import { accessEnded, getTheft } from '../../platform/auth/theft.ts';
+import { type Account, accountTable } from '../../platform/auth/accounts.ts';
+import { accessEnded, getTheft, type Theft } from '../../platform/auth/theft.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import type { JobStatus } from '../../platform/database/nodes.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
@@ -111,8 +111,11 @@ const output = structure(
     Checkpoint: checkpointShape,
     /** Absent if the database is too corrupt to list them. */
     Accounts: count,
-    /** The latest reported theft of seal and data, and the number of accounts in which its thief can act. */
-    Theft: structure({ Reported: text, UnsecuredAccounts: count }),
+    /**
+     * The latest reported theft of seal and data, and the number and ids of the accounts that are not
+     * secured.
+     */
+    Theft: structure({ Reported: text, UnsecuredAccounts: count, UnsecuredAccountIds: listOf(text) }),
     Backup: backupStatusShape,
     Jobs: structure(
       {
@@ -170,9 +173,7 @@ export const getStatus = (parts: OperatorParts) =>
     async run() {
       const { server, clock, journal } = parts;
       const [accounts, state, hsms, seal] = await Promise.all([
-        Array.fromAsync(scanAllPastDamage(parts.rows, accountTable, ''), ({ value }) => value).catch(
-          ignoreCorruption,
-        ),
+        Array.fromAsync(scanAllPastDamage(parts.rows, accountTable, '')).catch(ignoreCorruption),
         describeDomain(parts.engine),
         parts.hsms().catch(ignoreCorruption),
         server.seal({ call: 'describe' }),
@@ -241,14 +242,7 @@ export const getStatus = (parts: OperatorParts) =>
         },
         ...(checkpoint && { Checkpoint: describeCheckpoint(checkpoint, doubt) }),
         ...(accounts && { Accounts: accounts.length }),
-        ...(theft &&
-          accounts && {
-            Theft: {
-              Reported: isoTime(theft.reported),
-              UnsecuredAccounts: accounts.filter((each) => !each || accessEnded(theft, each) === Infinity)
-                .length,
-            },
-          }),
+        ...(theft && accounts && { Theft: describeTheft(theft, accounts) }),
         Backup: await parts.backup(),
         // A row that cannot be read must not hide the rest of the status.
         Jobs: jobs(parts.jobs.status(), await parts.clockGuard.unconfirmedMs().catch(() => 0)),
@@ -328,3 +322,14 @@ const declared = ({ fact: name, about, declaredBy, declaredAt }: Declared): Stat
   DeclaredBy: declaredBy,
   DeclaredAt: declaredAt,
 });
+
+/** An account whose row is damaged counts as not secured. */
+function describeTheft(
+  theft: Theft,
+  accounts: readonly { readonly id: string; readonly value?: Account | undefined }[],
+) {
+  const ids = accounts
+    .filter(({ value }) => !value || accessEnded(theft, value) === Infinity)
+    .map(({ id }) => id);
+  return { Reported: isoTime(theft.reported), UnsecuredAccounts: ids.length, UnsecuredAccountIds: ids };
+}

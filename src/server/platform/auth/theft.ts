@@ -39,6 +39,10 @@ const ROW_ID = 'theft';
 export const getTheft = async (rows: Pick<Rows, 'get'>): Promise<Theft | undefined> =>
   (await rows.get(theftTable, ROW_ID))?.value;
 
+/** Returns the condition that the latest theft, or the absence of one, is unchanged at a commit. */
+const expectTheft = (stored: Stored<Theft> | undefined): RowsChange =>
+  stored === undefined ? theftTable.expectAbsent(ROW_ID) : theftTable.expect(stored);
+
 export async function reportTheft(rows: Rows, reported: number): Promise<RowsChange> {
   const stored = await rows.get(theftTable, ROW_ID);
   const { rotated, ...earlier } = stored?.value ?? { rotated: undefined };
@@ -133,4 +137,26 @@ export async function findStolenAccessKeys(
   }
   // A role's session passes on the origin of its caller, who may be the thief in an account of its own.
   return suspects.filter(({ value }) => recoveryKeys.get(value.operatorCredential) !== value.account);
+}
+
+/**
+ * Returns the ids of the accounts in which the thief can act, or could if they were not suspended: those that
+ * are not secured, and those in which a stolen access key was activated again. A commit that relies on the
+ * result MUST include `unchanged`, so that it conflicts with the report of a new theft. Rejects with RowError
+ * if a damaged row may hide a stolen key.
+ */
+export async function findUnsecuredAccounts(
+  rows: Rows,
+  accounts: readonly Account[],
+): Promise<{ readonly ids: ReadonlySet<string>; readonly unchanged: RowsChange }> {
+  if (accounts.length === 0) return { ids: new Set(), unchanged: {} };
+  const stored = await rows.get(theftTable, ROW_ID);
+  const unchanged = expectTheft(stored);
+  if (stored === undefined) return { ids: new Set(), unchanged };
+  const theft = stored.value;
+  const ids = new Set([
+    ...accounts.filter((account) => accessEnded(theft, account) === Infinity).map(({ id }) => id),
+    ...(await findStolenAccessKeys(rows, theft, accounts)).map(({ value }) => value.account),
+  ]);
+  return { ids, unchanged };
 }
