@@ -1,11 +1,7 @@
 /** The printed steps that secure an account after a compromise, and resume it after a restore. */
 
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import {
-  issueRootKeyCommand,
-  newRootProfile,
-  secureWithIssuedKeyCommands,
-} from '../../server/platform/auth/root-key-steps.ts';
+import { secureWithNewKeyCommands } from '../../server/platform/auth/root-key-steps.ts';
 import { withTarget } from '../command-line.ts';
 import { fetchCustodians } from '../custodians/show.ts';
 import { quoteForShell } from '../output.ts';
@@ -65,14 +61,5 @@ const stepsIfSuspended = (id: string, target: StepsTarget): readonly string[] =>
   resumeCommand(id, target),
 ];
 
-function withNewKey(id: string, target: StepsTarget): readonly string[] {
-  const { data, hasCustodians } = target;
-  if (!hasCustodians)
-    return [withTarget(issueRootKeyCommand(id), { data }), ...secureWithIssuedKeyCommands(id)];
-  return [
-    withTarget(`lockholm account create-access-key ${id}`, { data }) +
-      requestFlags(target, `key-${id}`, 'Replace stolen credentials'),
-    `lockholm login FILE --code CODE --profile ${newRootProfile(id)}`,
-    `lockholm account secure --profile ${newRootProfile(id)}`,
-  ];
-}
+const withNewKey = (id: string, { data, hasCustodians }: StepsTarget): readonly string[] =>
+  secureWithNewKeyCommands(id, hasCustodians).map((step) => withTarget(step, { data }));

@@ -4,9 +4,12 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { signInTrust } from '../../../src/base/aws/sign-in-trust.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
+import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { contentsOf } from '../../../src/server/custody/collect/copies/objects.ts';
 import { theftReport } from '../../../src/server/custody/theft/report.ts';
+import { securingSteps } from '../../../src/server/custody/theft/securing.ts';
+import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { RENEWAL_ROW } from '../../../src/server/platform/database/pending-renewal.ts';
 import { recount } from '../../../src/server/platform/database/recount.ts';
@@ -100,6 +103,24 @@ test('an access key in the data folder is listed, although it is new', async () 
   await withCredential(kms);
   assert.ok((await listed()).includes('credentials file'));
   assert.ok(!(await listed({ machine: { accessKeysInFolder: [] } })).includes('credentials file'));
+});
+
+test('the steps for a suspended account begin with a new access key, because the old ones are refused', async (t) => {
+  const first = { id: FIRST_ACCOUNT, name: 'first', created: account.created };
+  const before = (await rows.get(accountTable, FIRST_ACCOUNT))?.value;
+  t.after(() =>
+    before ? overwriteRow(rows, 'account', FIRST_ACCOUNT, before) : deleteRow(rows, 'account', FIRST_ACCOUNT),
+  );
+  async function stepsOf(value: object): Promise<string> {
+    await overwriteRow(rows, 'account', FIRST_ACCOUNT, value);
+    const { theft } = await Collector.open(sourcesOf(kms));
+    return (await securingSteps(theft ?? assert.fail(), FIRST_ACCOUNT)).join('\n');
+  }
+  assert.equal(await stepsOf(first), 'lockholm account secure');
+  assert.match(
+    await stepsOf({ ...first, suspendedBy: 'restore' }),
+    /create-access-key 0{12} .*\nlockholm login .*\nlockholm account secure --profile new-root-0{12}$/,
+  );
 });
 
 test('a new volume is listed if it is not encrypted', async () => {

@@ -5,11 +5,18 @@ import { type TestContext, test } from 'node:test';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import type { SecureAccountResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { signInTrust } from '../../../src/base/aws/sign-in-trust.ts';
-import { planResumption, RESTORE_ROW, restoreTable } from '../../../src/server/backup/restore/suspension.ts';
+import { describeRecovery } from '../../../src/server/backup/operations/describe-recovery.ts';
+import {
+  planResumption,
+  RESTORE_ROW,
+  type RestoreRecord,
+  restoreTable,
+  Suspension,
+} from '../../../src/server/backup/restore/suspension.ts';
 import { announceRootRecipient } from '../../../src/server/operator/accounts/announce-root-recipient.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
-import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
+import { RowError, type RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
 import { requireRecipient } from '../../../src/server/platform/service/custodians/recipients.ts';
 import { connectionKeyRenewer } from '../../../src/server/services/ec2/renewal.ts';
@@ -21,9 +28,9 @@ import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { newCall } from '../../support/calls.ts';
 import { ACCOUNT, root } from '../../support/kms.ts';
 import { localEngine } from '../../support/local-engine.ts';
-import { overwriteRow } from '../../support/rows.ts';
+import { damageRow, overwriteRow } from '../../support/rows.ts';
 import { ignore } from '../backup/in-memory.ts';
-import { temporaryRows } from '../platform/database/temporary.ts';
+import { temporaryDatabase, temporaryRows } from '../platform/database/temporary.ts';
 
 const account = ACCOUNT;
 const code = 'ValidationException';
@@ -115,8 +122,8 @@ test('the owner can keep the role of its administrators, and is told no step tha
   assert.equal((await secure({ KeepRights: RightsDigest })).IsSecured, true);
 });
 
-async function suspendedAccount(t: TestContext, secured?: number) {
-  const rows = await temporaryRows(t);
+async function suspendedAccount(t: TestContext, secured?: number, restored: Partial<RestoreRecord> = {}) {
+  const { store, rows } = await temporaryDatabase(t);
   await overwriteRow(rows, 'account', account, {
     id: account,
     name: 'shop',
@@ -124,10 +131,18 @@ async function suspendedAccount(t: TestContext, secured?: number) {
     secured,
     suspendedBy: 'restore',
   });
-  await overwriteRow(rows, restoreTable.name, RESTORE_ROW, { id: 'restore', promoted: 'rolled-back' });
+  await overwriteRow(rows, restoreTable.name, RESTORE_ROW, {
+    id: 'restore',
+    time: 0,
+    started: 1,
+    postdatedKeys: [],
+    promoted: 'rolled-back',
+    ...restored,
+  });
   const stored = (await rows.get(accountTable, account)) ?? assert.fail();
   const restore = (await rows.get(restoreTable, RESTORE_ROW)) ?? assert.fail();
   return {
+    store,
     rows,
     plan: () => planResumption(rows, [stored], restore),
     async recordTheft() {
@@ -166,4 +181,48 @@ test('custodians can announce a recipient to a suspended account only if it must
   await assert.rejects(async () => approval.describe(input), { code });
   await recordTheft();
   assert.match((await approval.describe(input)).effects.join(' '), /cannot object/);
+});
+
+test('a copy that is not promoted accepts no announcement, even after a theft', async (t) => {
+  const { rows, recordTheft } = await suspendedAccount(t, undefined, { promoted: 'no' });
+  const { approval } = announceRootRecipient({
+    rows,
+    clockGuard: new ClockGuard({ rows, lastTime: () => 0 }),
+  });
+  assert.ok(approval !== 'none');
+  const input = { AccountId: account, Recipient: await identityToRecipient(await generateX25519Identity()) };
+  await recordTheft();
+  await assert.rejects(async () => approval.describe(input), /Promote this server first/);
+});
+
+test('a theft also ends the access keys that a suspended account got after the restore', async (t) => {
+  const { rows, recordTheft } = await suspendedAccount(t);
+  const suspension = new Suspension(rows);
+  await suspension.load();
+  for (const [id, created] of [
+    ['stolen', 1],
+    ['new', 3],
+  ] as const)
+    await overwriteRow(rows, 'access-key', id, { account, type: 'Root', status: 'Active', created });
+  const check = async (accessKeyId: string) =>
+    suspension.check({ account, caller: { ...root(account), accessKeyId } });
+  await check('stolen');
+  await recordTheft();
+  await assert.rejects(check('stolen'), /suspended/);
+  await check('new');
+});
+
+test('a damaged root access key blocks a resume, but not the recovery that gives up its row', async (t) => {
+  const { store, rows, plan, recordTheft } = await suspendedAccount(t, 4, {
+    isRecovery: true,
+    newestPoint: 'hash',
+  });
+  await recordTheft();
+  await overwriteRow(rows, 'access-key', 'key', { account, type: 'Root', status: 'Active', created: 5 });
+  await damageRow({ store, rows }, 'access-key', 'key');
+  await assert.rejects(plan(), RowError);
+  const suspension = new Suspension(rows);
+  await suspension.load();
+  const described = await describeRecovery({ suspension }).run({}, newCall(), null);
+  assert.partialDeepStrictEqual(described, { Pending: { UpToDate: true } });
 });

@@ -1,9 +1,10 @@
 import { flag, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
+import { RowError } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { BackupParts } from '../status.ts';
 
 /** Returns the result of `lockholm recover`, if it is still waiting for approval. */
-export const describeRecovery = ({ suspension }: BackupParts) =>
+export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>) =>
   operatorOperation({
     name: 'DescribeRecovery',
     input: structure({}),
@@ -22,6 +23,9 @@ export const describeRecovery = ({ suspension }: BackupParts) =>
 
 /** A promotion that was interrupted has not resumed the accounts. No promotion resumes an unsecured one. */
 async function hasAccountsToResume(suspension: BackupParts['suspension'], restore: string): Promise<boolean> {
-  const unsecured = await suspension.findUnsecured();
+  // `lockholm recover` calls this before it gives up damaged rows, so one of those must not make it fail.
+  const unsecured = await suspension
+    .findUnsecured()
+    .catch((error: unknown) => (error instanceof RowError ? new Set<string>() : Promise.reject(error)));
   return suspension.accounts.some(({ id, value }) => value.suspendedBy === restore && !unsecured.has(id));
 }

@@ -11,7 +11,7 @@ import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
-import { findUnsecuredAccounts } from '../../platform/auth/theft.ts';
+import { findUnsecuredAccounts, getTheft, stolenBefore } from '../../platform/auth/theft.ts';
 import { isDamaged } from '../../platform/database/damage.ts';
 import { RowError, type Rows, type RowsChange, type Stored } from '../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
@@ -176,9 +176,9 @@ export class Suspension {
   }
 
   /**
-   * Rejects unless the caller's access key was created in the suspended account after the restore. A new key
-   * of another account is not enough: that account can create keys at will, and its access may have been
-   * revoked.
+   * Rejects unless the caller's access key was created in the suspended account after the restore, and after
+   * the rotation that followed the latest theft. A new key of another account is not enough: that account can
+   * create keys at will, and its access may have been revoked.
    */
   async #requireNewKey({ account, accessKeyId, session }: Caller, suspended: string): Promise<void> {
     const restore = this.#restore?.value;
@@ -186,8 +186,10 @@ export class Suspension {
       account !== suspended || accessKeyId === undefined || session !== undefined
         ? undefined
         : await this.#rows.get(accessKeyTable, accessKeyId);
-    if (key && restore && key.value.created >= restore.started && !restore.postdatedKeys.includes(key.id))
-      return;
+    if (key && restore && key.value.created >= restore.started && !restore.postdatedKeys.includes(key.id)) {
+      const theft = await getTheft(this.#rows);
+      if (theft === undefined || key.value.created >= stolenBefore(theft)) return;
+    }
     throw accessDenied(
       'The account is suspended because the server was restored from a backup. Ask its operator to resume the account.',
     );

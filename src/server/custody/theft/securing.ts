@@ -2,7 +2,12 @@
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { issueRootKeyCommand, secureWithIssuedKeyCommands } from '../../platform/auth/root-key-steps.ts';
+import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../backup/restore/suspension.ts';
+import {
+  issueRootKeyCommand,
+  secureWithIssuedKeyCommands,
+  secureWithNewKeyCommands,
+} from '../../platform/auth/root-key-steps.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { SECURE_ACCOUNT, type TheftParts } from '../collect/secrets/stolen.ts';
 
@@ -12,9 +17,18 @@ type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 const needsIssuedKey = async ({ rows, stolen }: Parts, account: string): Promise<boolean> =>
   account !== FIRST_ACCOUNT && !stolen.isSecured(account) && (await getRules(rows)) === undefined;
 
-/** Returns the steps of the account's owner. */
-export const securingSteps = async (parts: Parts, account: string): Promise<readonly string[]> =>
-  (await needsIssuedKey(parts, account)) ? secureWithIssuedKeyCommands(account) : [SECURE_ACCOUNT];
+async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean> {
+  const account = stolen.accounts.find((each) => each.id === id);
+  const restore = await rows.get(restoreTable, RESTORE_ROW);
+  return account !== undefined && suspendingRestore(account, restore?.value) !== undefined;
+}
+
+/** Returns the steps of the account's owner. A suspended account refuses the access keys that it had. */
+export async function securingSteps(parts: Parts, account: string): Promise<readonly string[]> {
+  if (await needsIssuedKey(parts, account)) return secureWithIssuedKeyCommands(account);
+  if (!(await isSuspended(parts, account))) return [SECURE_ACCOUNT];
+  return secureWithNewKeyCommands(account, (await getRules(parts.rows)) !== undefined);
+}
 
 /** Returns what the operator must do before a tenant can follow its steps, if anything. */
 export async function findOwnerToContact(parts: Parts, account: string): Promise<readonly TheftItem[]> {

@@ -69,10 +69,14 @@ export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 
  * before it can be resumed: that needs a new root access key, and so a recipient. Approvers get a warning.
  */
 async function checkSuspension(rows: Rows, account: Account): Promise<readonly string[]> {
-  if (suspendingRestore(account, (await rows.get(restoreTable, RESTORE_ROW))?.value) === undefined) return [];
+  const restore = (await rows.get(restoreTable, RESTORE_ROW))?.value;
+  if (suspendingRestore(account, restore) === undefined) return [];
   const theft = await getTheft(rows);
   if (theft === undefined || Number.isFinite(accessEnded(theft, account)))
     throw validationError(`Account ${account.id} is suspended, so it could not object. Resume it first.`);
+  // One operator can restore a copy to a time at which the account was not yet secured.
+  if (restore?.promoted === 'no')
+    throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
   return [
     'The account is suspended after a compromise, so it cannot object. Confirm the recipient with its owner.',
   ];

@@ -1,6 +1,6 @@
 /**
- * The commands with which an owner gets a new root access key from an operator without custodians. The list
- * after a theft, an error and `create-access-key` all print them, and must agree on the names.
+ * The commands with which an owner gets a new root access key from the operator. The list after a theft, an
+ * error and `create-access-key` all print them, and must agree on the names.
  */
 
 /** The owner usually has the profiles of its first join file, which `login` never replaces. */
@@ -13,3 +13,16 @@ export const secureWithIssuedKeyCommands = (account: string): readonly string[] 
   `lockholm login ${account}.join --trust-sender --profile ${newRootProfile(account)}`,
   `lockholm account secure --profile ${newRootProfile(account)}`,
 ];
+
+/** With custodians, the key must be requested, and its file is encrypted to the account's recipient. */
+const secureWithApprovedKeyCommands = (account: string): readonly string[] => [
+  `lockholm account create-access-key ${account} --request key-${account}.json --by NAME --reason 'Replace stolen credentials'`,
+  `lockholm login FILE --code CODE --profile ${newRootProfile(account)}`,
+  `lockholm account secure --profile ${newRootProfile(account)}`,
+];
+
+/** Returns all steps from the creation of a root access key to the securing of its account. */
+export const secureWithNewKeyCommands = (account: string, hasCustodians: boolean): readonly string[] =>
+  hasCustodians
+    ? secureWithApprovedKeyCommands(account)
+    : [issueRootKeyCommand(account), ...secureWithIssuedKeyCommands(account)];
