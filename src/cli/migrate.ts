@@ -7,7 +7,7 @@ export function registerMigrate(program: Command): void {
     .command('migrate')
     .summary('bring an account over from AWS or MinIO')
     .description(
-      'Copy users, roles, keys and buckets from AWS or another Lockholm, or buckets from any S3 store, and make old ciphertexts open here. It only reads the source, and shows a plan first. Repeat it until the switch. It exits with 3 if something is missing or differs.',
+      'Copy users, roles, keys and buckets from AWS or another Lockholm, or buckets from any S3 store, and make old ciphertexts open here. It only reads the source, and shows a plan first. Each run updates a closed mirror of the source, including deletions. Then stop the applications, and open the mirror with --cutover. It exits with 3 if something is missing or differs.',
     );
   addMigrateOptions(command).action(async (options) => (await import('./migrate/run.ts')).migrate(options));
 }

@@ -45,3 +45,13 @@ export interface Exposure {
   /** When the data was copied from there, in milliseconds since the epoch. */
   readonly time: number;
 }
+
+/**
+ * The value of a resource's cutover record. `opening` is written before the resource opens, and returns to
+ * `mirror` if the resource stays closed. `open` is final. The server accepts mirror writes only in the state
+ * `mirror`, or if there is no record.
+ */
+export type CutoverState = 'mirror' | 'opening' | 'open';
+
+/** A cutover record is a migration record whose name is this prefix, followed by the ARN of the resource. */
+export const CUTOVER_PREFIX = 'cutover ';

@@ -30,6 +30,7 @@ console --open
 # See what would be copied, and then copy it.
 migrate --from old --profile new --plan
 migrate --from old --profile new
+migrate --from old --profile new --cutover
 
 key create invoices --user billing --rotate-days 365
 key import invoices my-key.bin

@@ -1,6 +1,6 @@
 /** Takes the steps of a plan, and keeps their records. */
 import type { Report } from './contract.ts';
-import type { Decision } from './decisions.ts';
+import { acceptanceOf, type Decision } from './decisions.ts';
 import { describeError, statusOf, throwIfFatal } from './errors.ts';
 import { digestOf, type ItemOf, type Kind, ownerOf } from './items.ts';
 import type { Plan } from './plan.ts';
@@ -82,17 +82,19 @@ export class Applier {
       note('unreadable-here', `${item.name} (${error})`);
       return false;
     }
-    // An undecided item stays as it is, so what needs it can use an earlier copy, unless that copy may lack
-    // a restriction.
-    if (decision !== undefined && !isAccepted(decision))
-      return records.get(item.name)?.state === 'done' && step.proposals.length === 0;
+    if (verdict === 'differs') {
+      if (decision !== undefined && isAccepted(decision)) await records.put(acceptanceOf(decision), true);
+      return true;
+    }
+    if (decision !== undefined && !isAccepted(decision)) return false;
     if (this.#missing.has(ownerOf(item) ?? '')) return false;
     const before = digestOf(present?.value);
     const record = records.get(item.name);
-    if (verdict === 'record') return this.#record(step, record?.state === 'kept' ? 'kept' : 'done', before);
-    // A value that was written here must not pass for a copy, which a later run could replace.
-    if (verdict === 'ask-keep' && record?.state === 'done') return this.#record(step, 'done', record.here);
-    if (verdict === 'ask-keep' || verdict === 'taken') return this.#record(step, 'kept', before);
+    // A block that the account already had must not pass for a copy, which a later run could remove.
+    const isOwnBlock = item.kind === 'account-block' && item.value !== undefined && record?.state !== 'begun';
+    const isKept = verdict === 'taken' || record?.state === 'kept' || isOwnBlock;
+    if (verdict === 'record' || verdict === 'taken')
+      return this.#record(step, isKept ? 'kept' : 'done', before);
     const awaited = item.needs?.find((name) => this.#missing.has(name));
     if (awaited !== undefined) {
       note('waiting', `${item.name}, for ${awaited}`);
@@ -112,7 +114,7 @@ export class Applier {
   }
 
   async #record({ item, source }: Step, state: ItemRecord['state'], here: string): Promise<boolean> {
-    const record = { state, source, wanted: digestOf(item.value), here };
+    const record = { state, source, wanted: digestOf(item.value), here, isMirror: true };
     const isStored = await this.#plan.records.put(item.name, record);
     if (!isStored) this.#options.note('changed-meanwhile', item.name);
     return isStored;

@@ -69,8 +69,6 @@ export interface CopyJob {
   readonly toBucket: string;
   /** The number of the account that must own `toBucket`. */
   readonly toAccount: string;
-  /** The destination's profile, for the commands that are printed. */
-  readonly toProfile?: string | undefined;
   readonly prefix: string;
   /** The source's name: `aws`, or its host and port. */
   readonly source: string;
@@ -83,6 +81,14 @@ export interface CopyJob {
   keyFor(sourceKeyArn: string): string | undefined;
   /** Whether noncurrent versions in an archive storage class are left out, even if they are restored. */
   readonly skipsArchived?: boolean;
+  /** The most copies that the job may delete because the source has deleted them. The default is none. */
+  readonly maxDeletions?: number;
+  /** The details of earlier copies that are compared and updated. Each costs requests for every version. */
+  readonly details?: { readonly tags: boolean; readonly locks: boolean; readonly acls: boolean };
+  /** Whether the destination's bucket existed before the migration, and so may have objects of its own. */
+  readonly isSharedBucket?: boolean;
+  /** It is awaited before a version is written under this customer managed key of the destination. */
+  onKeyUsed?(keyArn: string): Promise<unknown>;
   readonly lockholm: CallLockholm;
   readonly scanner?: Scanner;
   readonly report: Report;

@@ -5,13 +5,14 @@ import { announcePause } from '../backup-pause.ts';
 import { progressLine, readableSize } from '../progress.ts';
 import { Adopter } from './ciphertexts/adopter.ts';
 import type { CopyJob, Report, Totals } from './contract.ts';
-import { type Decision, newDecision } from './decisions.ts';
-import { type Item, lastPartOf } from './items.ts';
+import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
+import { type Item, lastPartOf, ofKind } from './items.ts';
+import { checkAfterCutover } from './objects/after-cutover.ts';
 import { compareBucket } from './objects/compare.ts';
 import { copyBucket } from './objects/copy.ts';
-import { surveyBucket } from './objects/survey.ts';
+import { type Survey, surveyBucket } from './objects/survey.ts';
 import type { MigrateOptions } from './options.ts';
-import { acceptanceOf, type Plan } from './plan.ts';
+import type { Plan } from './plan.ts';
 import { problemOf } from './problems.ts';
 import type { Sides } from './sides.ts';
 import { findSourceKey } from './wanted.ts';
@@ -33,11 +34,32 @@ const skipDecisionOf = ({ arn }: Item): Decision =>
     false,
   );
 
+/** The id depends on the number of deletions, so an answer does not cover a later, larger loss. */
+const deletionDecisionOf = ({ arn }: Item, { copies, toDelete }: Survey): Decision =>
+  newDecision(
+    `${arn}#deletions`,
+    `The source no longer lists ${toDelete} of the versions and delete markers that were copied. That is most of the ` +
+      'bucket, or Lockholm 0.5.0 began its copy. If you accept, they are permanently deleted here.',
+    { toDelete, isAll: toDelete === copies },
+    false,
+  );
+
+/** The names of the records of the keys that a bucket's copies use begin with this text. */
+export const keyUsesOf = (bucketArn: string): string => `uses ${bucketArn} `;
+
+/** The record with this name has the time at which the last complete comparison of details began. */
+export const comparisonOf = (bucketArn: string): string => `${bucketArn}#compared`;
+
 export class DataMover {
-  /** The buckets that come, without those that were deleted here. */
+  /** The buckets that are mirrored. */
   readonly buckets: readonly Item[];
+  /** The selected buckets that an earlier run has cut over, without those that were deleted here. */
+  readonly cutOver: readonly Item[];
+  /** The numbers of versions and delete markers that the plan deletes, by the ARN of their bucket. */
+  readonly toDelete = new Map<string, number>();
+  deleted = 0;
   readonly copied = noTotals();
-  /** The decisions that the survey has found. They do not count as a problem while they are open. */
+  /** The decisions that the survey has found. */
   readonly decisions: Decision[] = [];
   /** The ids of the decisions that the user has accepted in this run. */
   readonly #accepted: Set<string>;
@@ -45,24 +67,27 @@ export class DataMover {
   readonly #sides: Sides;
   readonly #plan: Plan;
   readonly #report: Report;
-  readonly #profile: string | undefined;
+  readonly #options: MigrateOptions;
+  readonly #surveys = new Map<Item, Survey>();
   /** This server's ARNs of the keys that come, by those of the source. */
   readonly #keys: Map<string, string>;
   readonly #adopter: Adopter;
 
   constructor(sides: Sides, plan: Plan, options: MigrateOptions, report: Report) {
-    const { context, profile, accept, keepAccount = [] } = options;
+    const { context, accept, keepAccount = [] } = options;
     const coming = plan.steps.filter(
       ({ item, verdict }) => item.value !== undefined && verdict !== 'removed-here',
     );
     const keys = coming.filter(({ item }) => item.kind === 'key');
-    this.buckets = coming.flatMap(({ item }) => (item.kind === 'bucket' ? item : []));
+    const buckets = coming.flatMap(({ item }) => (item.kind === 'bucket' ? item : []));
+    this.buckets = buckets.filter(({ arn }) => !plan.phases.cutOver.has(arn));
+    this.cutOver = buckets.filter(({ arn }) => plan.phases.cutOver.has(arn));
     this.#accepted = new Set(accept);
     this.#keptAccounts = keepAccount.filter((account) => account !== sides.from.identity?.account);
     this.#sides = sides;
     this.#plan = plan;
     this.#report = report;
-    this.#profile = profile;
+    this.#options = options;
     this.#keys = new Map(keys.map(({ sourceName, item }) => [sourceName, item.arn]));
     this.#adopter = new Adopter({
       sourceKms: sides.from.kms,
@@ -85,15 +110,19 @@ export class DataMover {
     for (const [sourceArn, arn] of this.#keys) if (isMissing(arn)) this.#keys.delete(sourceArn);
   }
 
-  /** Counts what is still to be copied. */
+  /** Counts what is still to be copied or deleted. */
   async survey(): Promise<Totals> {
     const totals = noTotals();
     const progress = progressLine();
     for (const bucket of this.buckets) {
       progress.show(`Listing ${lastPartOf(bucket.arn)}`);
-      const { toCopy, canSkip } = await surveyBucket(this.#job(bucket)).finally(progress.end);
-      addTotals(totals, toCopy);
-      if (canSkip) this.decisions.push(skipDecisionOf(bucket));
+      const survey = await surveyBucket(this.#job(bucket)).finally(progress.end);
+      this.#surveys.set(bucket, survey);
+      addTotals(totals, survey.toCopy);
+      if (survey.canSkip) this.decisions.push(skipDecisionOf(bucket));
+      if (survey.toDelete > 0) this.toDelete.set(bucket.arn, survey.toDelete);
+      if (survey.toDelete > this.#routineDeletions(bucket, survey))
+        this.decisions.push(deletionDecisionOf(bucket, survey));
     }
     return totals;
   }
@@ -103,8 +132,38 @@ export class DataMover {
     for (const decision of this.decisions) if (!open.includes(decision)) this.#accepted.add(decision.id);
   }
 
-  /** Resolves to whether all versions of the bucket are here. `planned` is the result of the survey. */
-  async copy(bucket: Item, planned: Totals): Promise<boolean> {
+  /** Returns how many copies a run may delete without a decision. */
+  #routineDeletions({ arn }: Item, { copies }: Survey): number {
+    return this.#plan.records.get(arn)?.isMirror === false ? 0 : Math.floor(copies / 2);
+  }
+
+  /** The limit also covers what the source deletes between the survey and the copy. */
+  #maxDeletions(bucket: Item): number {
+    const survey = this.#surveys.get(bucket);
+    if (survey === undefined) return 0;
+    const routine = this.#routineDeletions(bucket, survey);
+    if (survey.toDelete <= routine) return routine;
+    return this.#accepted.has(deletionDecisionOf(bucket, survey).id) ? survey.toDelete : 0;
+  }
+
+  /** A cutover always compares locks, and tags if a lifecycle rule or a policy depends on them. */
+  #detailsOf({ arn }: Item): NonNullable<CopyJob['details']> {
+    const { cutover = false, compareDetails = false } = this.#options;
+    if (compareDetails || !cutover)
+      return { tags: compareDetails, locks: compareDetails, acls: compareDetails };
+    const items = this.#plan.steps.map(({ item }) => item);
+    const hasTagRule = ofKind(items, 'lifecycle')
+      .flatMap((item) => (item.arn === arn ? (item.value ?? []) : []))
+      .some(({ Filter }) => Filter?.Tag ?? Filter?.And?.Tags?.length);
+    const hasTagCondition = [...items, ...this.#plan.here.items.values()]
+      .filter((item) => item.kind !== 'bucket-policy' || item.arn === arn)
+      .some(({ value }) => JSON.stringify(value)?.toLowerCase().includes('s3:existingobjecttag'));
+    return { tags: hasTagRule || hasTagCondition, locks: true, acls: false };
+  }
+
+  /** Mirrors a bucket. `planned` is the result of the survey. */
+  async copy(bucket: Item, planned: Totals): Promise<void> {
+    const began = new Date().toISOString();
     // Without this record, a later run would take the skipped versions for missing ones.
     const skip = skipDecisionOf(bucket);
     if (this.#accepted.has(skip.id)) await this.#plan.records.put(acceptanceOf(skip), true);
@@ -114,7 +173,8 @@ export class DataMover {
     let isComplete = true;
     const totals = await copyBucket({
       ...this.#job(bucket),
-      ...(this.#sides.from.identity && { scanner: this.#adopter }),
+      maxDeletions: this.#maxDeletions(bucket),
+      details: this.#detailsOf(bucket),
       report: (problem) => {
         isComplete &&= !problem.isIncomplete;
         this.#report(problem);
@@ -129,7 +189,9 @@ export class DataMover {
       },
     }).finally(progress.end);
     addTotals(this.copied, totals);
-    return isComplete;
+    this.deleted += totals.deleted;
+    if (isComplete && this.#options.compareDetails)
+      await this.#plan.records.put(comparisonOf(bucket.arn), began);
   }
 
   async adopt({ scan = [], stdin }: MigrateOptions): Promise<void> {
@@ -137,8 +199,12 @@ export class DataMover {
     if (stdin) await this.#adopter.readLines(process.stdin);
   }
 
-  /** Compares the buckets' versions, and writes their old and new ids to the file if one is named. */
-  async compare(buckets: readonly Item[], file: string | undefined): Promise<void> {
+  /**
+   * Compares the buckets' versions, and writes their old and new ids to the file of `--version-ids`. The
+   * problems of the buckets that are already cut over go to `reportLater`.
+   */
+  async compare(buckets: readonly Item[], reportLater: Report): Promise<void> {
+    const file = this.#options.versionIds;
     const table = file === undefined ? undefined : openSync(file, 'w', 0o600);
     const progress = progressLine();
     const addRow = (...cells: readonly string[]) => {
@@ -147,10 +213,14 @@ export class DataMover {
     };
     try {
       addRow('bucket', 'key', 'old', 'new');
-      for (const bucket of buckets) {
+      // The mirrored buckets come last, so that their comparison is as recent as possible at the cutover.
+      for (const bucket of [...this.cutOver, ...buckets]) {
         const name = lastPartOf(bucket.arn);
         progress.show(`Comparing ${name}`);
-        await compareBucket(this.#job(bucket), (key, oldId, newId) => addRow(name, key, oldId, newId));
+        const job = this.#job(bucket);
+        const onPair = file === undefined ? undefined : (...ids: readonly string[]) => addRow(name, ...ids);
+        if (buckets.includes(bucket)) await compareBucket(job, onPair);
+        else await checkAfterCutover({ ...job, report: reportLater }, onPair);
       }
     } finally {
       progress.end();
@@ -162,6 +232,8 @@ export class DataMover {
     const { arn, region = 'us-east-1' } = bucket;
     const skip = skipDecisionOf(bucket);
     const { from, to } = this.#sides;
+    const { records } = this.#plan;
+    const used = new Map<string, Promise<boolean>>();
     const found = new Map<string, string | undefined>();
     return {
       from: { ...from.endpoint, region },
@@ -169,7 +241,12 @@ export class DataMover {
       bucket: lastPartOf(arn),
       toBucket: lastPartOf(arn),
       toAccount: to.identity.account,
-      toProfile: this.#profile,
+      isSharedBucket: records.get(arn)?.state === 'kept',
+      onKeyUsed: (key) =>
+        used.getOrInsertComputed(
+          keyUsesOf(arn) + key,
+          async (name) => records.has(name) || records.put(name, true),
+        ),
       prefix: '',
       source: from.name,
       isSourceLockholm: from.isLockholm,
@@ -187,6 +264,7 @@ export class DataMover {
         return key === 'aws/s3' ? key : this.#keys.get(key ?? '');
       },
       skipsArchived: this.#accepted.has(skip.id) || this.#plan.records.has(acceptanceOf(skip)),
+      ...(from.identity && { scanner: this.#adopter }),
       lockholm: to.lockholm,
       report: this.#report,
       onCopied: () => {},

@@ -19,3 +19,6 @@ export const newDecision = (subject: string, text: string, about: unknown, isSto
   text,
   isStop,
 });
+
+/** Returns the name of the record which says that a decision was accepted. */
+export const acceptanceOf = ({ id }: Decision): string => `accepted ${id}`;

@@ -1,5 +1,6 @@
 /** The order in which items are written, and what a run must know about each kind. */
-import type { Item, Kind } from './items.ts';
+import type { Item, Kind, PolicyJson } from './items.ts';
+import { holderOf } from './rights/identities.ts';
 import { INTERIM_BOUNDARY, isInterim } from './rights/interim.ts';
 
 export interface Traits {
@@ -9,8 +10,8 @@ export interface Traits {
   readonly isLate?: true;
   /** It takes several writes, and nothing in its value shows that they were interrupted. */
   readonly isStepwise?: true;
-  /** It gives no access and expires no data, so it follows the source without confirmation. */
-  readonly isHarmless?: true;
+  /** It is written only by the cutover. */
+  readonly opens?: true;
   /** It holds data, and is empty and closed when it is new. */
   readonly isContainer?: true;
   /** A new bucket has it, even if that of the source does not. */
@@ -18,8 +19,9 @@ export interface Traits {
 }
 
 /**
- * The items are written in this order. Blocks of public access come first, and the rules that expire data
- * last. A key's own policy may shut the migrating user out, so it follows all else of that key.
+ * The items are written in this order. Blocks of public access come first. A resource's own policy opens it,
+ * and may shut the migrating user out, so it follows everything else of that resource. Keys open after all
+ * buckets, because a bucket that stays closed needs its keys for the next run.
  */
 export const kinds: Readonly<Record<Kind, Traits>> = {
   'account-block': {},
@@ -30,26 +32,26 @@ export const kinds: Readonly<Record<Kind, Traits>> = {
   role: { plural: 'roles' },
   trust: {},
   key: { plural: 'keys', isStepwise: true, isContainer: true },
-  description: { isHarmless: true },
+  description: {},
   'key-tags': { isStepwise: true },
   alias: { plural: 'aliases' },
   bucket: { plural: 'buckets', isStepwise: true, isContainer: true },
   block: { isPreset: true },
   ownership: {},
-  versioning: { isHarmless: true },
-  lock: { isHarmless: true },
+  versioning: {},
+  lock: {},
   encryption: {},
   'bucket-tags': {},
   cors: {},
-  material: { isLate: true, isHarmless: true },
-  rotation: { isLate: true, isHarmless: true },
+  material: { isLate: true },
+  rotation: { isLate: true },
   grant: { plural: 'grants', isLate: true },
   disabled: { isLate: true },
-  'key-policy': { isLate: true },
-  retention: { isLate: true },
-  suspension: { isLate: true },
-  'bucket-policy': { isLate: true, isPreset: true },
-  lifecycle: { isLate: true },
+  retention: { opens: true },
+  suspension: { opens: true },
+  lifecycle: { opens: true },
+  'bucket-policy': { opens: true },
+  'key-policy': { opens: true },
 };
 
 export const hasInterimPolicy = (item: Item | undefined): boolean =>
@@ -75,4 +77,12 @@ export function hasInitialValue(item: Item | undefined): boolean {
     default:
       return hasInterimPolicy(item);
   }
+}
+
+/** Returns the policy documents that an item contains. */
+export function policiesOf(item: Item): readonly (PolicyJson | undefined)[] {
+  if (item.kind === 'policy') return [item.value?.document];
+  if (item.kind === 'trust' || item.kind === 'key-policy' || item.kind === 'bucket-policy')
+    return [item.value];
+  return Object.values(holderOf(item)?.inline ?? {});
 }

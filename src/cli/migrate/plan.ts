@@ -1,10 +1,11 @@
 /** Reads both sides, and works out what a run would do. It changes nothing. */
 
 import { Failure } from '../failure.ts';
-import { type Decision, newDecision } from './decisions.ts';
+import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
 import { digestOf, type Item } from './items.ts';
-import { hasInitialValue } from './kinds.ts';
+import { hasInterimPolicy } from './kinds.ts';
 import type { MigrateOptions } from './options.ts';
+import { findPhases, type Phases } from './phases.ts';
 import type { Note } from './problems.ts';
 import { type ReadScope, readAccount, readsOf } from './read/account.ts';
 import { BUCKETS } from './read/buckets.ts';
@@ -13,7 +14,14 @@ import type { Inventory } from './read/inventory.ts';
 import { keysIn } from './read/keys.ts';
 import { findOrganizationStops } from './read/organization.ts';
 import { Records } from './records.ts';
-import { findOwnActions, noteLeftOut, noteNewAccess, noteProposals, noteServiceRoles } from './remarks.ts';
+import {
+  findOwnActions,
+  noteKeyPolicies,
+  noteLeftOut,
+  noteNewAccess,
+  noteProposals,
+  noteServiceRoles,
+} from './remarks.ts';
 import { addAwsPolicies } from './rights/aws-policies.ts';
 import { lacksRestriction } from './rights/existing.ts';
 import { chooseIdentities, isIdentity } from './rights/identities.ts';
@@ -30,18 +38,14 @@ export interface Plan {
   readonly source: Inventory;
   readonly here: Inventory;
   readonly records: Records;
+  readonly phases: Phases;
   /** This server's names of the items that cannot be read at the source. */
   readonly unread: ReadonlySet<string>;
   /** The ARNs of the resources and identities that existed here, and may lack a restriction of the source. */
   readonly lacksRestriction: ReadonlySet<string>;
   /** Reads the source again, and returns its names of the items that have changed since the plan. */
   findChanges(): Promise<ReadonlySet<string>>;
-  /** Reads this server again, and returns the steps that would overwrite a change made since the plan. */
-  findOverwrites(steps: readonly Step[]): Promise<readonly Step[]>;
 }
-
-/** Returns the name of the record which says that a stop was accepted. */
-export const acceptanceOf = ({ id }: Decision): string => `accepted ${id}`;
 
 export async function makePlan(
   sides: Sides,
@@ -93,11 +97,20 @@ export async function makePlan(
     isSelected: ({ arn }) => !unselected.has(arn) && (atSource.has(arn) || records.has(arn)),
   };
   const { inventory: here } = await readAccount(to, hereScope);
-  const principals = findPrincipals(scope, here, records);
+  const renamed = [...source.items.values()].map((item) => ({ ...item, arn: renameItem(item.arn, scope) }));
+  const phases = findPhases(renamed, here, records);
+  const principals = findPrincipals(scope, here, records, phases);
   const listings = renameAll(source.listings);
   const wanted = findWanted({ ...scope, principals, keysHere: here.keys });
+  const bothSides = {
+    wanted: new Map(wanted.map(({ item }) => [item.name, item])),
+    here: here.items,
+    builtIn,
+  };
   const steps = planSteps({
     wanted,
+    phases,
+    bothSides,
     here,
     records,
     migrator: to.identity,
@@ -115,11 +128,6 @@ export async function makePlan(
     if (failed !== undefined) note('unreadable-here', `${name} (${here.unread.get(failed)})`);
   }
   const existing = findExisting(steps, records);
-  const bothSides = {
-    wanted: new Map(wanted.map(({ item }) => [item.name, item])),
-    here: here.items,
-    builtIn,
-  };
   // The migrating user administers the account here, so no restriction of the source's could bind it.
   const lacking = new Set(
     [...existing].filter((arn) => !isMigrator(arn, to.identity) && lacksRestriction(arn, bothSides)),
@@ -135,18 +143,28 @@ export async function makePlan(
     scope,
   );
   noteServiceRoles(copied, note);
+  const outside = [...unselected].filter((arn) => arn.includes(':s3:::') && !phases.cutOver.has(arn));
+  noteKeyPolicies(copied, outside, scope);
   await noteLeftOut(sides, scope);
   noteNewAccess({ here, steps, migrator: to.identity, note });
   const items = steps.map(({ item }) => item);
   if (!from.isLockholm) for (const name of findOwnActions(items, builtIn)) note('own-actions', name);
   const open = stops.filter((stop) => !records.has(acceptanceOf(stop)));
-  const decisions = [...open, ...steps.flatMap(({ decision }) => decision ?? [])];
+  const asked = steps.flatMap(({ decision, verdict }) =>
+    decision === undefined || (verdict === 'differs' && records.has(acceptanceOf(decision))) ? [] : decision,
+  );
+  const decisions = [...open, ...asked];
+  // The missing Deny of an identity could be one that keeps it from assuming a new role.
+  const needs = [...lacking].filter((arn) => arn.includes(':iam:'));
+  const opensRole = ({ item, present, proposals }: Step) =>
+    item.kind === 'trust' && proposals.length === 0 && (present === undefined || hasInterimPolicy(present));
   return {
-    steps,
+    steps: steps.map((step) => (opensRole(step) ? { ...step, item: { ...step.item, needs } } : step)),
     decisions: [...new Map(decisions.map((decision) => [decision.id, decision])).values()],
     source,
     here,
     records,
+    phases,
     unread,
     lacksRestriction: new Set([...lacking, ...unchecked]),
     async findChanges() {
@@ -160,16 +178,6 @@ export async function makePlan(
       // A setting that was absent may have been set so that it can no longer be read.
       const hidden = [...now.unread.keys()].filter((name) => !source.unread.has(name));
       return new Set([...all.map(({ name }) => name).filter(differs), ...hidden]);
-    },
-    async findOverwrites(all) {
-      const writes = all.filter(({ verdict }) => verdict === 'write' || verdict === 'ask-write');
-      if (writes.length === 0) return [];
-      const { inventory } = await readAccount(to, hereScope);
-      return writes.filter(({ item, present }) => {
-        const now = inventory.items.get(item.name);
-        const isUntouched = hasInitialValue(now) && hasInitialValue(present);
-        return !isUntouched && digestOf(now?.value) !== digestOf(present?.value);
-      });
     },
   };
 }
@@ -193,13 +201,18 @@ function isInScope(item: Item, selection: Selection, { region }: MigrateOptions)
 }
 
 /** Returns the source's ARNs of the identities that will exist here: those that come or came, and remain. */
-function findPrincipals(scope: WantedScope, here: Inventory, records: Records): ReadonlySet<string> {
+function findPrincipals(
+  scope: WantedScope,
+  here: Inventory,
+  records: Records,
+  { hasCutOver }: Phases,
+): ReadonlySet<string> {
   const exists = (arn: string): boolean => {
     const name = renameItem(arn, scope);
     const state = records.get(name)?.state;
-    return state === 'done' || state === 'kept'
-      ? here.items.has(name) || here.unread.has(name)
-      : scope.chosen.has(arn);
+    if (state !== 'done' && state !== 'kept') return scope.chosen.has(arn);
+    // Until the first cutover, an identity that was deleted here is copied again.
+    return here.items.has(name) || here.unread.has(name) || (!hasCutOver && scope.chosen.has(arn));
   };
   return new Set(
     [...scope.source.items.values()]

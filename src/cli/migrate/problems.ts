@@ -18,7 +18,7 @@ const causes = {
     'These bucket policies are public, and Block Public Access refuses them here. If a bucket is meant to be public, run its command, and run again. An s3control command affects the whole account.',
   ],
   waiting: [true, 'These were not set, because they wait for something else in this list.'],
-  undecided: [true, 'These differ from the source, and need a decision. Add --accept with the id of each.'],
+  undecided: [true, 'These need a decision. Add --accept with the id of each.'],
   'changed-meanwhile': [true, 'These changed during the run, or another run is copying them. Run again.'],
   'deny-left-out': [
     true,
@@ -30,7 +30,7 @@ const causes = {
   ],
   'needs-policy-in-use': [
     true,
-    'These policies cannot be translated, and the policy that is in use here may lack their restrictions. If you supplied it, add --policies FOLDER to every run. Otherwise check it now: edit the proposal, save it without ".proposed" in its name, and run again with --policies FOLDER.',
+    'These policies cannot be translated, and the policy that is in use here may lack their restrictions. If you supplied it, add --policies FOLDER to every run. Otherwise check it now: edit the proposal, set it here yourself, save it without ".proposed" in its name, and run again with --policies FOLDER.',
   ],
   'lacks-restriction': [
     true,
@@ -57,7 +57,7 @@ const causes = {
     false,
     'These keys are about to be deleted at the source. They come disabled, and are not deleted here.',
   ],
-  'removed-here': [false, 'These were deleted here after they were copied, and are not brought back.'],
+  'removed-here': [false, 'These were deleted here after a cutover, and are not brought back.'],
   'bucket-deleted': [
     false,
     'These buckets were deleted at the source. Delete them here if you do not need them.',
@@ -101,9 +101,27 @@ const causes = {
     false,
     'These settings do not come. Replace them if you need them (docs/reference/compatibility.md).',
   ],
-  'may-refuse-later-runs': [
+  'blocks-adoption': [
     false,
-    'These policies may refuse you once they are set, and later runs could then not copy new objects. Allow yourself in them, or stop the writers first.',
+    'After the cutover, the policies of these keys may prevent you from adopting ciphertexts. Adopt all ciphertexts first, or allow yourself kms:Encrypt and kms:Decrypt in those policies.',
+  ],
+  'blocks-buckets': [
+    false,
+    'After the cutover, the policies of these keys may prevent you from mirroring buckets that are outside the selection. Select every bucket that uses such a key, or allow yourself kms:GenerateDataKey and kms:Decrypt in its policy.',
+  ],
+  'key-not-selected': [
+    true,
+    'These buckets have objects under a key that is neither selected nor cut over. Select the key too, or cut over its account first.',
+  ],
+  'key-deleted-here': [
+    true,
+    'These keys are pending deletion here. Cancel the deletion, or leave them out with --except.',
+  ],
+  'cut-over': [false, 'These were cut over earlier, and are no longer mirrored or compared.'],
+  'not-applied': [false, 'These differ at the source, but are in use here and stay as they are.'],
+  'details-compared': [
+    false,
+    'This is when the tags, ACLs and locks of these buckets were last compared in full. To compare them now, add --compare-details.',
   ],
   'buckets-only': [
     false,
@@ -142,6 +160,16 @@ export class Problems {
   };
 
   readonly note: Note = (cause, subject) => this.report(problemOf(cause, subject));
+
+  addAll(other: Problems): void {
+    for (const { subjects, count, commands, ...problem } of other.groups) {
+      subjects.forEach((subject, i) => {
+        this.report({ ...problem, subject, ...(commands?.[i] && { command: commands[i] }) });
+      });
+      const group = this.#groups.get(problem.cause);
+      if (group !== undefined) group.count += count - subjects.length;
+    }
+  }
 
   /** Those that make the selection incomplete come last, where a reader of a terminal sees them. */
   get groups(): readonly ProblemGroup[] {

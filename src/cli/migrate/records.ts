@@ -3,6 +3,7 @@
  * can continue on another machine. Format: docs/internals/decisions/migration.md.
  */
 
+import { CUTOVER_PREFIX, type CutoverState } from '../../base/aws/migration.ts';
 import { isObject } from '../../base/text/json.ts';
 import { parseJson } from '../../custody/aws/collect/fields.ts';
 import { ApiFailure } from '../api-client.ts';
@@ -23,6 +24,8 @@ export interface ItemRecord {
   readonly wanted: string;
   /** The value here: before the write if it has `begun`, and otherwise after it. */
   readonly here: string;
+  /** It is false in the records of 0.5.0, which had no cutover. */
+  readonly isMirror: boolean;
 }
 
 export class Records {
@@ -31,6 +34,8 @@ export class Records {
   /** All accounts of AWS are one source, so each name begins with the account. */
   readonly #prefix: string;
   readonly #values = new Map<string, string>();
+  /** The cutover records, by the ARN of their resource. The server reads them, so they have no account. */
+  readonly #cutovers = new Map<string, string>();
 
   private constructor(lockholm: CallLockholm, source: string, account: string) {
     this.#lockholm = lockholm;
@@ -43,8 +48,10 @@ export class Records {
     let After: string | undefined;
     do {
       const page = await lockholm('ListMigrationRecords', { Source: source, After });
-      for (const { Name, Value } of page.Records)
+      for (const { Name, Value } of page.Records) {
         if (Name.startsWith(records.#prefix)) records.#values.set(Name.slice(records.#prefix.length), Value);
+        if (Name.startsWith(CUTOVER_PREFIX)) records.#cutovers.set(Name.slice(CUTOVER_PREFIX.length), Value);
+      }
       After = page.Next;
     } while (After !== undefined);
     return records;
@@ -70,28 +77,58 @@ export class Records {
     const text = this.#values.get(name);
     if (text === undefined) return undefined;
     const record = parseJson(text);
-    const { state, source, wanted, here } = isObject(record) ? record : {};
+    const { state, source, wanted, here, isMirror } = isObject(record) ? record : {};
     if (state !== 'begun' && state !== 'done' && state !== 'kept')
       throw new Failure(`The record of ${name} is from another version of Lockholm. Upgrade this command.`);
-    return { state, source: String(source), wanted: String(wanted), here: String(here) };
+    return {
+      state,
+      source: String(source),
+      wanted: String(wanted),
+      here: String(here),
+      isMirror: isMirror === true,
+    };
   }
 
-  /** Resolves to false if another run has changed the record since this one read it. */
-  async put(name: string, record: ItemRecord | true): Promise<boolean> {
-    const Value = JSON.stringify(record);
-    const Expected = this.#values.get(name);
+  /** Returns the text of a record that was stored as a string. */
+  getText(name: string): string | undefined {
+    const value = parseJson(this.#values.get(name) ?? 'null');
+    return typeof value === 'string' ? value : undefined;
+  }
+
+  /** Returns the rest of each name that begins with the prefix. */
+  namesAfter(prefix: string): readonly string[] {
+    return [...this.#values.keys()].flatMap((name) =>
+      name.startsWith(prefix) ? name.slice(prefix.length) : [],
+    );
+  }
+
+  get cutovers(): ReadonlyMap<string, string> {
+    return this.#cutovers;
+  }
+
+  /** Resolves to false if another run has changed the record since this one read it, or has cut over. */
+  put(name: string, record: ItemRecord | string | true): Promise<boolean> {
+    return this.#put(this.#values, this.#prefix, name, JSON.stringify(record));
+  }
+
+  /** Resolves to false if another run has changed the state since this one read it. */
+  async setCutover(arn: string, state: CutoverState): Promise<boolean> {
+    return this.#cutovers.get(arn) === state || this.#put(this.#cutovers, CUTOVER_PREFIX, arn, state);
+  }
+
+  async #put(values: Map<string, string>, prefix: string, name: string, Value: string): Promise<boolean> {
     try {
       await this.#lockholm('PutMigrationRecord', {
         Source: this.#source,
-        Name: this.#prefix + name,
+        Name: prefix + name,
         Value,
-        Expected,
+        Expected: values.get(name),
       });
     } catch (error) {
       if (error instanceof ApiFailure && error.code === 'ConflictException') return false;
       throw error;
     }
-    this.#values.set(name, Value);
+    values.set(name, Value);
     return true;
   }
 }

@@ -1,10 +1,11 @@
 /** Lists what a run leaves out, and what gives access here that the source does not. */
 import { isObject } from '../../base/text/json.ts';
 import { type Item, lastPartOf, ofKind, type PolicyJson } from './items.ts';
+import { policiesOf } from './kinds.ts';
 import type { Note } from './problems.ts';
 import { findSettingsLeftOut } from './read/buckets.ts';
 import { forEachInLanes, type Inventory } from './read/inventory.ts';
-import { keysIn } from './read/keys.ts';
+import { isSymmetric, keysIn } from './read/keys.ts';
 import { mayAllow } from './rights/compare.ts';
 import { holderOf } from './rights/identities.ts';
 import { isInterim, isMigrator } from './rights/interim.ts';
@@ -12,7 +13,7 @@ import { writeProposal } from './rights/proposals.ts';
 import { isAllow, statementsOf } from './rights/translate.ts';
 import type { Sides } from './sides.ts';
 import type { Step } from './steps.ts';
-import type { Wanted, WantedScope } from './wanted.ts';
+import { admitsMigrator, type Wanted, type WantedScope } from './wanted.ts';
 
 export async function noteLeftOut(
   { from }: Sides,
@@ -48,17 +49,12 @@ export function noteProposals(
     const { verdict, present } = step;
     if (verdict === 'removed-here') continue;
     const isClosed =
-      verdict === 'write' || (present ? policiesOf(present).some(isInterim) : verdict !== 'unreadable');
+      verdict === 'write' ||
+      verdict === 'ask-write' ||
+      (present ? policiesOf(present).some(isInterim) : verdict !== 'unreadable');
     noteAll(isClosed ? 'needs-policy' : 'needs-policy-in-use', step);
   }
   for (const wanted of existing) noteAll('needs-policy-in-use', wanted);
-}
-
-function policiesOf(item: Item): readonly (PolicyJson | undefined)[] {
-  if (item.kind === 'policy') return [item.value?.document];
-  if (item.kind === 'trust' || item.kind === 'key-policy' || item.kind === 'bucket-policy')
-    return [item.value];
-  return Object.values(holderOf(item)?.inline ?? {});
 }
 
 /** Lists the roles that trust a service of AWS, such as ECS, Lambda or EC2. No service assumes roles here. */
@@ -69,6 +65,25 @@ export function noteServiceRoles(steps: readonly Step[], note: Note): void {
       (statement) => isAllow(statement) && isObject(statement.Principal) && 'Service' in statement.Principal,
     );
     if (trustsService) note('service-role', item.arn);
+  }
+}
+
+/**
+ * Lists the key policies that will prevent later runs from using their keys. `outside` has the ARNs of the
+ * source's buckets that are neither selected nor cut over.
+ */
+export function noteKeyPolicies(
+  steps: readonly Step[],
+  outside: readonly string[],
+  { migrator, note, source }: WantedScope,
+): void {
+  for (const { item, stage, proposals, sourceName } of steps) {
+    if (item.kind !== 'key-policy' || stage !== 'cutover' || proposals.length > 0) continue;
+    if (!isSymmetric(source.keys.get(sourceName.replace('#policy', '')) ?? {})) continue;
+    const admits = (...actions: string[]) =>
+      actions.every((each) => admitsMigrator(item.value, migrator, each));
+    if (!admits('kms:Encrypt', 'kms:Decrypt')) note('blocks-adoption', item.arn);
+    if (outside.length > 0 && !admits('kms:GenerateDataKey', 'kms:Decrypt')) note('blocks-buckets', item.arn);
   }
 }
 

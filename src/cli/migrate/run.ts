@@ -8,19 +8,18 @@ import { ask } from '../hsm/prompt.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { Applier } from './apply.ts';
-import type { Report, Totals } from './contract.ts';
+import type { Totals } from './contract.ts';
+import { checkCutover, openResources, settleCutovers } from './cutover.ts';
 import { DataMover } from './data.ts';
-import type { Decision } from './decisions.ts';
+import { acceptanceOf, type Decision } from './decisions.ts';
 import { estimateFees } from './fees.ts';
 import { kinds } from './kinds.ts';
 import type { MigrateOptions } from './options.ts';
-import { acceptanceOf, makePlan, type Plan } from './plan.ts';
-import { type Note, Problems } from './problems.ts';
-import { readsOf } from './read/account.ts';
-import { isIdentity } from './rights/identities.ts';
+import { makePlan, type Plan } from './plan.ts';
+import { Problems } from './problems.ts';
+import { Records } from './records.ts';
 import { Selection } from './selection.ts';
 import { openSides, type Sides } from './sides.ts';
-import { FIRST_RUN_ENDED, IDENTITIES_UP_TO_DATE, isLate, type Step } from './steps.ts';
 import {
   decisionLines,
   type Outcome,
@@ -29,7 +28,6 @@ import {
   problemLines,
   resultLines,
 } from './text.ts';
-import { objectsOf } from './wanted.ts';
 
 export async function migrate(options: MigrateOptions): Promise<void> {
   if (options.stdin && !options.yes && !options.plan)
@@ -57,18 +55,26 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
   const plan = await makePlan(sides, selection, options, problems.note);
   const data = new DataMover(sides, plan, options, problems.report);
   const planned = await data.survey();
-  const summary = summarise(sides, plan, planned);
+  for (const { item } of plan.steps)
+    if (item.name === item.arn && plan.phases.cutOver.has(item.arn)) problems.note('cut-over', item.arn);
+  if (options.cutover) checkCutover(plan, options.compareDetails === true, problems.note);
+  const summary = {
+    ...summarise(sides, plan, planned),
+    deletions: Object.fromEntries(data.toDelete),
+    isCutover: options.cutover === true,
+  };
   const shown = new Map(problems.groups.map(({ cause, count }) => [cause, count]));
   const heading = planLines(placeOf(sides.from), placeOf(sides.to), summary);
   show([...heading, ...problemLines(problems.groups)]);
 
-  const open = await decide(plan.decisions, options, show);
+  const open = await decide([...plan.decisions, ...data.decisions], options, show);
   for (const { id, subject } of open) problems.note('undecided', `${subject}: --accept ${id}`);
-  const unskipped = await decide(data.decisions, options, show);
-  data.acceptAllBut(unskipped);
-  const outcome = (keysToKeep: readonly string[] = []): Outcome => ({
+  data.acceptAllBut(open);
+  const outcome = (keysToKeep: readonly string[] = [], opened: readonly string[] = []): Outcome => ({
     plan: summary,
-    decisions: [...open, ...unskipped],
+    decisions: open,
+    deleted: data.deleted,
+    opened,
     copied: data.copied,
     adopted: Object.fromEntries(data.adopted),
     problems: problems.groups,
@@ -81,14 +87,16 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
     if (stops.length > 0)
       throw new Failure(`Nothing was changed. Change the source, or accept each decision: ${flags}`);
   } else {
-    if (!options.yes) await confirm(options.json ? heading : [], 'Copy this?', false);
+    const question = options.cutover
+      ? 'Are the applications stopped, and do you want to cut over?'
+      : 'Mirror this?';
+    if (!options.yes) await confirm(options.json ? heading : [], question, false);
     recordChange(
       `The destination (${placeOf(sides.to)})`,
       'may have an incomplete copy, with missing objects and policies. Do not switch to it yet. Run the command again, as the same user, to continue.',
     );
-    const { note, report } = problems;
-    await carryOut({ sides, plan, data, planned, open, options, note, report });
-    const result = outcome(findKeysToKeep(plan));
+    const opened = await carryOut({ sides, plan, data, planned, open, options, problems });
+    const result = outcome(findKeysToKeep(plan), opened);
     if (options.json) printJson(result);
     show(
       resultLines(
@@ -114,8 +122,13 @@ const findKeysToKeep = ({ source }: Plan): readonly string[] =>
 const placeOf = ({ endpoint, identity }: Sides['from' | 'to']): string =>
   `${endpoint.url?.host ?? 'AWS'}${identity ? `, account ${identity.account}` : ''}`;
 
-function summarise({ from }: Sides, { steps }: Plan, planned: Totals): PlanSummary {
-  const written = steps.filter(({ verdict, item }) => verdict === 'write' && item.value !== undefined);
+function summarise(
+  { from }: Sides,
+  { steps }: Plan,
+  planned: Totals,
+): Omit<PlanSummary, 'deletions' | 'isCutover'> {
+  const writes = steps.filter(({ verdict, stage }) => verdict === 'write' && stage !== 'cutover');
+  const written = writes.filter(({ item }) => item.value !== undefined);
   const groups = Map.groupBy(written, ({ item }) => kinds[item.kind].plural ?? 'settings');
   const counts = [
     ...[...groups].map(([plural, all]) => [plural, all.length] as const),
@@ -124,6 +137,9 @@ function summarise({ from }: Sides, { steps }: Plan, planned: Totals): PlanSumma
   ];
   return {
     comes: Object.fromEntries(counts.filter(([, count]) => count > 0)),
+    removals: writes.flatMap(({ item, present }) =>
+      item.value === undefined && present?.value ? item.name : [],
+    ),
     bytes: planned.bytes,
     feesUsd: from.name === AWS_SOURCE ? estimateFees(planned) : 0,
   };
@@ -152,57 +168,48 @@ interface Work {
   readonly planned: Totals;
   readonly open: readonly Decision[];
   readonly options: MigrateOptions;
-  readonly note: Note;
-  readonly report: Report;
+  readonly problems: Problems;
 }
 
-/** Creates everything closed, fills it, and only then gives it the source's policies. */
-async function carryOut({ sides, plan, data, planned, open, options, note, report }: Work): Promise<void> {
+/** Updates the mirror, and with `--cutover` opens it if nothing differs. Returns the ARNs of what it opened. */
+async function carryOut(work: Work): Promise<readonly string[]> {
+  const { sides, plan, data, planned, open, options, problems } = work;
+  const { note, report } = problems;
   const isAccepted = ({ id }: Decision) => !open.some((decision) => decision.id === id);
   const { keyStore, profile } = options;
   const applier = new Applier(sides, plan, { keyStore, profile, note, report, isAccepted });
+  // The user may have taken long to confirm the plan, and identities that are in use must not be changed.
+  const { cutovers } = await Records.load(sides.to.lockholm, sides.from.name);
+  if ([...cutovers].some(([arn, state]) => plan.records.cutovers.get(arn) !== state))
+    throw new Failure('Another run has begun a cutover since this plan was made. Run the command again.');
   for (const stop of plan.decisions.filter(({ isStop }) => isStop))
     await plan.records.put(acceptanceOf(stop), true);
-  // Hours or days pass between the plan and a step, and what was written here meanwhile must stay.
-  const takeAll = async (steps: readonly Step[]) => {
-    const overwrites = new Set(await plan.findOverwrites(steps));
-    for (const step of steps) {
-      if (overwrites.has(step)) {
-        note('changed-meanwhile', step.item.name);
-        applier.setMissing(step.item.name);
-      } else await applier.take(step);
-    }
-  };
-  // Trust policies are written before the objects, and so before the full check of identities below.
-  if (plan.lacksRestriction.values().some((arn) => arn.includes(':iam:')))
-    applier.setMissing(IDENTITIES_UP_TO_DATE);
-  await takeAll(plan.steps.filter((each) => !isLate(each)));
+  await settleCutovers(plan, note);
+  for (const step of plan.steps) if (step.stage === 'early') await applier.take(step);
 
   data.dropKeys((arn) => applier.isMissing(arn));
   const isReady = (arn: string) =>
     ![arn, `${arn}#versioning`, `${arn}#lock`].some((name) => applier.isMissing(name));
   const ready = data.buckets.filter(({ arn }) => isReady(arn));
   for (const bucket of data.buckets) {
-    if (!ready.includes(bucket)) note('waiting', objectsOf(bucket.arn));
-    if (!ready.includes(bucket) || !(await data.copy(bucket, planned)))
-      applier.setMissing(objectsOf(bucket.arn));
+    if (ready.includes(bucket)) await data.copy(bucket, planned);
+    else note('waiting', `${bucket.arn}#objects`);
   }
   await data.adopt(options);
-  await data.compare(ready, options.versionIds);
+  for (const step of plan.steps) if (step.stage === 'late') await applier.take(step);
+  // A problem of a bucket that is already open does not delay the cutover of the others.
+  const later = new Problems();
+  await data.compare(ready, later.report);
 
-  // The copy can take days, and a right that was revoked meanwhile must not be granted now.
-  const changed = await plan.findChanges();
-  for (const name of changed) note('changed-meanwhile', name);
-  for (const { sourceName, item } of plan.steps) if (changed.has(sourceName)) applier.setMissing(item.name);
-  const isOutdated = ({ item, sourceName, decision, present }: Step) =>
-    isIdentity(item) &&
-    (changed.has(sourceName) ||
-      (present !== undefined && applier.isMissing(item.name)) ||
-      (present !== undefined && decision !== undefined && !isAccepted(decision)));
-  const isUnknown = plan.records
-    .findCopied()
-    .some((name) => name.includes(':iam:') && readsOf(name).some((read) => plan.unread.has(read)));
-  if (isUnknown || plan.steps.some(isOutdated)) applier.setMissing(IDENTITIES_UP_TO_DATE);
-  await takeAll(plan.steps.filter((step) => isLate(step) && !changed.has(step.sourceName)));
-  if (!plan.records.has(FIRST_RUN_ENDED)) await plan.records.put(FIRST_RUN_ENDED, true);
+  let opened: readonly string[] = [];
+  if (options.cutover) {
+    checkCutover(plan, true, note);
+    // The last pass can take long, and a permission that was revoked meanwhile must not be granted now.
+    for (const name of await plan.findChanges()) note('changed-meanwhile', name);
+    for (const { item, stage, verdict } of plan.steps)
+      if (stage === 'cutover' && verdict === 'unreadable') note('unreadable-here', item.name);
+    if (!problems.isIncomplete) opened = await openResources(plan, applier, sides.to.identity, note);
+  }
+  problems.addAll(later);
+  return opened;
 }

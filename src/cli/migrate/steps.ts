@@ -2,30 +2,25 @@
 
 import { type Decision, newDecision } from './decisions.ts';
 import { ABSENT, digestOf, type Item, ownerOf } from './items.ts';
-import { hasInitialValue, hasInterimPolicy, kinds } from './kinds.ts';
+import { hasInitialValue, hasInterimPolicy, kinds, policiesOf } from './kinds.ts';
+import type { Phases } from './phases.ts';
 import type { Note } from './problems.ts';
 import type { Inventory } from './read/inventory.ts';
 import { isPendingDeletion } from './read/keys.ts';
-import { reconcile, type Verdict } from './reconcile.ts';
+import { reconcileInUse, reconcileMirrored, type Verdict } from './reconcile.ts';
 import type { Records } from './records.ts';
+import { type BothSides, isRevocation } from './rights/existing.ts';
 import { isIdentity } from './rights/identities.ts';
-import { isMigrator } from './rights/interim.ts';
+import { interimBucketPolicy, interimKeyPolicy, isInterim, isMigrator } from './rights/interim.ts';
 import type { Identity } from './sides.ts';
-import { mayDeny, type Wanted } from './wanted.ts';
-
-/** The record with this name exists once a run has been through all items. */
-export const FIRST_RUN_ENDED = 'first run';
-
-/**
- * The name of a condition that holds if no user or role here has rights that the source has since changed. A
- * new key, bucket or role stays closed until then, because a Deny for it may be among those changes.
- */
-export const IDENTITIES_UP_TO_DATE = 'the changes of users, groups, roles and policies';
+import type { Wanted } from './wanted.ts';
 
 const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
 
 export interface Step extends Wanted {
   readonly verdict: Verdict;
+  /** Whether the step is taken before the objects are copied, after them, or only by the cutover. */
+  readonly stage: 'early' | 'late' | 'cutover';
   /** The item as this server has it. */
   readonly present: Item | undefined;
   /** If this is set, the step is taken only if the user accepts. */
@@ -36,6 +31,8 @@ export interface Comparison {
   readonly wanted: readonly Wanted[];
   readonly here: Inventory;
   readonly records: Records;
+  readonly phases: Phases;
+  readonly bothSides: BothSides;
   readonly migrator: Identity;
   readonly note: Note;
   /** Returns whether the source certainly lacks a selected item of this server that is not wanted. */
@@ -54,20 +51,32 @@ export function planSteps(comparison: Comparison): readonly Step[] {
     // The source's policies and lifecycle rules would also apply to what the resource held before.
     if (isKept && wanted.item.kind !== 'versioning' && wanted.item.kind !== 'lock') return [];
     const step = planStep(wanted, comparison, owner);
+    if (step.stage === 'cutover') return [...planClosing(step, owner, comparison.migrator), step];
     // The bucket does not exist yet, and gets this setting when it is created, so it must be removed.
-    const isPreset = owner.verdict === 'write' && kinds[wanted.item.kind].isPreset;
-    const verdict = isPreset && step.verdict === 'record' ? 'write' : step.verdict;
-    const isPolicy = ['key-policy', 'bucket-policy', 'trust'].includes(step.item.kind);
-    const opens =
-      isPolicy &&
-      wanted.proposals.length === 0 &&
-      (owner.verdict === 'write' || hasInterimPolicy(step.present));
-    const needs = [...(step.item.needs ?? []), ...(opens ? [IDENTITIES_UP_TO_DATE] : [])];
-    return { ...step, verdict, item: { ...step.item, needs } };
+    const isPreset = owner.present === undefined && kinds[wanted.item.kind].isPreset;
+    return isPreset && owner.verdict === 'write' ? { ...step, verdict: 'write' } : step;
   });
-  const steps = [...resources.values(), ...parts];
-  const denying = new Set(steps.flatMap(({ item }) => (deniesLifecycle(item) ? item.arn : [])));
-  return steps.sort((a, b) => rankOf(a, denying) - rankOf(b, denying));
+  return [...resources.values(), ...parts].sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Returns the step that undoes a step of the cutover, and so keeps its resource closed and unchanged. */
+export function closingOf(step: Step, migrator: Identity): Step {
+  const { item } = step;
+  const closed: Item =
+    item.kind === 'key-policy'
+      ? { ...item, needs: [], value: interimKeyPolicy(migrator) }
+      : item.kind === 'bucket-policy'
+        ? { ...item, needs: [], value: interimBucketPolicy(migrator, item.arn) }
+        : { ...item, needs: [], value: undefined };
+  return { ...step, item: closed, verdict: 'write', stage: 'early', proposals: [], isSupplied: false };
+}
+
+/** A mirrored resource is closed again if an interrupted cutover or a user has changed it. */
+function planClosing(step: Step, owner: Step, migrator: Identity): readonly Step[] {
+  if (step.verdict === 'unreadable' || owner.verdict === 'write' || owner.present === undefined) return [];
+  const closing = closingOf(step, migrator);
+  const isClosed = closing.item.value ? hasInterimPolicy(step.present) : step.present?.value === undefined;
+  return isClosed ? [] : [closing];
 }
 
 /** Returns the items that an earlier run has copied, and that the source no longer has. */
@@ -89,55 +98,82 @@ function findRemovals({ wanted, here, records, isGone, note }: Comparison): read
   });
 }
 
-function planStep(wanted: Wanted, { here, records, migrator, note }: Comparison, resource?: Step): Step {
+function planStep(wanted: Wanted, comparison: Comparison, resource?: Step): Step {
+  const { here, records, phases, migrator, note } = comparison;
   const { item } = wanted;
+  const present = here.items.get(item.name);
+  const verdict = verdictOf(item, comparison, resource);
+  const isTwin = verdict === 'taken' && canStandIn(present, item, migrator);
+  if (
+    isTwin ||
+    (records.get(item.name)?.state === 'kept' && item.name === item.arn && resource === undefined)
+  )
+    note('kept-here', item.name);
+  if (verdict === 'removed-here') {
+    const isNeeded = item.kind === 'key' && !phases.cutOver.has(item.arn);
+    note(isNeeded ? 'key-deleted-here' : 'removed-here', item.name);
+  }
+  const decision = isTwin ? undefined : decisionFor(verdict, item, present, comparison.bothSides);
+  if (verdict === 'differs' && decision === undefined) note('not-applied', item.name);
+  const { opens, isLate } = kinds[item.kind];
+  // A key is enabled again before objects are copied under it.
+  const waits = isLate && !(item.kind === 'disabled' && item.value === undefined);
+  const stage = opens && !phases.cutOver.has(item.arn) ? 'cutover' : waits ? 'late' : 'early';
+  return { ...wanted, verdict, stage, present, decision };
+}
+
+function verdictOf(item: Item, comparison: Comparison, resource: Step | undefined): Verdict {
+  const { here, records, phases } = comparison;
   const traits = kinds[item.kind];
-  const owner = ownerOf(item);
   const record = records.get(item.name);
   const present = here.items.get(item.name);
-  const isUnread = [item.name, item.arn, item.listing].some(
-    (name) => name !== undefined && here.unread.has(name),
-  );
-  // A key that is about to be deleted, and a bucket that was created again, are not the copies any more.
-  const isReplaced =
-    traits.isContainer &&
-    record?.state === 'done' &&
-    (isPendingDeletion(here.keys.get(item.arn)) ||
-      (present !== undefined && digestOf(present.value) !== record.here));
-  const isOwnerCopied = owner === undefined || records.get(owner)?.state === 'done';
-  // The policies and settings that every resource has are late only if they were copied before.
-  const isAddition = item.listing !== undefined || item.kind === 'policy' || record !== undefined;
-  const isNewKeysAlias = item.kind === 'alias' && !records.has(item.value ?? '');
-  // A new replica has the material of its primary key, and so opens what was encrypted here since.
-  const [primary = ''] = resource?.item.kind === 'key' ? (resource.item.needs ?? []) : [];
-  const opensPrimary = records.has(primary) && (item.kind === 'key-policy' || item.kind === 'grant');
-  const isLateItem =
-    isOwnerCopied && isAddition && !isNewKeysAlias && !traits.isContainer && !traits.isHarmless;
-  let verdict = reconcile({
+  const isUnread = [item.name, item.arn, item.listing].some((name) => here.unread.has(name ?? ''));
+  const facts = {
     record,
-    source: wanted.source,
     wanted: digestOf(item.value),
-    here: isUnread ? undefined : isReplaced ? ABSENT : digestOf(present?.value),
-    isResource: owner === undefined && item.kind !== 'account-block',
-    isInitial: hasInitialValue(present),
-    isInterim: hasInterimPolicy(present) && !hasInterimPolicy(item),
+    here: isUnread ? undefined : digestOf(present?.value),
+    isResource: ownerOf(item) === undefined && item.kind !== 'account-block',
     isStepwise: traits.isStepwise === true,
-    isLateRight: records.has(FIRST_RUN_ENDED) && (isLateItem || opensPrimary),
-    isHarmless: traits.isHarmless === true,
-    isSupplied: wanted.isSupplied,
-  });
-  // This server's block stays if the source has none, since it also protects the buckets that were here.
-  if (item.kind === 'account-block' && item.value === undefined && verdict === 'ask-keep')
-    verdict = 'nothing';
-  if (verdict === 'removed-here') note('removed-here', item.name);
-  const isTwin = verdict === 'taken' && canStandIn(present, item, migrator);
-  if (isTwin || (record?.state === 'kept' && owner === undefined)) note('kept-here', item.name);
-  return {
-    ...wanted,
-    verdict,
-    present,
-    decision: isTwin ? undefined : decisionFor(verdict, wanted, present),
   };
+  if (item.kind === 'key' && record !== undefined && isPendingDeletion(here.keys.get(item.arn)))
+    return item.value === undefined ? 'nothing' : 'removed-here';
+  if (phases.cutOver.has(item.arn)) {
+    const verdict = reconcileInUse(facts);
+    // The server no longer accepts records for the resource.
+    return verdict === 'record' ? 'nothing' : verdict;
+  }
+  if (record?.state === 'kept' && present !== undefined)
+    return traits.isContainer ? 'nothing' : reconcileInUse(facts);
+  if (isInUse(item, comparison, resource)) return reconcileInUse(facts);
+  if (facts.here === undefined) return 'unreadable';
+  if (traits.opens) return item.value === undefined && !item.kind.endsWith('-policy') ? 'record' : 'write';
+  // A bucket that was created again here is not the mirror.
+  if (item.kind === 'bucket' && record?.state === 'done' && present && facts.here !== record.here)
+    return 'taken';
+  // Versioning and Object Lock cannot be turned off, and key material cannot be read back.
+  if ((item.kind === 'versioning' || item.kind === 'lock') && item.value === undefined) return 'nothing';
+  if (item.kind === 'material' && record?.state === 'done') return 'nothing';
+  const verdict = reconcileMirrored(facts);
+  // The account's block also protects other buckets, and a user may have relaxed a block on our advice.
+  const isBlock = item.kind === 'account-block' || item.kind === 'block';
+  const isSetHere = isBlock && !hasInitialValue(present) && facts.here !== record?.here;
+  return verdict === 'write' && isSetHere ? 'differs' : verdict;
+}
+
+/** Returns whether a change of the item could affect something that is cut over. */
+function isInUse(item: Item, { here, records, phases }: Comparison, resource: Step | undefined): boolean {
+  const record = records.get(item.name);
+  const present = here.items.get(item.name);
+  if (record?.state === 'begun') return false;
+  // A new replica has the material of its primary key, and so decrypts what was encrypted here since.
+  if (item.kind === 'key') return record === undefined && phases.cutOver.has(item.needs?.[0] ?? '');
+  if (item.kind === 'alias')
+    return [item, present].some((each) => each?.kind === 'alias' && phases.cutOver.has(each.value ?? ''));
+  if (!phases.hasCutOver || !(isIdentity(item) || item.kind === 'trust' || item.kind === 'account-block'))
+    return false;
+  // An identity is not in use while it is new, or closed until the user supplies its policy.
+  if (resource !== undefined && resource.present === undefined) return false;
+  return present === undefined || !policiesOf(present).some(isInterim);
 }
 
 /**
@@ -158,8 +194,9 @@ const show = (value: unknown): string => (value === undefined ? 'none' : JSON.st
 
 function decisionFor(
   verdict: Verdict,
-  { item, proposals }: Wanted,
+  item: Item,
   present: Item | undefined,
+  bothSides: BothSides,
 ): Decision | undefined {
   // An interim policy does not count, so that the id stays the same once the resource has been created.
   const here = hasInterimPolicy(present) ? undefined : present?.value;
@@ -173,35 +210,22 @@ function decisionFor(
         : `It already exists here. If you accept, it stays as it is, and what names it at the source names it here. ${both}`,
       true,
     );
-  if (verdict === 'ask-keep')
-    return ask(`It differs on both sides. If you accept, it stays as it is here. ${both}`);
-  if (verdict !== 'ask-write') return undefined;
-  if (proposals.length > 0)
-    return ask(
-      `Its policy cannot be translated. If you accept, an interim policy denies access here until you supply a policy. ${both}`,
-    );
-  if (item.value !== undefined)
-    return ask(`It is new or changed at the source. If you accept, it is copied. ${both}`);
-  const effect =
-    item.kind === 'key' ? 'disabled' : item.kind === 'user' ? 'deleted, with its access keys,' : 'removed';
-  return ask(`The source no longer has it. If you accept, it is ${effect} here. ${both}`);
+  if (verdict === 'ask-write')
+    return ask(`It is new, and may give access to what is cut over. If you accept, it is copied. ${both}`);
+  if (verdict !== 'differs' || !isRevocation(item, present, bothSides)) return undefined;
+  return ask(
+    `It may allow more here than at the source, and the command no longer changes it. Make the same change here. If you accept instead, it stays as it is. ${both}`,
+  );
 }
 
 const order = Object.keys(kinds);
 
-const deniesLifecycle = (item: Item): boolean =>
-  item.kind === 'bucket-policy' && mayDeny(item.value, 's3:PutLifecycleConfiguration');
-
-function rankOf({ item }: Step, denyingLifecycle: ReadonlySet<string>): number {
+function rankOf({ item, stage }: Step): number {
   const rank = order.indexOf(item.kind);
   // Identities are deleted once nothing uses them, and so in the reverse order, after the trust policies.
   if (item.value === undefined && isIdentity(item)) return order.indexOf('trust') + 1 / (rank + 1);
-  if (item.kind === 'lifecycle' && denyingLifecycle.has(item.arn))
-    return order.indexOf('bucket-policy') - 0.5;
+  // A resource is closed before its other settings change.
+  if (stage === 'early' && kinds[item.kind].opens) return -rank;
   // A replica needs its primary key.
   return item.kind === 'key' && item.needs?.length ? rank + 0.5 : rank;
 }
-
-/** Returns whether a step waits for the objects. Versioning is enabled again before they are copied. */
-export const isLate = ({ item }: Step): boolean =>
-  kinds[item.kind].isLate === true && !(item.kind === 'suspension' && item.value === undefined);

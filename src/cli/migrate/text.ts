@@ -9,6 +9,11 @@ import type { ProblemGroup } from './problems.ts';
 export interface PlanSummary {
   /** The number of things that this run writes, by a plural such as `users`. */
   readonly comes: Readonly<Record<string, number>>;
+  /** The numbers of versions and delete markers that this run deletes, by the ARN of their bucket. */
+  readonly deletions: Readonly<Record<string, number>>;
+  /** The names of the identities and settings that this run removes, and of the keys that it disables. */
+  readonly removals: readonly string[];
+  readonly isCutover: boolean;
   readonly bytes: number;
   /** It is 0 unless the source is AWS. */
   readonly feesUsd: number;
@@ -20,6 +25,10 @@ export interface Outcome {
   /** The decisions that are still open. */
   readonly decisions: readonly Decision[];
   readonly copied: Totals;
+  /** The number of versions and delete markers that were deleted. */
+  readonly deleted: number;
+  /** The ARNs of the keys and buckets that this run has cut over. */
+  readonly opened: readonly string[];
   readonly adopted: Readonly<Record<string, number>>;
   readonly problems: readonly ProblemGroup[];
   readonly keysToKeep: readonly string[];
@@ -30,7 +39,7 @@ const SHOWN_SUBJECTS = 5;
 export function planLines(
   from: string,
   to: string,
-  { comes, bytes, feesUsd }: PlanSummary,
+  { comes, deletions, removals, isCutover, bytes, feesUsd }: PlanSummary,
 ): readonly string[] {
   const counts = Object.entries(comes).map(([plural, count]) => `${plural}: ${count}`);
   return [
@@ -38,6 +47,15 @@ export function planLines(
     counts.length === 0
       ? 'Nothing new is to be copied.'
       : `To copy: ${counts.join(', ')}; ${readableSize(bytes)}.`,
+    ...Object.entries(deletions).map(([arn, count]) =>
+      printable(`To delete from ${arn}: ${count} versions and delete markers.`),
+    ),
+    ...removals.map((name) =>
+      printable(`To ${name.includes(':key/') && !name.includes('#') ? 'disable' : 'remove'}: ${name}`),
+    ),
+    ...(isCutover
+      ? ['If both sides then match, the keys and buckets open, and mirroring them ends for good.']
+      : []),
     ...(comes.versions === undefined ? [] : [backupLine(backupBytesOf(bytes, comes.versions))]),
     ...(feesUsd > 0
       ? [
@@ -67,7 +85,7 @@ export const decisionLines = ({ id, subject, text }: Decision): readonly string[
 ];
 
 export function resultLines(
-  { copied, adopted, problems, keysToKeep }: Outcome,
+  { plan, copied, deleted, opened, adopted, problems, keysToKeep }: Outcome,
   newProblems: readonly ProblemGroup[],
 ): readonly string[] {
   const blobs = Object.values(adopted).reduce((sum, count) => sum + count, 0);
@@ -79,12 +97,21 @@ export function resultLines(
   ];
   return [
     '',
-    `Copied versions: ${copied.versions}, delete markers: ${copied.markers}; ${readableSize(copied.bytes)}. Adopted ciphertexts: ${blobs}.`,
+    `Copied versions: ${copied.versions}, delete markers: ${copied.markers}; ${readableSize(copied.bytes)}. Deleted: ${deleted}. Adopted ciphertexts: ${blobs}.`,
     ...problemLines(newProblems),
     ...(keysToKeep.length > 0 ? keep : []),
     '',
-    problems.some(({ isIncomplete }) => isIncomplete)
-      ? 'The selection is not complete. Follow the advice above, and run the command again.'
-      : 'The selection is complete.',
+    conclusion(plan.isCutover, !problems.some(({ isIncomplete }) => isIncomplete), opened.length),
   ];
+}
+
+function conclusion(isCutover: boolean, isComplete: boolean, opened: number): string {
+  const again = 'Follow the advice above, and run the command again.';
+  if (!isCutover)
+    return isComplete
+      ? 'The mirror is up to date. It stays closed until you stop the applications, and run the command with --cutover.'
+      : `The mirror is not complete. ${again}`;
+  return isComplete
+    ? 'The selection is cut over. Start the applications with the new endpoint and credentials.'
+    : `The cutover is not complete, so do not switch the applications yet. Keys and buckets opened by this run: ${opened}. ${again}`;
 }

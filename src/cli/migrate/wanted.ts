@@ -90,9 +90,6 @@ export function renameItem(name: string, translation: Translation): string {
   return [rename(arn, translation), ...part].join('#');
 }
 
-/** The name of a condition that holds once all objects of the bucket are here. */
-export const objectsOf = (bucketArn: string): string => `${bucketArn}#objects`;
-
 export function findWanted(scope: WantedScope): readonly Wanted[] {
   const { source, chosen } = scope;
   const keys = new Set(
@@ -108,7 +105,13 @@ export function findWanted(scope: WantedScope): readonly Wanted[] {
       ? []
       : [{ kind: 'material', arn, name: `${arn}#material`, region: arn.split(':')[3], value: true }],
   );
-  return [...source.items.values(), ...materials].filter(comes).flatMap((original) => {
+  // If a store has no bucket policies, the cutover must still remove the interim policy.
+  const absentPolicies = ofKind(source.items.values(), 'bucket').flatMap(({ arn, region }): Item[] => {
+    const name = `${arn}#policy`;
+    const isKnown = source.items.has(name) || source.unread.has(name);
+    return isKnown ? [] : [{ kind: 'bucket-policy', arn, name, region, value: undefined }];
+  });
+  return [...source.items.values(), ...materials, ...absentPolicies].filter(comes).flatMap((original) => {
     const policies = new ItemPolicies(scope);
     const item = translateItem(original, scope, policies);
     if (item === undefined) return [];
@@ -188,7 +191,6 @@ function translateItem(item: Item, scope: WantedScope, policies: ItemPolicies): 
     case 'key-policy': {
       const value = policies.choose(item.name, item.value, interimKeyPolicy(scope.migrator));
       if (policies.proposals.length > 0) return { ...item, value };
-      if (!admitsMigrator(value, scope.migrator)) note('may-refuse-later-runs', item.name);
       if (!policies.isSupplied && canChangePolicy(item.value) && !canChangePolicy(value)) {
         const text =
           'None of the principals that may change this policy exists here. If you accept, the policy can never be changed here.';
@@ -216,16 +218,10 @@ function translateItem(item: Item, scope: WantedScope, policies: ItemPolicies): 
       const interim = interimBucketPolicy(scope.migrator, rename(item.arn, scope));
       const value = policies.choose(item.name, item.value, interim);
       if (policies.proposals.length > 0) return { ...item, value };
-      const mayRefuse = mayDeny(value, 's3:PutObject');
-      if (mayRefuse) note('may-refuse-later-runs', item.name);
       const accountBlock = accountBlockName({ ...scope.migrator, account: scope.fromAccount ?? '' });
-      const needs = [accountBlock, ...['block', 'encryption', 'lock'].map(part)];
-      return { ...item, value, needs: mayRefuse ? [...needs, objectsOf(item.arn)] : needs };
+      const settings = ['block', 'encryption', 'lock', 'retention', 'suspension', 'lifecycle'];
+      return { ...item, value, needs: [accountBlock, ...settings.map(part)] };
     }
-    case 'retention':
-    case 'suspension':
-    case 'lifecycle':
-      return { ...item, needs: item.value === undefined ? [] : [objectsOf(item.arn)] };
     default:
       return item;
   }
@@ -288,7 +284,7 @@ function translateEncryption(
 }
 
 /** Returns whether a Deny may cover the action, unless it only demands TLS or encryption. */
-export const mayDeny = (policy: PolicyJson | undefined, action: string): boolean =>
+const mayDeny = (policy: PolicyJson | undefined, action: string): boolean =>
   statementsOf(policy).some((statement) => {
     const keys = Object.values(isObject(statement.Condition) ? statement.Condition : {}).flatMap((tests) =>
       isObject(tests) ? Object.keys(tests) : [],
@@ -302,8 +298,8 @@ export const mayDeny = (policy: PolicyJson | undefined, action: string): boolean
 const canChangePolicy = (policy: PolicyJson | undefined): boolean =>
   statementsOf(policy).some((statement) => mayAllow(statement, 'kms:PutKeyPolicy'));
 
-function admitsMigrator(policy: PolicyJson | undefined, migrator: Identity): boolean {
-  const action = 'kms:GenerateDataKey';
+/** Returns whether a key policy appears to allow an action to the migrating user. */
+export function admitsMigrator(policy: PolicyJson | undefined, migrator: Identity, action: string): boolean {
   const isNamed = (name: string) =>
     ['*', `arn:aws:iam::${migrator.account}:root`].includes(name) || isMigrator(name, migrator);
   const isAllowed = statementsOf(policy).some(

@@ -9,7 +9,7 @@ import { waitFor } from '../../support/cloudhsm.ts';
 import { accepting, allow, env, folder, newAccount, policy, servers, signIn } from './two-accounts.ts';
 
 test('an application keeps its rights, its objects and its ciphertexts', async () => {
-  const { from, to, migrate, arn } = await newAccount('100000000001');
+  const { from, to, migrate, cutOver, arn } = await newAccount('100000000001');
   const Bucket = 'papers';
   const UserName = 'app';
   await from.iam.createPolicy({ PolicyName: 'limit', PolicyDocument: policy(allow('s3:*'), allow('kms:*')) });
@@ -78,6 +78,11 @@ test('an application keeps its rights, its objects and its ciphertexts', async (
   assert.deepEqual(first.subjects('other-account'), [`${KeyId}#policy: arn:aws:iam::999999999999:root`]);
 
   const app = signIn(servers[1], 'app', (await to.iam.createAccessKey({ UserName })).AccessKey);
+  await assert.rejects(app.s3.getObject({ Bucket, Key: 'a' }), { name: 'AccessDenied' });
+  await assert.rejects(app.kms.decrypt({ CiphertextBlob, EncryptionContext }), { name: /^AccessDenied/ });
+  await assert.rejects(to.s3.getBucketLifecycleConfiguration({ Bucket }), { name: /^NoSuchLifecycle/ });
+  const { opened, subjects } = await cutOver(0);
+  assert.deepEqual([opened.length, subjects('details-compared')], [4, ['arn:aws:s3:::papers: never']]);
   assert.equal(await (await app.s3.getObject({ Bucket, Key: 'a' })).Body?.transformToString(), 'new');
   await assert.rejects(app.s3.putObject({ Bucket, Key: 'a', Body: '' }), { name: 'AccessDenied' });
   const { Plaintext = [] } = await app.kms.decrypt({ CiphertextBlob, EncryptionContext });
@@ -107,31 +112,24 @@ test('an application keeps its rights, its objects and its ciphertexts', async (
   assert.doesNotMatch((await to.kms.getKeyPolicy({ KeyId })).Policy ?? '', /999999999999/);
   assert.equal((await to.kms.describeKey({ KeyId: disabled })).KeyMetadata?.KeyState, 'Disabled');
 
-  const second = await migrate(0);
-  assert.deepEqual([second.copied.versions, second.decisions], [0, []]);
+  await from.s3.putObject({ Bucket, Key: 'late', Body: 'x' });
+  await to.s3.deleteObject({ Bucket, Key: 'b' });
+  const after = await migrate(3);
+  assert.deepEqual([after.copied.versions, after.decisions], [0, []]);
+  assert.deepEqual(after.subjects('written-after-cutover'), ['s3://papers/late']);
 });
 
-test('later differences in rights need confirmation, and what was changed here stays', async () => {
-  const { from, to, migrate, arn } = await newAccount('100000000002');
+test('identities follow the source until the cutover, and afterwards changes are only reported', async () => {
+  const { from, to, migrate, cutOver, arn } = await newAccount('100000000002');
   const read = { PolicyName: 'read', PolicyDocument: policy(allow('s3:GetObject')) };
-  for (const UserName of ['revoked', 'left', 'deleted-here', 'changed-here']) {
+  for (const UserName of ['revoked', 'left', 'promoted', 'changed-here']) {
     await from.iam.createUser({ UserName });
-    if (UserName !== 'deleted-here') await from.iam.putUserPolicy({ UserName, ...read });
+    await from.iam.putUserPolicy({ UserName, ...read });
   }
+  await from.iam.createUser({ UserName: 'deleted-here' });
   const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
   const grant = { KeyId, GranteePrincipal: arn('user/revoked'), Operations: ['Decrypt' as const] };
   const { GrantId } = await from.kms.createGrant(grant);
-  await migrate(0);
-
-  await from.iam.deleteUserPolicy({ UserName: 'revoked', PolicyName: 'read' });
-  await from.iam.deleteUserPolicy({ UserName: 'left', PolicyName: 'read' });
-  await from.iam.deleteUser({ UserName: 'left' });
-  await from.iam.createUser({ UserName: 'new' });
-  await from.iam.putUserPolicy({ UserName: 'changed-here', ...read, PolicyName: 'theirs' });
-  await from.kms.revokeGrant({ KeyId, GrantId });
-  await to.iam.createAccessKey({ UserName: 'left' });
-  await to.iam.deleteUser({ UserName: 'deleted-here' });
-  await to.iam.putUserPolicy({ UserName: 'changed-here', ...read, PolicyName: 'ours' });
   const rights = async () => {
     const { UserDetailList = [] } = await to.iam.getAccountAuthorizationDetails({ Filter: ['User'] });
     const users = UserDetailList.filter(({ UserName }) => UserName !== 'administrator').map(
@@ -140,19 +138,30 @@ test('later differences in rights need confirmation, and what was changed here s
     );
     return [...users, (await to.kms.listGrants({ KeyId })).Grants?.length];
   };
-
-  const undecided = await migrate(3);
-  assert.equal(undecided.decisions.length, 5);
-  assert.deepEqual(undecided.subjects('removed-here'), [arn('user/deleted-here')]);
-  assert.deepEqual(await rights(), ['changed-here ours read', 'left read', 'revoked read', 1]);
-
-  await migrate(0, accepting(undecided));
-  assert.deepEqual(await rights(), ['changed-here ours read', 'new', 'revoked', 0]);
   await migrate(0);
+
+  await from.iam.deleteUserPolicy({ UserName: 'left', PolicyName: 'read' });
+  await from.iam.deleteUser({ UserName: 'left' });
+  await to.iam.createAccessKey({ UserName: 'left' });
+  await to.iam.deleteUser({ UserName: 'deleted-here' });
+  await to.iam.putUserPolicy({ UserName: 'changed-here', ...read, PolicyName: 'ours' });
+  await cutOver(0);
+  assert.deepEqual(await rights(), ['changed-here read', 'deleted-here', 'promoted read', 'revoked read', 1]);
+
+  await from.iam.deleteUserPolicy({ UserName: 'revoked', PolicyName: 'read' });
+  await from.iam.putUserPolicy({ UserName: 'promoted', ...read, PolicyName: 'more' });
+  await from.kms.revokeGrant({ KeyId, GrantId });
+  await to.iam.deleteUser({ UserName: 'deleted-here' });
+  const reported = await migrate(3);
+  assert.equal(reported.decisions.length, 2);
+  assert.deepEqual(reported.subjects('not-applied'), [arn('user/promoted')]);
+  assert.deepEqual(reported.subjects('removed-here'), [arn('user/deleted-here')]);
+  await migrate(0, accepting(reported));
+  assert.deepEqual(await rights(), ['changed-here read', 'promoted read', 'revoked read', 1]);
 });
 
 test('a bucket whose policy cannot be read stays closed, and a signing key gets no new material', async () => {
-  const { from, to, migrate, arn } = await newAccount('100000000004');
+  const { from, to, cutOver, arn } = await newAccount('100000000004');
   const Bucket = 'unknown';
   await from.s3.createBucket({ Bucket });
   await from.s3.putObject({ Bucket, Key: 'a', Body: 'a' });
@@ -170,7 +179,7 @@ test('a bucket whose policy cannot be read stays closed, and a signing key gets 
   const signing = { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' } as const;
   const KeyId = (await from.kms.createKey(signing)).KeyMetadata?.Arn;
 
-  const first = await migrate(3);
+  const first = await cutOver(3);
   assert.match(first.subjects('unreadable')?.[0] ?? '', /^arn:aws:s3:::unknown#policy/);
   assert.deepEqual(first.subjects('key-cannot-move'), [KeyId]);
   await assert.rejects(to.kms.describeKey({ KeyId }), { name: 'NotFoundException' });
@@ -182,12 +191,12 @@ test('a bucket whose policy cannot be read stays closed, and a signing key gets 
   await assert.rejects(reader.s3.getObject({ Bucket, Key: 'a' }), { name: 'AccessDenied' });
 
   await from.s3.deleteBucketPolicy({ Bucket });
-  await migrate(0, ['--except', 'kind:kms-key', ...accepting(await migrate(3, ['--plan']))]);
+  await cutOver(0, ['--except', 'kind:kms-key']);
   assert.equal(await (await reader.s3.getObject({ Bucket, Key: 'a' })).Body?.transformToString(), 'a');
 });
 
 test('an imported signing key is complete only with its original material', async () => {
-  const { from, to, migrate } = await newAccount('100000000005');
+  const { from, to, migrate, cutOver } = await newAccount('100000000005');
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const request = { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY', Origin: 'EXTERNAL' } as const;
   const KeyId = (await from.kms.createKey(request)).KeyMetadata?.Arn;
@@ -210,7 +219,7 @@ test('an imported signing key is complete only with its original material', asyn
 
   assert.deepEqual((await migrate(3)).subjects('key-needs-material'), [KeyId]);
   await importInto(to.kms);
-  await migrate(0);
+  await cutOver(0);
   assert.deepEqual(
     await to.kms.getKeyPolicy({ KeyId }).then(({ Policy = '' }) => JSON.parse(Policy).Id),
     'key-default-1',
@@ -224,7 +233,7 @@ test('a login that is no longer valid gives one line', async () => {
   assert.match((await migrate(1)).stderr, /^lockholm: [^\n]*from-100000000006[^\n]*\n$/);
 });
 
-test("a role's session is renewed, and what changes on either side during the copy is respected", async () => {
+test("a role's session is renewed, and a setting that changes at the source during the cutover stops it", async () => {
   const { from, to, migrate, arn } = await newAccount('100000000007');
   const RoleName = 'administrators';
   const trust = policy({ Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS: arn('root') } });
@@ -247,7 +256,7 @@ test("a role's session is renewed, and what changes on either side during the co
     `[profile person]\nendpoint_url = ${servers[1].endpoint}\nregion = us-east-1\ncredential_process = cat ${file}\n`,
   );
   const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
-  const buckets = ['blocked-there', 'plain', 'set-here'];
+  const buckets = ['blocked-there', 'plain'];
   for (const Bucket of buckets) {
     await from.s3.createBucket({ Bucket });
     await from.s3.putObject({
@@ -259,17 +268,11 @@ test("a role's session is renewed, and what changes on either side during the co
     });
   }
   await from.s3.deletePublicAccessBlock({ Bucket: 'blocked-there' });
-  const ours = policy({
-    ...allow('s3:PutObject'),
-    Principal: { AWS: arn('root') },
-    Resource: 'arn:aws:s3:::set-here/*',
-  });
   // The command reads its standard input after the objects, and before the policies.
   const meanwhile = async () => {
     for (const Bucket of buckets)
       await waitFor('the copy', () => person.s3.headObject({ Bucket, Key: 'a' }).catch(() => false));
     await assert.rejects(to.s3.getObject({ Bucket: 'plain', Key: 'a' }), { name: 'AccessDenied' });
-    await person.s3.putBucketPolicy({ Bucket: 'set-here', Policy: ours });
     const PublicAccessBlockConfiguration = { BlockPublicPolicy: true };
     await from.s3.putPublicAccessBlock({ Bucket: 'blocked-there', PublicAccessBlockConfiguration });
     await openSession('second');
@@ -279,26 +282,22 @@ test("a role's session is renewed, and what changes on either side during the co
     return '';
   };
   const changes = meanwhile();
-  const [result] = await Promise.all([migrate(3, ['--profile', 'person', '--stdin'], changes), changes]);
+  const [result] = await Promise.all([migrate(3, ['--cutover', '--profile', 'person', '--stdin'], changes), changes]);
 
   assert.deepEqual(result.decisions, []);
   assert.deepEqual(result.subjects('only-here'), [arn('user/local')]);
-  assert.deepEqual(result.subjects('changed-meanwhile')?.sort(), [
-    'arn:aws:s3:::blocked-there#block',
-    'arn:aws:s3:::set-here#policy',
-  ]);
-  assert.equal(await (await to.s3.getObject({ Bucket: 'plain', Key: 'a' })).Body?.transformToString(), 'a');
-  assert.match((await to.s3.getBucketPolicy({ Bucket: 'set-here' })).Policy ?? '', /s3:PutObject/);
-  await assert.rejects(to.s3.getObject({ Bucket: 'blocked-there', Key: 'a' }), { name: 'AccessDenied' });
+  assert.deepEqual(result.subjects('changed-meanwhile'), ['arn:aws:s3:::blocked-there#block']);
+  for (const Bucket of buckets)
+    await assert.rejects(to.s3.getObject({ Bucket, Key: 'a' }), { name: 'AccessDenied' });
 });
 
-test('a later run opens nothing to a user whose new Deny is undecided, and no replica unasked', async () => {
-  const { from, to, migrate, arn } = await newAccount('100000000008');
+test('a later cutover opens nothing to a user who lacks a new Deny, and no replica unasked', async () => {
+  const { from, to, cutOver, arn } = await newAccount('100000000008');
   const UserName = 'reader';
   await from.iam.createUser({ UserName });
   await from.iam.putUserPolicy({ UserName, PolicyName: 'read', PolicyDocument: policy(allow('s3:*')) });
   const KeyId = (await from.kms.createKey({ MultiRegion: true })).KeyMetadata?.Arn;
-  await migrate(0);
+  await cutOver(0);
   const reader = signIn(servers[1], 'limited', (await to.iam.createAccessKey({ UserName })).AccessKey);
 
   const object = { Bucket: 'salaries', Key: 'a' };
@@ -309,20 +308,21 @@ test('a later run opens nothing to a user whose new Deny is undecided, and no re
   const replica = (await from.kms.replicateKey({ KeyId, ReplicaRegion: 'eu-west-1' })).ReplicaKeyMetadata
     ?.Arn;
   const flags = ['--region', 'eu-west-1'];
-  const undecided = await migrate(3, flags);
+  const undecided = await cutOver(3, flags);
   await assert.rejects(reader.s3.getObject(object), { name: 'AccessDenied' });
   assert.deepEqual(
     undecided.decisions.map(({ subject }) => subject),
-    [arn('user/reader'), `${replica}#policy`],
+    [arn('user/reader'), replica],
   );
 
-  await migrate(0, [...flags, ...accepting(undecided)]);
+  await to.iam.putUserPolicy({ UserName, PolicyName: 'limit', PolicyDocument });
+  await cutOver(0, [...flags, ...accepting(undecided)]);
   await assert.rejects(reader.s3.getObject(object), { name: 'AccessDenied' });
   await to.s3.headObject(object);
 });
 
 test('an unmanageable key stops the plan, and a revoked grant counts where grants are hidden', async () => {
-  const { from, to, migrate, arn } = await newAccount('100000000009');
+  const { from, to, migrate, cutOver, arn } = await newAccount('100000000009');
   const Policy = policy(
     allow('kms:*', { Principal: { AWS: arn('root') } }),
     allow('kms:Decrypt', { Principal: { AWS: '999999999999' } }),
@@ -357,7 +357,8 @@ test('an unmanageable key stops the plan, and a revoked grant counts where grant
     stopped.decisions.map(({ subject }) => subject),
     [`${orphan?.Arn}#policy`],
   );
-  const { keysToKeep } = await migrate(0, [...flags, ...accepting(stopped)]);
+  const { keysToKeep, subjects } = await cutOver(0, [...flags, ...accepting(stopped)]);
+  for (const cause of ['blocks-adoption', 'blocks-buckets']) assert.deepEqual(subjects(cause), [orphan?.Arn]);
   assert.deepEqual(keysToKeep, [KeyId, orphan?.Arn].sort());
 
   await from.kms.revokeGrant({ KeyId, GrantId });

@@ -39,7 +39,7 @@ async function newPair(kind: 'plain' | 'versioned' | 'locked') {
       await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   }
   const run = async <T>(work: (job: CopyJob) => Promise<T>, more: Partial<CopyJob> = {}) => {
-    const { job, problems } = copyJob(store, store, { bucket, toBucket, toAccount, ...more });
+    const { job, problems } = copyJob(store, store, { bucket, toBucket, toAccount, maxDeletions: 100, ...more });
     return { result: await work(job), problems: summary(problems) };
   };
   return {
@@ -85,6 +85,7 @@ test('versions, delete markers, dates, metadata, tags, locks and keys arrive, an
   assert.equal(await copy(), 0);
   assert.deepEqual((await run(surveyBucket)).result, {
     ...totals,
+    copies: 13,
     toCopy: { versions: 0, markers: 0, bytes: 0, archived: 0 },
   });
   const pairs: string[] = [];
@@ -100,103 +101,76 @@ test('two runs at once copy each version once', async () => {
   await assertSame();
 });
 
-test('what was written or deleted here stays, and deletions on both sides are listed', async () => {
+test('deletions at the source are mirrored, a deleted copy returns, and what was written here stays', async () => {
   const { bucket, toBucket, put, copy, run } = await newPair('versioned');
-  for (const key of ['erased', 'gone', 'written']) await put(key, 'old');
-  const { VersionId } = await put('gone', 'newer');
+  for (const key of ['erased', 'gone', 'undeleted', 'written']) await put(key, 'old');
+  const doomed = [
+    { Key: 'gone', VersionId: (await put('gone', 'newer')).VersionId },
+    { Key: 'undeleted', VersionId: (await s3.deleteObject({ Bucket: bucket, Key: 'undeleted' })).VersionId },
+  ];
   const ids = new Map<string, string>();
   await copy({ onCopied: ({ key, version }) => ids.set(key, version) });
   await s3.deleteObject({ Bucket: toBucket, Key: 'erased', VersionId: ids.get('erased') });
-  await s3.deleteObject({ Bucket: bucket, Key: 'gone', VersionId });
-  for (const Key of ['written', 'both']) await s3.putObject({ Bucket: toBucket, Key, Body: 'ours' });
-  for (const key of ['written', 'both', 'gone']) await put(key, 'theirs');
+  await s3.deleteObjects({ Bucket: bucket, Delete: { Objects: doomed } });
+  for (const Key of ['written', 'ours']) await s3.putObject({ Bucket: toBucket, Key, Body: 'ours' });
+  for (const key of ['written', 'gone']) await put(key, 'theirs');
 
-  const { result, problems } = await run(copyBucket);
-  assert.deepEqual([result.versions, problems], [1, ['changed-here both', 'changed-here written']]);
-  const contents = (await describeBucket(s3, toBucket)).map(({ key, content }) => `${key}: ${content}`);
-  assert.deepEqual(contents, [
-    'both: ours',
-    'gone: theirs',
-    'gone: newer',
-    'gone: old',
-    'written: ours',
-    'written: old',
+  assert.equal((await run(surveyBucket)).result.toDelete, 2);
+  assert.deepEqual((await run(copyBucket, { maxDeletions: 0 })).problems, [
+    'changed-here written',
+    'deletion-waits gone',
+    'deletion-waits undeleted',
   ]);
+  assert.equal((await run(copyBucket, { source: 'other' })).result.deleted, 0);
+  assert.equal((await run(copyBucket)).result.deleted, 2);
+  assert.deepEqual(
+    (await describeBucket(s3, toBucket)).map(({ key, content }) => `${key}: ${content}`),
+    ['erased: old', 'gone: theirs', 'gone: old', 'ours: ours', 'undeleted: old', 'written: ours', 'written: old'],
+  );
   assert.deepEqual((await run(compareBucket)).problems, [
-    'deleted-at-source gone',
-    'deleted-here erased',
-    'not-copied both',
+    'changed-here ours',
+    'changed-here written',
     'not-copied written',
   ]);
 });
 
-test('without versioning, an overwrite at the source follows, and a deletion here stays', async () => {
-  const { toBucket, put, copy, run } = await newPair('plain');
-  for (const key of ['a', 'b']) await put(key, 'old');
+test('without versioning, overwrites and deletions follow, and a run without changes only lists', async (t) => {
+  const { bucket, put, copy, assertSame } = await newPair('plain');
+  for (const key of ['a', 'lock']) await put(key, 'old');
   await copy();
   await put('a', 'new');
-  await s3.deleteObject({ Bucket: toBucket, Key: 'b' });
+  await s3.deleteObject({ Bucket: bucket, Key: 'lock' });
   assert.equal(await copy(), 1);
-  assert.deepEqual(
-    (await describeBucket(s3, toBucket)).map(({ content }) => content),
-    ['new'],
-  );
-  assert.deepEqual((await run(compareBucket)).problems, ['deleted-here b']);
+  await assertSame();
+  await put('lock', 'old');
+  assert.equal(await copy(), 1);
+
+  const paths = new Set<string | undefined>();
+  proxy.choose = ({ url }) => void paths.add(url?.split('?')[0]?.split('/')[2] || undefined);
+  t.after(() => {
+    proxy.choose = () => undefined;
+  });
+  assert.equal(await copy({ from: throughProxy, to: throughProxy }), 0);
+  assert.deepEqual([...paths], [undefined]);
 });
 
-test('a version that was deleted here stays so, also when the source deletes the last one that was copied', async () => {
-  const { bucket, toBucket, put, copy, run } = await newPair('versioned');
-  await put('a', 'erased');
-  await put('a', 'kept');
-  const { VersionId } = await put('a', 'last');
-  const ids: string[] = [];
-  await copy({ onCopied: ({ version }) => ids.push(version) });
-  await s3.deleteObject({ Bucket: toBucket, Key: 'a', VersionId: ids[0] });
-  await s3.deleteObject({ Bucket: bucket, Key: 'a', VersionId });
-  assert.equal(await copy(), 0);
-  assert.deepEqual((await run(compareBucket)).problems, ['deleted-at-source a', 'deleted-here a']);
-});
-
-test('an object that both sides have deleted is complete, and one that the source has undeleted is not', async () => {
-  const { bucket, toBucket, put, copy, run } = await newPair('versioned');
-  for (const key of ['expired', 'undeleted']) await put(key, 'x');
-  const { VersionId } = await s3.deleteObject({ Bucket: bucket, Key: 'undeleted' });
+test('tags and locks are updated on request, and a locked copy is never deleted', async () => {
+  const { bucket: Bucket, toBucket, put, copy, run, assertSame } = await newPair('locked');
+  const lock = { ObjectLockMode: 'GOVERNANCE', ObjectLockRetainUntilDate: inDays(1) } as const;
+  for (const key of ['longer', 'held', 'retagged', 'untagged']) await put(key, 'x', { Tagging: 'a=1', ...lock });
+  const { VersionId } = await put('bypassed', 'x', lock);
   await copy();
-  for (const Bucket of [bucket, toBucket]) await s3.deleteObject({ Bucket, Key: 'expired' });
-  await s3.deleteObject({ Bucket: bucket, Key: 'undeleted', VersionId });
-  assert.equal(await copy(), 0);
-  assert.deepEqual((await run(compareBucket)).problems, ['undeleted-at-source undeleted']);
+  const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: inDays(2) } as const;
+  await s3.putObjectRetention({ Bucket, Key: 'longer', Retention });
+  await s3.putObjectLegalHold({ Bucket, Key: 'held', LegalHold: { Status: 'ON' } });
+  await s3.putObjectTagging({ Bucket, Key: 'retagged', Tagging: { TagSet: [{ Key: 'a b', Value: 'c=d' }] } });
+  await s3.deleteObjectTagging({ Bucket, Key: 'untagged' });
+  await copy({ details: { tags: true, locks: true, acls: true } });
+  await assertSame();
 
-  const commands: unknown[] = [];
-  await run(compareBucket, { report: ({ command }) => commands.push(command) });
-  const { DeleteMarkers = [] } = await s3.listObjectVersions({ Bucket: toBucket, Prefix: 'undeleted' });
-  assert.deepEqual(
-    commands.map((command) => String(command).replaceAll('=', ' ')),
-    [
-      `aws s3api delete-object --endpoint-url ${server.endpoint} --bucket ${toBucket} --key undeleted --version-id ${DeleteMarkers[0]?.VersionId}`,
-    ],
-  );
-});
-
-test('tags that differ from those of the source are reported, and do not hold up new versions', async () => {
-  const { bucket, put, copy, run } = await newPair('versioned');
-  for (const key of ['changed', 'removed', 'same']) await put(key, 'x', { Tagging: 'a=1&b=2' });
-  await put('added', 'x');
-  await copy();
-  const tag = (Key: string, ...pairs: string[]) => {
-    const TagSet = pairs.map(([Key, Value]) => ({ Key, Value }));
-    return s3.putObjectTagging({ Bucket: bucket, Key, Tagging: { TagSet } });
-  };
-  await Promise.all([
-    tag('added', 'a1'),
-    tag('changed', 'a1', 'b3'),
-    tag('removed'),
-    tag('same', 'b2', 'a1'),
-  ]);
-  await put('changed', 'newer');
-  const { result, problems } = await run(copyBucket);
-  assert.deepEqual(problems, ['tags-differ added', 'tags-differ changed', 'tags-differ removed']);
-  assert.equal(result.versions, 1);
+  await s3.deleteObject({ Bucket, Key: 'bypassed', VersionId, BypassGovernanceRetention: true });
+  assert.deepEqual((await run(copyBucket)).problems, ['locked-here bypassed']);
+  await s3.headObject({ Bucket: toBucket, Key: 'bypassed' });
 });
 
 test("a version under a customer's key is listed", async () => {
@@ -221,20 +195,6 @@ test('a lack of space ends the run with one error, and the next run finishes', a
   await setLimit();
   assert.equal(await copy(), 2);
   await assertSame();
-});
-
-test('a lock that was extended at the source is reported', async () => {
-  const { bucket, put, copy, run } = await newPair('locked');
-  for (const key of ['longer', 'held', 'same'])
-    await put(key, 'x', { ObjectLockMode: 'GOVERNANCE', ObjectLockRetainUntilDate: inDays(1) });
-  await copy();
-  await s3.putObjectRetention({
-    Bucket: bucket,
-    Key: 'longer',
-    Retention: { Mode: 'GOVERNANCE', RetainUntilDate: inDays(2) },
-  });
-  await s3.putObjectLegalHold({ Bucket: bucket, Key: 'held', LegalHold: { Status: 'ON' } });
-  assert.deepEqual((await run(compareBucket)).problems, ['lock-extended held', 'lock-extended longer']);
 });
 
 test('a version that cannot come stops its key, and no other', async () => {

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { accepting, allow, newAccount, policy, servers, signIn } from './two-accounts.ts';
 
 test('an archived old version is skipped only on request, and a public bucket gets a command', async (t) => {
-  const { to, migrate } = await newAccount('200000000001');
+  const { to, migrate, cutOver } = await newAccount('200000000001');
   const Bucket = 'website';
   const version = (key: string, id: string, storageClass: string) =>
     `<Version><Key>${key}</Key><VersionId>${id}</VersionId><LastModified>2020-01-01T00:00:00Z</LastModified>` +
@@ -61,25 +61,27 @@ test('an archived old version is skipped only on request, and a public bucket ge
     first.decisions.map(({ subject }) => subject),
     ['arn:aws:s3:::website#archived'],
   );
+  const blocked = await cutOver(3, ['--from', 'store', ...accepting(first)]);
   // The other bucket is not public at the source, so no command may make it public here.
-  assert.match(first.subjects('not-written')?.[0] ?? '', /^arn:aws:s3:::restricted#policy/);
-  assert.deepEqual(first.problems.find(({ cause }) => cause === 'public-blocked')?.commands, [
+  assert.match(blocked.subjects('not-written')?.[0] ?? '', /^arn:aws:s3:::restricted#policy/);
+  assert.deepEqual(blocked.problems.find(({ cause }) => cause === 'public-blocked')?.commands, [
     `aws s3api put-public-access-block --profile to-200000000001 --endpoint-url ${servers[1].endpoint} --bucket website ` +
       '--public-access-block-configuration BlockPublicAcls=true,IgnorePublicAcls=true',
   ]);
 
-  const PublicAccessBlockConfiguration = { BlockPublicAcls: true, IgnorePublicAcls: true };
-  await to.s3.putPublicAccessBlock({ Bucket, PublicAccessBlockConfiguration });
-  await migrate(0, [...flags, ...accepting(first)]);
-  assert.equal(await read(), 'v3');
-  assert.equal((await fetch(`${servers[1].endpoint}/website/a`)).status, 200);
-
-  // The answer is remembered, but never covers a current version.
+  // The answer is remembered, but never covers a current version. The failed cutover has not ended the mirror.
   versions.push(version('b', 'v2', 'GLACIER'));
   const later = await migrate(3, flags);
   const incomplete = later.problems.filter(({ isIncomplete }) => isIncomplete);
   assert.deepEqual([...new Set(incomplete.flatMap(({ subjects }) => subjects))], ['s3://website/b']);
   assert.deepEqual([later.decisions, later.subjects('archived-skipped')], [[], ['s3://website/a']]);
+
+  versions.splice(-1, 1, version('b', 'v1', 'STANDARD'));
+  const PublicAccessBlockConfiguration = { BlockPublicAcls: true, IgnorePublicAcls: true };
+  await to.s3.putPublicAccessBlock({ Bucket, PublicAccessBlockConfiguration });
+  assert.equal((await cutOver(0, flags)).copied.versions, 1);
+  assert.equal(await read(), 'v3');
+  assert.equal((await fetch(`${servers[1].endpoint}/website/a`)).status, 200);
 });
 
 test("objects under another account's key need --keep-account, and a denied Region needs --region", async () => {
@@ -92,7 +94,7 @@ test("objects under another account's key need --keep-account, and a denied Regi
   const Condition = { StringEquals: { 'aws:RequestedRegion': 'eu-west-1' } };
   const PolicyDocument = policy(allow('kms:*', { Effect: 'Deny', Condition }));
   await user.from.iam.putUserPolicy({ UserName: 'administrator', PolicyName: 'regions', PolicyDocument });
-  await owner.migrate(0, ['--keep-account', '200000000003']);
+  await owner.cutOver(0, ['--keep-account', '200000000003']);
 
   const flags = ['--except', 'kind:iam-*'];
   const first = await user.migrate(3, [...flags, '--region', 'eu-west-1']);

@@ -47,7 +47,8 @@ async function copyFrom(bucket: string, script: Script, { compares = false, hasA
   try {
     await s3.createBucket({ Bucket: bucket });
     const from = { ...to, endpoint: `http://127.0.0.1:${(store.address() as AddressInfo).port}` };
-    const { job, problems } = copyJob(from, to, { bucket, toAccount });
+    const details = { tags: false, locks: false, acls: hasAcls };
+    const { job, problems } = copyJob(from, to, { bucket, toAccount, details, maxDeletions: 100 });
     await copyBucket(job, { maxPutBytes: MAX_PUT_BYTES, partBytes: 5 * 1024 ** 2 });
     if (compares) await compareBucket(job);
     const { Contents = [] } = await s3.listObjectsV2({ Bucket: bucket });
@@ -168,7 +169,7 @@ test('a composite checksum is recognized even if the object has a plain ETag', a
   assert.deepEqual(copied, { problems: [], keys: ['a'] });
 });
 
-test('a version that appears behind one that was copied is missing, and does not count as deleted here', async () => {
+test('a version that appears behind one that was copied is missing until the newer copies are deleted', async () => {
   const Bucket = 'late';
   await s3.createBucket({ Bucket });
   await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
@@ -180,13 +181,11 @@ test('a version that appears behind one that was copied is missing, and does not
   assert.deepEqual(await run('v4', 'v3', 'v2', 'v1'), []);
   assert.deepEqual(await run('v4', 'v3', 'v2', 'v1', 'upload'), ['out-of-order/a']);
   const { Versions = [] } = await s3.listObjectVersions({ Bucket });
-  for (const { Key, VersionId } of Versions.slice(2)) await s3.deleteObject({ Bucket, Key, VersionId });
-  assert.deepEqual(await run('v4', 'v3', 'v2'), ['deleted-here/a']);
-  // The two oldest have expired on both sides, and must not make up for it.
-  assert.deepEqual(await run('v4', 'upload', 'v3'), ['out-of-order/a']);
+  for (const { Key, VersionId } of Versions.slice(0, 2)) await s3.deleteObject({ Bucket, Key, VersionId });
+  assert.deepEqual(await run('v4', 'v3', 'upload', 'v2', 'v1'), []);
 });
 
-test('a listing alone neither shows that an object is back, nor that it is not deleted', async () => {
+test('a listing alone neither deletes a copy, nor shows that an object is not deleted', async () => {
   const Bucket = 'misleading';
   await s3.createBucket({ Bucket });
   await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
@@ -202,12 +201,13 @@ test('a listing alone neither shows that an object is back, nor that it is not d
   };
   assert.deepEqual(await run(withId('a', 'DeleteMarker'), withId('a', 'Version')), []);
   assert.deepEqual(await run(withId('a', 'Version'), withId('b', 'Version'), withId('b', 'DeleteMarker')), [
-    'changed-at-source/a',
+    'not-deleted/a',
     'readable-here/b',
+    'unlisted/a',
   ]);
 });
 
-test('objects with ACL grants for others come without them, and each run lists them', async () => {
+test('objects with ACL grants for others come without them, and a comparison of details lists them', async () => {
   const grant = (grantee: string) =>
     `<Grant><Grantee>${grantee}</Grantee><Permission>READ</Permission></Grant>`;
   const acl = (more = ''): Reply => [

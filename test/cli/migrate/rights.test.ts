@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ABSENT, digestOf, type Item } from '../../../src/cli/migrate/items.ts';
 import { hasOwnArn } from '../../../src/cli/migrate/read/account.ts';
-import { reconcile } from '../../../src/cli/migrate/reconcile.ts';
+import { reconcileInUse, reconcileMirrored } from '../../../src/cli/migrate/reconcile.ts';
 import { findOwnActions } from '../../../src/cli/migrate/remarks.ts';
 import { allowsNoMore } from '../../../src/cli/migrate/rights/compare.ts';
 import { lacksRestriction } from '../../../src/cli/migrate/rights/existing.ts';
@@ -78,18 +78,9 @@ test('an ARN of the source must name the resource that would be written', () => 
   );
 });
 
-test('a user that was deleted here after an interrupted change is not brought back', () => {
-  const wanted = digestOf('new');
-  const record = { state: 'begun', source: wanted, wanted, here: digestOf('old') } as const;
-  const traits = { isResource: true, isInitial: true, isInterim: false, isStepwise: false };
-  const facts = {
-    ...traits,
-    record,
-    source: wanted,
-    wanted,
-    isLateRight: true,
-    isHarmless: false,
-    isSupplied: false,
-  };
-  assert.equal(reconcile({ ...facts, here: ABSENT }), 'removed-here');
+test('a user that was deleted here is copied again only before the cutover', () => {
+  const wanted = digestOf('user');
+  const record = { state: 'done', source: wanted, wanted, here: wanted, isMirror: true } as const;
+  const facts = { record, wanted, here: ABSENT, isResource: true, isStepwise: false };
+  assert.deepEqual([reconcileMirrored(facts), reconcileInUse(facts)], ['write', 'removed-here']);
 });

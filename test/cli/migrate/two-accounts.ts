@@ -62,7 +62,10 @@ interface Result {
     commands?: string[];
     isIncomplete: boolean;
   }[];
+  readonly plan: { deletions: Record<string, number> };
   readonly copied: { versions: number };
+  readonly deleted: number;
+  readonly opened: readonly string[];
   readonly keysToKeep: readonly string[];
 }
 
@@ -73,7 +76,7 @@ export async function newAccount(id: string) {
   };
   const [from, to] = await Promise.all([side(servers[0], 'from'), side(servers[1], 'to')]);
   const migrate = async (
-    expected: number,
+    expected: number | undefined,
     flags: readonly string[] = [],
     input: string | Promise<string> = '',
   ) => {
@@ -84,12 +87,13 @@ export async function newAccount(id: string) {
       cwd: folder,
       input,
     });
-    assert.equal(code, expected, stdout + stderr);
+    if (expected !== undefined) assert.equal(code, expected, stdout + stderr);
     const result: Result = JSON.parse(stdout || '{}');
     const subjects = (cause: string) => result.problems.find((each) => each.cause === cause)?.subjects;
-    return { ...result, stderr, subjects };
+    return { ...result, code, stderr, subjects };
   };
-  return { from, to, migrate, arn: (name: string) => `arn:aws:iam::${id}:${name}` };
+  const cutOver = (expected: number, flags: readonly string[] = []) => migrate(expected, ['--cutover', ...flags]);
+  return { from, to, migrate, cutOver, arn: (name: string) => `arn:aws:iam::${id}:${name}` };
 }
 
 export const policy = (...Statement: readonly object[]) =>

@@ -12,15 +12,15 @@ import { createHome, createMigrator, MIGRATE, s3Of } from './sides.ts';
 
 await requirePrograms('minio');
 
-test("MinIO's buckets arrive with their versions, tags and locks, and a second run copies only what is new", async (t) => {
+test("MinIO's buckets arrive with their versions, tags and locks, and the cutover mirrors only what has changed", async (t) => {
   const minio = await startMinio();
   t.after(() => minio.stop());
   const server = await startServer();
   t.after(() => server.stop());
   const root = { endpoint: server.endpoint, credentials: readCredentials(server.credentialsFile) };
   using home = createHome(minio, await createMigrator(root));
-  const migrate = async () => {
-    const { code, stdout, stderr } = await lockholm(MIGRATE, home);
+  const migrate = async (...flags: readonly string[]) => {
+    const { code, stdout, stderr } = await lockholm([...MIGRATE, ...flags], home);
     assert.equal(code, 0, stdout + stderr);
     const { versions, markers } = JSON.parse(stdout).copied;
     return [versions, markers];
@@ -41,12 +41,14 @@ test("MinIO's buckets arrive with their versions, tags and locks, and a second r
   const ledger = { Bucket: 'locked', Key: 'ledger' };
   const ObjectLockRetainUntilDate = new Date((Math.floor(Date.now() / 1000) + 86_400) * 1000);
   await old.putObject({ ...ledger, Body: 'first', Tagging: 'year=2025', Metadata: { by: 'ann' } });
-  await old.deleteObject(ledger);
+  const { VersionId } = await old.deleteObject(ledger);
   await old.putObject({ ...ledger, Body: 'second', ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate });
 
   assert.deepEqual(await migrate(), [7, 1]);
   await old.putObject({ Bucket: 'plain', Key: 'a/b', Body: 'overwritten' });
-  assert.deepEqual(await migrate(), [1, 0]);
+  await old.deleteObject({ Bucket: 'plain', Key: 'a-b' });
+  await old.deleteObject({ ...ledger, VersionId });
+  assert.deepEqual(await migrate('--cutover'), [1, 0]);
   for (const bucket of ['plain', 'locked'])
     assert.deepEqual(await describeBucket(s3Of(root), bucket), await describeBucket(old, bucket));
 });

@@ -33,6 +33,9 @@ test('a deleted object stays deleted, and the exports that init and serve print 
   await old.putBucketVersioning({ Bucket: 'papers', VersioningConfiguration: { Status: 'Enabled' } });
   await old.putObject({ ...object, Body: 'x' });
   await old.deleteObject(object);
+  const undeleted = { ...object, Key: 'undeleted' };
+  await old.putObject({ ...undeleted, Body: 'x' });
+  const { VersionId } = await old.deleteObject(undeleted);
   const migrate = async (expected: number, env = {}) => {
     const { code, stdout, stderr } = await lockholm(
       MIGRATE.filter((word) => word !== '--json'),
@@ -47,11 +50,10 @@ test('a deleted object stays deleted, and the exports that init and serve print 
   await assert.rejects(here.headObject(object), { name: 'NotFound' });
   const { DeleteMarkers = [] } = await here.listObjectVersions({ Bucket: 'papers' });
   await here.deleteObject({ ...object, VersionId: DeleteMarkers[0]?.VersionId });
-  assert.match(
-    await migrate(3),
-    /delete-object --profile new --endpoint-url \S+ --bucket papers --key 'my draft'\n/,
-  );
-  await here.deleteObject(object);
+  await old.deleteObject({ ...undeleted, VersionId });
+  await migrate(0);
+  await assert.rejects(here.headObject(object), { name: 'NotFound' });
+  await here.headObject(undeleted);
 
   const section = (name: string, { accessKeyId, secretAccessKey } = credentials) =>
     `[${name}]\naws_access_key_id = ${accessKeyId}\naws_secret_access_key = ${secretAccessKey}\n`;

@@ -1,6 +1,6 @@
 /**
  * The story of a migration: stock clients build an account, the command is killed while an application still
- * writes, later runs finish, the source is switched off, and the same clients read everything from Lockholm.
+ * writes, a cutover finishes, the source is switched off, and the same clients read everything from Lockholm.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -87,7 +87,7 @@ export async function runStory(source: Store, switchOff: () => Promise<unknown>)
   proxy.choose = () => undefined;
   await writing;
   const input = readFileSync(join(folder, 'database'), 'utf8');
-  const last = await lockholm([...args, '--stdin'], { env, input });
+  const last = await lockholm([...args, '--cutover', '--stdin'], { env, input });
   assert.equal(last.code, 0, last.stdout + last.stderr);
   assert.deepEqual(JSON.parse(last.stdout).keysToKeep, [key]);
   const expected = await describeBucket(old, Bucket);

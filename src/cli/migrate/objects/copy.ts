@@ -1,14 +1,22 @@
-/** Copies the versions and delete markers of a bucket: several keys at once, and each key's in order. */
+/** Mirrors the versions and delete markers of a bucket: several keys at once, and each key's in order. */
 import type { IncomingHttpHeaders } from 'node:http';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
 import { outlastPause } from '../../backup-pause.ts';
 import type { CopyJob, Totals } from '../contract.ts';
 import { type Headers, type OpenJob, withConnections } from './connection.ts';
+import { Deletions, rewindMark } from './deletions.ts';
 import { addressOf, type VersionAddress, VersionDetails } from './details.ts';
 import { Download } from './download.ts';
 import { Obstacle, RequestError, reportCause, reportError } from './errors.ts';
 import { forEachKey } from './for-each-key.ts';
-import { digestHeaderOf, lockHeadersOf, lossesOf, objectHeadersOf, statedHeadersOf } from './headers.ts';
+import {
+  digestHeaderOf,
+  KEY_ID,
+  lockHeadersOf,
+  lossesOf,
+  objectHeadersOf,
+  statedHeadersOf,
+} from './headers.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';
 import { type KeyPlan, replanKey } from './plan.ts';
 import { Review } from './review.ts';
@@ -28,16 +36,19 @@ const UPLOAD_SIZES: UploadSizes = { maxPutBytes: 5 * 1024 ** 3, partBytes: 128 *
 const PARALLEL_LARGE_VERSIONS = 8;
 
 /**
- * Copies what was never copied, and returns its totals. If a version fails, it is reported, and the later
- * versions of its key wait for another run. It also reviews the copies of earlier runs. Rejects only if the
- * whole run must stop: with Failure, or with the reason of the job's signal.
+ * Deletes the copies of deleted versions, copies the missing versions, and returns the totals. If a version
+ * fails, it is reported, and the later versions of its key wait for another run. Rejects only if the whole
+ * run must stop: with Failure, or with the reason of the job's signal.
  */
-export const copyBucket = (job: CopyJob, sizes: UploadSizes = UPLOAD_SIZES): Promise<Totals> =>
+export const copyBucket = (
+  job: CopyJob,
+  sizes: UploadSizes = UPLOAD_SIZES,
+): Promise<Totals & { readonly deleted: number }> =>
   withConnections(job, async (open) => {
     const copy = await BucketCopy.open(open, sizes).catch((error: unknown) => reportError(job, error));
-    if (copy === undefined) return emptyTotals();
-    await forEachKey(open, (plan) => copy.copyKey(plan));
-    return copy.totals;
+    const deletions = new Deletions(open);
+    if (copy !== undefined) await forEachKey(open, (plan) => copy.mirrorKey(plan, deletions));
+    return { ...(copy?.totals ?? emptyTotals()), deleted: deletions.count };
   });
 
 interface Setting {
@@ -75,11 +86,18 @@ export class BucketCopy {
     return this.#setting.keepsVersions;
   }
 
-  async copyKey(first: KeyPlan): Promise<void> {
+  async mirrorKey(first: KeyPlan, deletions: Deletions): Promise<void> {
     const job = this.#job;
     const report = (error: unknown) => reportError(job, error, first.key);
-    await this.#setting.scanning?.rescan(first).catch(report);
-    await this.#setting.review.checkCopies(first).catch(report);
+    // The comparison reports a key that exists only here.
+    if (first.isChangedHere && first.there.length === 0) return;
+    if (first.isChangedHere) throw new Obstacle('changed-here');
+    const { scanning, review, details } = this.#setting;
+    await deletions.deleteObsolete(first);
+    if (first.needsRewind) await rewindMark(job, first.key);
+    const deleted = new Set(first.obsolete);
+    await scanning?.rescan({ ...first, here: first.here.filter((each) => !deleted.has(each)) }).catch(report);
+    await review.updateCopies(first, details).catch(report);
     for (let plan = first; ; ) {
       try {
         return await this.#copyPending(plan);
@@ -166,6 +184,8 @@ export class BucketCopy {
     if (address.query.versionId === undefined && (reply['x-amz-version-id'] ?? NULL_VERSION) !== NULL_VERSION)
       throw new Obstacle('changed-at-source');
     const headers = objectHeadersOf(this.#job, reply);
+    const keyArn = headers[KEY_ID];
+    if (keyArn !== undefined) await this.#job.onKeyUsed?.(keyArn);
     const tags = await details.readTags(address, reply);
     const lock = await details.readLock(address, reply);
     return { ...headers, ...lockHeadersOf(lock), ...(tags && { 'x-amz-tagging': tags }) };

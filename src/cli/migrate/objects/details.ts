@@ -31,6 +31,15 @@ export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: b
   return { key, query, headers: etag === undefined ? {} : { 'if-match': etag } };
 }
 
+/** Returns the headers of a version. Rejects with RequestError. */
+export async function head(
+  connection: Pick<BucketConnection, 'retry' | 'send'>,
+  address: Omit<ReadRequest, 'method'>,
+): Promise<IncomingHttpHeaders> {
+  const reply = await connection.retry(() => connection.send({ method: 'HEAD', ...address }));
+  return reply.resume().headers;
+}
+
 /** Returns the lock that the headers of a version state. */
 export function lockOf(headers: IncomingHttpHeaders): VersionLock {
   const mode = headers[LOCK_MODE];

@@ -45,26 +45,27 @@ const incomplete = {
   'event-hold': `These objects have versions under an event hold, which Lockholm lacks. Release it at the source. ${AGAIN}`,
   'key-missing': `These objects have versions under a KMS key that did not come over. Select that key too. If it belongs to another account, migrate that account first, and add --keep-account NUMBER to both migrations. ${AGAIN}`,
   'not-versioned': `These objects have versions, but their bucket here would keep only one. Enable its versioning. ${AGAIN}`,
-  'changed-here':
-    'These objects have new versions at the source, but were also written or deleted here, and are left as they are. ' +
-    `Copy by hand what you want to keep. ${UNTIL_DELETED}`,
+  'changed-here': `These objects have versions here that this migration did not copy, and are left as they are. Save what you need, and delete those versions here. ${AGAIN}`,
   'out-of-order':
-    'These objects have a version that appeared at the source behind one that was copied already, as a slow multipart ' +
-    `upload does. It cannot take that place here. Copy it by hand under another name. ${UNTIL_DELETED}`,
-  'undeleted-at-source':
-    'These objects exist at the source again, because their delete marker was removed there. Remove it here too.',
+    'These objects lack a version behind one that was copied already, as after a slow multipart upload. ' +
+    `Delete the newer versions here, so that all are copied again in order. ${AGAIN}`,
+  'size-differs': `These objects have a version with another size here than at the source. Delete all their versions here. ${AGAIN}`,
   'readable-here':
-    'These objects are deleted at the source, but can be read here. Delete them here, or restore them there.',
-  'tags-differ':
-    'These objects have a version with other tags at the source than here. Policies and lifecycle rules act on tags, so ' +
-    'they are copied only once. Make them equal with: aws s3api put-object-tagging',
+    "These objects are deleted at the source, but the order of the source's listing makes them readable here. " +
+    `Restore them at the source, or delete their versions there. ${AGAIN}`,
+  'not-deleted':
+    'These objects have versions here that the source no longer lists. If no other line gives a cause, they were ' +
+    'deleted during the run: run the command again.',
+  'deletion-waits':
+    "These objects have versions that the source no longer lists. Their deletion needs the plan's decision: run the command again to see it.",
+  unlisted:
+    "These objects have versions that the source still has, but that its listing omits. They were not deleted here. Run the command again. If this remains, repair the source's listing.",
+  'locked-here': `These objects have versions that were deleted at the source, but are locked here. Remove the lock here, or wait until it ends. ${AGAIN}`,
+  'written-after-cutover': `These objects were written at the source, but their bucket is cut over and is no longer mirrored. Stop the writer, and copy what you need by hand. ${UNTIL_DELETED}`,
   'changed-at-source': 'These objects changed at the source while they were read. Run the command again.',
   'not-copied':
     'These objects have versions that are not here yet. If no other line gives a cause, they were written during ' +
     'the run: run the command again.',
-  'lock-extended':
-    'These objects have a version that is locked longer or more strictly at the source. Do the same here with: ' +
-    'aws s3api put-object-retention, or put-object-legal-hold',
   'bad-listing': 'The listing of these buckets is malformed, out of order or endless. Copy them with rclone.',
   corrupt: `These objects have versions whose content does not match the source's size or checksum. Check them there. ${AGAIN}`,
   refused: `The source refuses to show these objects, or their tags or locks. Check the rights of its profile. ${AGAIN}`,
@@ -74,10 +75,8 @@ const incomplete = {
 const listed = {
   'archived-skipped':
     'These objects have archived noncurrent versions that you chose to skip. Those exist only at the source.',
-  'deleted-here':
-    'These objects have versions that were deleted here after they were copied, and are not brought back.',
-  'deleted-at-source':
-    'These objects have versions that were deleted at the source after they were copied. Delete them here if you wish.',
+  'locked-longer':
+    'These objects have a version whose retention was shortened at the source. It keeps the longer retention here.',
   'acl-grants':
     'These objects have ACL grants for others than their owner, which do not come. If you need them, write a bucket policy.',
   'acl-unread':
@@ -128,6 +127,8 @@ const NO_SPACE_CODES = ['QuotaExceeded', 'LimitExceededException'];
 export function throwIfFatal({ side, status, code, message }: RequestError): void {
   if (LOGIN_CODES.includes(code))
     throw new Failure(`The login for the ${side} is not valid any more (${code}). Renew it. ${AGAIN}`);
+  if (side === 'destination' && code === 'BucketCutOver')
+    throw new Failure('Another run has cut this bucket over. Run the command again to see what remains.');
   if (code === 'RequestTimeTooSkewed')
     throw new Failure(`The clocks of this machine and the ${side} differ too much. Set them. ${AGAIN}`);
   if (side === 'destination' && (status === 507 || NO_SPACE_CODES.includes(code)))

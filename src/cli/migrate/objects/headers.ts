@@ -16,7 +16,7 @@ const META = 'x-amz-meta-';
 /** S3's limit for the names and decoded values of an object's user metadata. */
 const MAX_METADATA_BYTES = 2048;
 const SSE = 'x-amz-server-side-encryption';
-const KEY_ID = `${SSE}-aws-kms-key-id`;
+export const KEY_ID = `${SSE}-aws-kms-key-id`;
 const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
 const STORAGE_CLASS = 'x-amz-storage-class';
 const CONTENT_HEADERS = [

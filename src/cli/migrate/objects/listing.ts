@@ -3,7 +3,7 @@ import { SOURCE_PARAMETER } from '../../../base/aws/migration.ts';
 import type { S3Query } from '../../../server/platform/bucket/s3-wire.ts';
 import type { BucketConnection, OpenJob } from './connection.ts';
 import { Obstacle, RequestError } from './errors.ts';
-import { type ListedVersion, parseVersionPage, type VersionPage } from './page.ts';
+import { type ListedVersion, nameOf, parseVersionPage, type VersionPage } from './page.ts';
 
 const PAGE_SIZE = 1000;
 /** A listing of one key also returns the keys that begin with it, so its pages are small. */
@@ -19,7 +19,7 @@ export interface KeyPair {
   readonly here: readonly ListedVersion[];
 }
 
-interface KeyHistory {
+export interface KeyHistory {
   readonly key: string;
   readonly versions: ListedVersion[];
 }
@@ -34,6 +34,12 @@ interface Listing {
 const listThere = (job: OpenJob, prefix: string, pageSize: number) =>
   listKeys({ connection: job.origin, isLockholm: job.isSourceLockholm, prefix, pageSize });
 
+/** Yields each key of the source, with its versions in the order of the listing. */
+export const listSource = (job: OpenJob): AsyncGenerator<KeyHistory> => listThere(job, job.prefix, PAGE_SIZE);
+
+/** Whether the source may list delete markers apart from versions. AWS and Lockholm do not. */
+export const mayMisorder = (job: OpenJob): boolean => !job.isSourceLockholm && job.from.url !== undefined;
+
 /** A bucket that does not exist here yet counts as empty. */
 async function* listHere(job: OpenJob, prefix: string, pageSize: number): AsyncGenerator<KeyHistory> {
   try {
@@ -45,7 +51,7 @@ async function* listHere(job: OpenJob, prefix: string, pageSize: number): AsyncG
 
 /** Yields each key that has a version on either side, in S3's order. Throws RequestError or Obstacle. */
 export async function* listPairs(job: OpenJob): AsyncGenerator<KeyPair> {
-  const theirs = listThere(job, job.prefix, PAGE_SIZE);
+  const theirs = listSource(job);
   const ours = listHere(job, job.prefix, PAGE_SIZE);
   let [there, here] = [await nextOf(theirs), await nextOf(ours)];
   for (;;) {
@@ -72,10 +78,15 @@ export async function listPair(job: OpenJob, key: string): Promise<KeyPair> {
  */
 async function inTrueOrder(job: OpenJob, pair: KeyPair): Promise<KeyPair> {
   const { key, there } = pair;
-  if (job.isSourceLockholm || job.from.url === undefined) return pair;
+  if (!mayMisorder(job)) return pair;
   const markers = there.filter(({ size }) => size === undefined).length;
   const isDescending = there.every(({ date }, i) => date < (there[i - 1]?.date ?? Number.POSITIVE_INFINITY));
   if (markers === 0 || markers === there.length || isDescending) return pair;
+  // If all versions are copied, the run that copied them has found their order.
+  const places = new Map(pair.here.map(({ sourceName }, i) => [sourceName, i]));
+  const placeOf = (version: ListedVersion) => places.get(nameOf(version)) ?? -1;
+  if (there.every((version) => placeOf(version) >= 0))
+    return { ...pair, there: there.toSorted((a, b) => placeOf(a) - placeOf(b)) };
   return { ...pair, there: versionsOf(key, await nextOf(listThere(job, key, 1))) };
 }
 

@@ -1,14 +1,29 @@
 /**
- * Checks the two things of a version that no listing shows, and that can change after its copy: its tags and
- * its ACL. Tags are compared and never copied again, because policies and lifecycle rules act on them, and
- * the change may have been made here.
+ * Compares the details of a version that no listing shows, and that can change after its copy: its tags, its
+ * lock and its ACL. Tags and locks are updated here. A retention period is never shortened.
  */
-import { parseXml, type XmlNode } from '../../../server/platform/api/rest-xml/xml.ts';
+import { hash } from 'node:crypto';
+import {
+  parseXml,
+  writeXml,
+  type XmlElement,
+  type XmlNode,
+} from '../../../server/platform/api/rest-xml/xml.ts';
+import { pairsOf } from './compare.ts';
 import type { BucketConnection, OpenJob, ReadRequest } from './connection.ts';
-import { addressOf, MAX_DETAIL_BYTES, meansAbsent, tagsOf, type VersionAddress } from './details.ts';
+import { rewindMark } from './deletions.ts';
+import {
+  addressOf,
+  head,
+  lockOf,
+  MAX_DETAIL_BYTES,
+  meansAbsent,
+  tagsOf,
+  type VersionAddress,
+  type VersionDetails,
+} from './details.ts';
 import { type Cause, RequestError, reportCause, throwIfFatal } from './errors.ts';
-import type { KeyPair } from './listing.ts';
-import { nameOf } from './page.ts';
+import type { KeyPlan } from './plan.ts';
 
 /** A listing without a stated length can come in place of a bucket's subresource. */
 const MAX_CHUNKED_BYTES = 4 * 1024 ** 2;
@@ -36,21 +51,60 @@ export class Review {
     return new Review(job, ownership === 'BucketOwnerEnforced' ? false : undefined);
   }
 
-  /** Reports a key if the versions that earlier runs have copied differ in their tags, or have ACL grants. */
-  async checkCopies({ key, there, here }: KeyPair): Promise<void> {
-    const { origin, destination } = this.#job;
-    const copies = new Map(here.map((version) => [version.sourceName, version]));
-    let isSame = true;
-    for (const version of there) {
-      const copy = copies.get(nameOf(version));
-      if (copy === undefined || version.size === undefined) continue;
-      const address = addressOf(key, version, version === there[0]);
-      await this.checkAcl(address);
-      const both = [readTags(origin, address), readTags(destination, addressOf(key, copy, copy === here[0]))];
-      const [theirs, ours] = (await Promise.all(both).catch(ignoreDeleted)) ?? [];
-      isSame &&= theirs === ours;
+  /** Compares the details that the job names, for the versions of a key that earlier runs have copied. */
+  async updateCopies(plan: KeyPlan, details: VersionDetails): Promise<void> {
+    const { tags, locks, acls } = this.#job.details ?? {};
+    const { key, there, here } = plan;
+    for (const { version, copy } of pairsOf(plan)) {
+      if (version.size === undefined) continue;
+      const theirs = addressOf(key, version, version === there[0]);
+      const ours = addressOf(key, copy, copy === here[0]);
+      if (acls) await this.checkAcl(theirs);
+      if (tags) await this.#updateTags(theirs, ours);
+      if (locks && details.hasLocks) await this.#updateLock(theirs, ours, details);
     }
-    if (!isSame) reportCause(this.#job, 'tags-differ', key);
+  }
+
+  async #updateTags(original: VersionAddress, copy: VersionAddress): Promise<void> {
+    const { origin, destination } = this.#job;
+    const [theirs, ours] = await Promise.all([readTags(origin, original), readTags(destination, copy)]);
+    if (theirs.join('&') === ours.join('&')) return;
+    const Tag = theirs.map((pair) => {
+      const [Key, Value] = pair.split('=').map(decodeURIComponent);
+      return { Key, Value };
+    });
+    await this.#put(copy, 'tagging', 'Tagging', { TagSet: { Tag } });
+  }
+
+  async #updateLock(original: VersionAddress, copy: VersionAddress, details: VersionDetails): Promise<void> {
+    const { origin, destination } = this.#job;
+    const { isHeld, retention } = await details.readLock(original, await head(origin, original));
+    const ours = lockOf(await head(destination, copy));
+    if (isHeld !== ours.isHeld)
+      await this.#put(copy, 'legal-hold', 'LegalHold', { Status: isHeld ? 'ON' : 'OFF' });
+    const until = Math.max(retention?.until ?? 0, ours.retention?.until ?? 0);
+    if (until > (retention?.until ?? 0)) reportCause(this.#job, 'locked-longer', copy.key);
+    if (retention === undefined) return;
+    const Mode = ours.retention?.mode === 'COMPLIANCE' ? 'COMPLIANCE' : retention.mode;
+    if (until !== ours.retention?.until || Mode !== ours.retention.mode)
+      await this.#put(copy, 'retention', 'Retention', {
+        Mode,
+        RetainUntilDate: new Date(until).toISOString(),
+      });
+  }
+
+  async #put({ key, query }: VersionAddress, subresource: string, root: string, content: XmlElement) {
+    // The following request cannot state its source. This one fails unless the key still mirrors that source.
+    await rewindMark(this.#job, key);
+    const body = Buffer.from(writeXml(root, content));
+    const headers = { 'content-md5': hash('md5', body, 'base64'), 'content-type': 'application/xml' };
+    await this.#job.destination.fetch({
+      method: 'PUT',
+      key,
+      query: { ...query, [subresource]: '' },
+      headers,
+      body,
+    });
   }
 
   /** Lists a version whose ACL grants something to anybody but its owner. Lockholm has no such grants. */
@@ -73,9 +127,9 @@ export class Review {
   }
 }
 
-async function readTags(connection: Reader, address: VersionAddress): Promise<string> {
+async function readTags(connection: Reader, address: VersionAddress): Promise<readonly string[]> {
   const tagging = await readDocument(connection, address, 'tagging', 'Tagging');
-  return tagging === undefined ? '' : tagsOf(tagging).toSorted().join('&');
+  return tagging === undefined ? [] : tagsOf(tagging).toSorted();
 }
 
 /** Returns the document of a subresource, or undefined if it is not set or the store does not know it. */

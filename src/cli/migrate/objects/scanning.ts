@@ -42,6 +42,10 @@ export class Scanning {
     return scanning;
   }
 
+  get hasOpenRecords(): boolean {
+    return this.#open.size > 0;
+  }
+
   /** Scans a version that is about to be copied. `name` is its name at the source. */
   async scan(key: string, name: string, download: Download): Promise<void> {
     if (!(await this.#adopt(key, download))) await this.#record(recordName(key, name), OPEN, undefined);

@@ -21,19 +21,25 @@ export interface Survey {
   readonly toCopy: Totals;
   /** Whether `skipsArchived` would leave out a version of `toCopy`. */
   readonly canSkip: boolean;
+  /** The number of copies that the destination has, including delete markers. */
+  readonly copies: number;
+  /** The number of those that the source no longer lists. */
+  readonly toDelete: number;
 }
 
 /** The destination's bucket need not exist. Reports and rejects as `copyBucket` does. */
 export const surveyBucket = (job: CopyJob): Promise<Survey> =>
   withConnections(job, async (open) => {
     const [all, toCopy] = [emptyTotals(), emptyTotals()];
-    let canSkip = false;
+    let [canSkip, copies, toDelete] = [false, 0, 0];
     await forEachKey(open, async (plan) => {
       const { there, pending, isChangedHere } = plan;
       for (const version of there) addToTotals(all, version);
+      copies += plan.copies.length;
       if (isChangedHere) return;
+      toDelete += plan.obsolete.length;
       for (const version of pending) addToTotals(toCopy, version);
       canSkip ||= pending.some((version) => isSkippable(version, plan));
     });
-    return { all, toCopy, canSkip };
+    return { all, toCopy, canSkip, copies, toDelete };
   });

@@ -2,7 +2,7 @@
  * Checks the resources and identities that existed here before the migration. They keep their own policies,
  * so they can take the place of the source's only if those policies have the source's restrictions.
  */
-import { type Item, ofKind, type PolicyJson } from '../items.ts';
+import { digestOf, type Item, ofKind, type PolicyJson } from '../items.ts';
 import { allowsNoMore, hasDeniesOf } from './compare.ts';
 import { holderOf } from './identities.ts';
 import { statementsOf } from './translate.ts';
@@ -19,19 +19,7 @@ export interface BothSides {
 
 /** Returns whether the resource or identity of this ARN lacks a Deny or a boundary that the source has. */
 export function lacksRestriction(arn: string, { wanted, here, builtIn }: BothSides): boolean {
-  const statementsIn = (items: Items, name: string): ReturnType<typeof statementsOf> => {
-    const item = items.get(name);
-    const holder = holderOf(item);
-    if (holder !== undefined)
-      return [
-        ...Object.values(holder.inline).flatMap(statementsOf),
-        ...[...holder.attached, ...holder.groups].flatMap((each) => statementsIn(items, each)),
-      ];
-    if (item?.kind === 'policy') return statementsOf(item.value?.document);
-    const policy = items.get(`${name}#policy`);
-    const isResourcePolicy = policy?.kind === 'bucket-policy' || policy?.kind === 'key-policy';
-    return statementsOf(isResourcePolicy ? policy.value : builtIn.get(name));
-  };
+  const statementsIn = (items: Items, name: string) => statementsFor(name, items, builtIn);
   const ours = { Statement: statementsIn(here, arn) };
   const theirs = { Statement: statementsIn(wanted, arn) };
   const boundary = holderOf(wanted.get(arn))?.boundary;
@@ -41,4 +29,53 @@ export function lacksRestriction(arn: string, { wanted, here, builtIn }: BothSid
     ({ value }) => value?.boundary === arn,
   );
   return isBoundary ? !allowsNoMore(ours, theirs) : !hasDeniesOf(ours, theirs);
+}
+
+/** Returns the statements of a resource's policy, or all those that apply to an identity. */
+function statementsFor(
+  name: string,
+  items: Items,
+  builtIn: BothSides['builtIn'],
+): ReturnType<typeof statementsOf> {
+  const item = items.get(name);
+  const holder = holderOf(item);
+  if (holder !== undefined)
+    return [
+      ...Object.values(holder.inline).flatMap(statementsOf),
+      ...[...holder.attached, ...holder.groups].flatMap((each) => statementsFor(each, items, builtIn)),
+    ];
+  if (item?.kind === 'policy') return statementsOf(item.value?.document);
+  const policy = items.get(`${name}#policy`);
+  const isResourcePolicy = policy?.kind === 'bucket-policy' || policy?.kind === 'key-policy';
+  return statementsOf(isResourcePolicy ? policy.value : builtIn.get(name));
+}
+
+/**
+ * Returns whether the source may have revoked access that an item still gives here. `present` is the item as
+ * this server has it. If in doubt, the answer is true.
+ */
+export function isRevocation(item: Item, present: Item | undefined, sides: BothSides): boolean {
+  const exceeds = (ours: PolicyJson | undefined, theirs: PolicyJson | undefined) =>
+    !allowsNoMore(ours ?? {}, theirs ?? {});
+  if (['description', 'rotation', 'cors', 'lifecycle', 'suspension', 'versioning'].includes(item.kind))
+    return false;
+  if (item.kind === 'grant') return item.value === undefined;
+  if (['disabled', 'block', 'account-block'].includes(item.kind)) return item.value !== undefined;
+  if (item.kind === 'policy' && present?.kind === 'policy')
+    return item.value === undefined || exceeds(present.value?.document, item.value.document);
+  if (item.kind === 'trust' && present?.kind === 'trust') return exceeds(present.value, item.value);
+  if (item.kind === 'key-policy' && present?.kind === 'key-policy') return exceeds(present.value, item.value);
+  if (item.kind === 'bucket-policy' && present?.kind === 'bucket-policy')
+    return exceeds(present.value, item.value);
+  const [ours, theirs] = [holderOf(present), holderOf(item)];
+  if (ours === undefined || theirs === undefined) return true;
+  const all = (items: Items) => ({ Statement: statementsFor(item.arn, items, sides.builtIn) });
+  const remaining = [...theirs.attached, ...theirs.groups];
+  return (
+    (theirs.boundary !== undefined && theirs.boundary !== ours.boundary) ||
+    digestOf(theirs.tags) !== digestOf(ours.tags) ||
+    (theirs.maxSessionSeconds ?? 0) < (ours.maxSessionSeconds ?? 0) ||
+    ![...ours.attached, ...ours.groups].every((arn) => remaining.includes(arn)) ||
+    exceeds(all(sides.here), all(sides.wanted))
+  );
 }

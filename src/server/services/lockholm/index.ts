@@ -25,12 +25,13 @@ import {
 } from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
+import { migrationRecordTable } from '../s3/index.ts';
 import { getAccountLaw, putAccountLaw } from './account-law.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
 import { adoptCiphertext, listAdoptedCiphertexts } from './migration/ciphertexts.ts';
 import { listCopyMarks } from './migration/copy-marks.ts';
-import { listMigrationRecords, migrationRecordTable, putMigrationRecord } from './migration/records.ts';
+import { listMigrationRecords, putMigrationRecord } from './migration/records.ts';
 import { operation, type Parts } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
 import { listPeople } from './people/list-people.ts';
@@ -41,7 +42,6 @@ import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
 import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 
-export { migrationRecordTable } from './migration/records.ts';
 export { ownSignIn } from './people/own-sign-in.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findOutsideRights } from './theft/outside-rights.ts';

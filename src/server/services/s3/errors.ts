@@ -22,6 +22,8 @@ export const changedSinceCopy = (key: string): RestXmlError =>
   error(409, 'ChangedSinceCopy')('The object was written or deleted here, so no version is copied over it.', {
     Key: key,
   });
+export const bucketCutOver = (): RestXmlError =>
+  error(409, 'BucketCutOver')('The bucket is cut over, and no longer mirrors this source.');
 export const accessDenied = error(403, 'AccessDenied');
 export const methodNotAllowed = (): RestXmlError =>
   error(405, 'MethodNotAllowed')('The specified method is not allowed against this resource.');

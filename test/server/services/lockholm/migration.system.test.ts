@@ -152,6 +152,41 @@ test('a bucket without versioning takes a newer copy, and its successor starts a
   succeeded(await copy('/plain/a', 'null:1'));
 });
 
+test('a mirrored deletion removes only a copy and rewinds its mark, until the cutover', async () => {
+  await createVersioned('mirror');
+  const idOf = (reply: S3Reply) => reply.headers['x-amz-version-id'];
+  const remove = (path: string, id: unknown, headers: Record<string, string>) =>
+    s3('DELETE', `${path}?versionId=${id}`, { headers });
+  const first = idOf(await copy('/mirror/a', 'v1'));
+  const second = idOf(await copy('/mirror/a', 'v2', 'v1'));
+  const own = idOf(await s3('PUT', '/mirror/own'));
+  for (const refused of [
+    await remove('/mirror/own', own, stating('v1')),
+    await remove('/mirror/a', second, stating('v1')),
+    await remove('/mirror/a', second, { ...stating('v2'), [statedHeaders.source]: 'other' }),
+  ])
+    assert.equal(refused.code, 'ChangedSinceCopy');
+  succeeded(await remove('/mirror/a', second, stating('v2')));
+  assert.partialDeepStrictEqual(await marksOf('mirror', 'a'), [{ SourceVersionId: 'v1', IsIntact: true }]);
+
+  const put = (Name: string, Value: string, Expected?: string) =>
+    call('lockholm:PutMigrationRecord', { Source: 'other', Name, Value, Expected });
+  const Name = 'cutover arn:aws:s3:::mirror';
+  succeeded(await put(Name, 'opening'));
+  const other = { ...stating('v1'), [statedHeaders.source]: 'other' };
+  assert.equal((await s3('PUT', '/mirror/b', { headers: other })).code, 'BucketCutOver');
+  succeeded(await put(Name, 'mirror', 'opening'));
+  const third = idOf(await s3('PUT', '/mirror/b', { headers: other }));
+  succeeded(await put(Name, 'open', 'mirror'));
+  assert.equal((await remove('/mirror/b', third, other)).code, 'BucketCutOver');
+  assert.equal((await s3('DELETE', '/mirror/c', { headers: other })).code, 'BucketCutOver');
+  assert.equal(errorOf(await put(Name, 'mirror', 'open')), 'ConflictException');
+  assert.equal(errorOf(await put('store arn:aws:s3:::mirror#policy', 'begun')), 'ConflictException');
+
+  succeeded(await remove('/mirror/a', first, stating('v1')));
+  assert.deepEqual(await marksOf('mirror', 'a'), []);
+});
+
 test('a stated date does not shorten the default retention', async () => {
   succeeded(await s3('PUT', '/locked', { headers: { 'x-amz-bucket-object-lock-enabled': 'true' } }));
   const body =

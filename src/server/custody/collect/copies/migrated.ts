@@ -11,7 +11,7 @@ import { type Fact, type FactWithoutBasis, withNewParties } from '../../../../cu
 import { FORMER_AWS, FORMER_PROVIDER, MIGRATION_CAUSE } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
-import { migrationRecordTable } from '../../../services/lockholm/index.ts';
+import { migrationRecordTable } from '../../../services/s3/index.ts';
 import type { Question, SubjectExposure } from '../question.ts';
 
 const NEW_DATA_KEYS =

@@ -1,29 +1,17 @@
 /**
  * The records in which `lockholm migrate` notes what it has copied, so that it needs no state on the tenant's
- * machine (docs/internals/decisions/migration.md). The server does not interpret them.
+ * machine (docs/internals/decisions/migration.md). The command writes a setting's record before the
+ * setting. So the server stops the mirroring of a resource's settings by rejecting their records.
  */
 
-import { hash } from 'node:crypto';
+import { CUTOVER_PREFIX, type CutoverState } from '../../../../base/aws/migration.ts';
 import { ServiceError } from '../../../../base/errors.ts';
-import { toAccountOfId } from '../../../platform/database/charges.ts';
-import { defineTable } from '../../../platform/database/table.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
+import { migrationRecordId, migrationRecordTable, readCutover } from '../../s3/index.ts';
 import { operation } from '../operation.ts';
 
-/** `<account>/<source>/<SHA-256 of the name>`. */
-export const migrationRecordTable = defineTable<{ readonly name: string; readonly value: string }>({
-  name: 'migration-record',
-  sinceSchema: 15,
-  secret: 'none',
-  backup: 'sync',
-  // Without its record, a user or a policy that was deleted here would be copied again.
-  isDeciding: true,
-  onReset: 'clear',
-  token: 'none',
-  files: 'none',
-  charges: toAccountOfId,
-});
-
+const OPEN: CutoverState = 'open';
 const PAGE = 200;
 
 export const putMigrationRecord = operation('PutMigrationRecord', {
@@ -32,11 +20,17 @@ export const putMigrationRecord = operation('PutMigrationRecord', {
   readOnly: false,
   audit: ['Source', 'Name'],
   async run({ Source, Name, Value, Expected }, call, _, { rows }) {
-    const id = `${call.account}/${Source}/${hash('sha256', Name)}`;
+    const id = migrationRecordId(call.account, Source, Name);
     const stored = await rows.get(migrationRecordTable, id);
     if (stored?.value.value !== Expected)
       throw new ServiceError('ConflictException', 'The record has another value. Read it again.');
-    await call.commit(migrationRecordTable.upsert(id, stored, { name: Name, value: Value }));
+    // The name of a resource's record is `<source account> <ARN>`, followed by `#<setting>` for a setting.
+    const [arn = ''] = Name.slice(Name.indexOf(' ') + 1).split('#', 1);
+    const cutover = await readCutover(rows, call.account, Source, arn);
+    if (cutover.state === OPEN)
+      throw new ServiceError('ConflictException', 'The resource is cut over, so its records are final.');
+    const change = migrationRecordTable.upsert(id, stored, { name: Name, value: Value });
+    await call.commit(Name === CUTOVER_PREFIX + arn ? change : joinChanges(change, cutover.unchanged));
   },
 });
 

@@ -16,7 +16,7 @@ import {
   sourceVersionAudit,
   sourceVersionHeaders,
 } from '../model/migration/source-version.ts';
-import { copyMarker, type Removal, removeObjects } from '../model/versions/remove.ts';
+import { copyMarker, type Removal, removeCopy, removeObjects } from '../model/versions/remove.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 
@@ -45,14 +45,19 @@ export const deleteObject = operation<Input>('DeleteObject', {
     const bucket = assertDefined(found, 'bucket');
     checkBypassable(head, bucket.value.lock);
     const addsMarker = removal.version === undefined && bucket.value.versioning !== undefined;
-    if (sourceVersion && (!addsMarker || isConditional(removal))) {
-      const message = 'Only a request that adds a delete marker unconditionally can state its source.';
+    const isMirrored = removal.version !== undefined && !sourceVersion?.retrieved;
+    if (sourceVersion && (!(addsMarker || isMirrored) || isConditional(removal))) {
+      const message =
+        'Only an unconditional request that adds a delete marker or deletes a copied version can state its source.';
       throw invalidArgument(message, statedHeaders.source, sourceVersion.source);
     }
     const bypasses = wantsBypass(head) && (await may(BYPASS_ACTION));
-    const [removed = {}] = sourceVersion
-      ? [await copyMarker(bucket, key, sourceVersion, call, s3)]
-      : await removeObjects(bucket, [{ ...removal, key, bypasses }], call, s3);
+    const [removed = {}] =
+      sourceVersion === undefined
+        ? await removeObjects(bucket, [{ ...removal, key, bypasses }], call, s3)
+        : removal.version === undefined
+          ? [await copyMarker(bucket, key, sourceVersion, call, s3)]
+          : [await removeCopy(bucket, { key, version: removal.version }, sourceVersion, call, s3)];
     if (removed instanceof ServiceError) throw removed;
     const version = removed.version ?? removed.marker;
     return {

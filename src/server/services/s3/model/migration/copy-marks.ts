@@ -5,6 +5,9 @@
  * that version's commit, and outlives it. A copy must name the marked version as its predecessor, so a killed
  * or a concurrent run cannot add a version twice, and a version that was deleted here does not come back. The
  * marked version must also still be the newest, so a copy never replaces or hides what was written here.
+ *
+ * A mirrored deletion rewinds the mark to the newest remaining copy, in the same commit. After the cutover of
+ * a bucket, both copies and mirrored deletions are rejected.
  */
 
 import { hash } from 'node:crypto';
@@ -14,17 +17,19 @@ import type { Rows, RowsChange } from '../../../../platform/database/rows-contra
 import { hasRows } from '../../../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
 import { handlersOf, schedulerOf } from '../../../../platform/service/jobs.ts';
-import { changedSinceCopy, sourceVersionExists } from '../../errors.ts';
+import { bucketCutOver, changedSinceCopy, sourceVersionExists } from '../../errors.ts';
+import { bucketArn } from '../names.ts';
 import { lastModifiedOf, type StatedVersion, type StoredBucket } from '../rows.ts';
 import { VersionChange } from '../versions/version-change.ts';
 import { type VersionRow, versionIdOf } from '../versions/version-rows.ts';
+import { readCutover } from './records.ts';
 import { requireRetrieval } from './retrieval.ts';
 import type { SourceVersion } from './source-version.ts';
 
 interface CopyMark extends Pick<SourceVersion, 'source' | 'version' | 'date'> {
   /** When the bucket was created. The mark of an earlier bucket with the same name counts as absent. */
   readonly bucketCreated: number;
-  /** The number of versions that were ever copied. */
+  /** The position of the marked version among the copies of its key. */
   readonly copies: number;
 }
 
@@ -74,7 +79,8 @@ export async function describeCopy(rows: Rows, bucket: StoredBucket, key: string
 
 /**
  * Returns the member `stated` of the version that `versions` is about to add, and the change of its copy
- * mark. Rejects with SourceVersionExists or ChangedSinceCopy. `now` is the real time of the write.
+ * mark. Rejects with SourceVersionExists, ChangedSinceCopy or BucketCutOver. `now` is the real time of the
+ * write.
  */
 export async function prepareCopy(
   { source, version, date: given, after, retrieved }: SourceVersion,
@@ -94,6 +100,7 @@ export async function prepareCopy(
     if (after !== (newest && listedNameOf(newest))) throw sourceVersionExists(key);
     return { stated: { date: Math.min(given, now), version }, change: {} };
   }
+  const isMirrored = await requireMirror(rows, bucket, source);
   const { id, stored, mark } = await readMark(rows, bucket, key);
   if (mark !== undefined && mark.source !== source) throw changedSinceCopy(key);
   if (mark?.version !== after || mark?.version === version) throw sourceVersionExists(key);
@@ -108,8 +115,48 @@ export async function prepareCopy(
   const value = { bucketCreated: bucket.value.created, copies: position, date: given, source, version };
   return {
     stated: { date, position, ...(since !== undefined && { since }), version },
-    change: copyMarkTable.upsert(id, stored, value),
+    change: joinChanges(copyMarkTable.upsert(id, stored, value), isMirrored),
   };
+}
+
+/** Returns the condition that the bucket still mirrors the source. Rejects with BucketCutOver. */
+async function requireMirror(rows: Rows, bucket: StoredBucket, source: string): Promise<RowsChange> {
+  const { state, unchanged } = await readCutover(rows, bucket.value.account, source, bucketArn(bucket.id));
+  if (state !== 'mirror') throw bucketCutOver();
+  return unchanged;
+}
+
+interface MirroredDeletion {
+  readonly bucket: StoredBucket;
+  readonly key: string;
+  /** The version that is deleted. It is undefined if it does not exist, and then only the mark changes. */
+  readonly removed: VersionRow | undefined;
+  /** The newest version or delete marker after the deletion. */
+  readonly newest: VersionRow | undefined;
+}
+
+/**
+ * Returns the change of the copy mark for a mirrored deletion. Rejects with BucketCutOver, or with
+ * ChangedSinceCopy unless the deleted version is the copy of the stated version of this source.
+ */
+export async function prepareRewind(
+  { source, version }: SourceVersion,
+  { bucket, key, removed, newest }: MirroredDeletion,
+  rows: Rows,
+): Promise<RowsChange> {
+  const isMirrored = await requireMirror(rows, bucket, source);
+  const { stored, mark } = await readMark(rows, bucket, key);
+  if (mark === undefined && removed === undefined) return isMirrored;
+  const isCopy = removed?.stated?.position !== undefined && removed.stated.version === version;
+  if (stored === undefined || mark?.source !== source || (removed !== undefined && !isCopy))
+    throw changedSinceCopy(key);
+  if (newest === undefined) return joinChanges(copyMarkTable.delete(stored), isMirrored);
+  const { stated } = newest;
+  // A version that was written here still blocks further copies, so the mark stays.
+  if (stated?.position === undefined || isIntact(mark, newest))
+    return joinChanges(copyMarkTable.expect(stored), isMirrored);
+  const rewound = { ...mark, copies: stated.position, date: stated.date, version: stated.version };
+  return joinChanges(copyMarkTable.update(stored, rewound), isMirrored);
 }
 
 interface MarksOfBucket {

@@ -5,7 +5,7 @@ import { type JsonObject, withoutUndefined } from '../../../../../base/text/json
 import { noSuchKey, preconditionFailed } from '../../errors.ts';
 import { type DeleteConditions, failedCondition, isConditional } from '../conditions.ts';
 import { isLocked, lockedObject } from '../lock.ts';
-import { prepareCopy } from '../migration/copy-marks.ts';
+import { prepareCopy, prepareRewind } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import { lastModifiedOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
@@ -76,6 +76,32 @@ export async function copyMarker(
   };
   await commitVersions([versions], change, bucket, call, s3);
   return { marker };
+}
+
+/**
+ * Deletes the copy of a version that the source of a migration has deleted, and rewinds the copy mark. It
+ * never bypasses a lock. Rejects with AccessDenied for a locked version, and otherwise like `prepareRewind`.
+ */
+export async function removeCopy(
+  bucket: StoredBucket,
+  { key, version }: { readonly key: string; readonly version: string },
+  sourceVersion: SourceVersion,
+  call: S3Call,
+  s3: S3,
+): Promise<Removed> {
+  const versions = await VersionChange.begin(bucket, key, s3.rows);
+  const found = await findVersion(bucket, key, version, s3.rows);
+  if (found !== undefined) await versions.remove([found]);
+  const deletion = { bucket, key, removed: found?.value, newest: await versions.newestRemaining() };
+  const change = await prepareRewind(sourceVersion, deletion, s3.rows);
+  const marker = found !== undefined && isMarker(found.value) ? version : undefined;
+  call.record.additionalEventData = {
+    ...call.record.additionalEventData,
+    objects: found ? [withoutUndefined({ key, versionId: version, deleteMarkerVersionId: marker })] : [],
+  };
+  if (found ?? change.put?.[0] ?? change.delete?.[0])
+    await commitVersions([versions], change, bucket, call, s3);
+  return { version, ...(marker && { marker }) };
 }
 
 /** Returns the removals that succeeded, as the journal names them. Keys that do not change are left out. */

@@ -140,6 +140,12 @@ export class VersionChange {
     this.#current = newest.value;
   }
 
+  /** Like `newest`, but returns what remains after `remove`. */
+  async newestRemaining(): Promise<VersionRow | undefined> {
+    if (this.#current !== undefined || this.#bucket.value.versioning === undefined) return this.#current;
+    return (await this.#findNewest())?.value;
+  }
+
   /** Throws AccessDenied if the change removes a locked version. */
   async checkLocks(s3: Pick<S3, 'trustedTime'>): Promise<void> {
     for (const { value } of this.gone)

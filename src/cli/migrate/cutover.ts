@@ -1,0 +1,87 @@
+/** The last part of `lockholm migrate --cutover`, which opens the mirrored keys and buckets. */
+import type { Applier } from './apply.ts';
+import { comparisonOf, keyUsesOf } from './data.ts';
+import { kinds } from './kinds.ts';
+import { IDENTITIES_CUTOVER } from './phases.ts';
+import type { Plan } from './plan.ts';
+import type { Note } from './problems.ts';
+import type { Identity } from './sides.ts';
+import { closingOf } from './steps.ts';
+
+/** Returns the selected keys and buckets that are not cut over yet. */
+const findMirrored = ({ steps, phases }: Plan) =>
+  steps.flatMap(({ item }) =>
+    kinds[item.kind].isContainer && item.value !== undefined && !phases.cutOver.has(item.arn) ? item : [],
+  );
+
+/** Lists when each bucket's details were last compared, and the buckets whose keys would stay closed. */
+export function checkCutover(plan: Plan, isComparing: boolean, note: Note): void {
+  const { records, phases } = plan;
+  const mirrored = findMirrored(plan);
+  const opening = new Set(mirrored.map(({ arn }) => arn));
+  for (const { arn } of mirrored.filter(({ kind }) => kind === 'bucket')) {
+    if (!isComparing) note('details-compared', `${arn}: ${records.getText(comparisonOf(arn)) ?? 'never'}`);
+    // The keys of other accounts have no record here.
+    for (const key of records.namesAfter(keyUsesOf(arn)))
+      if (records.has(key) && !opening.has(key) && !phases.cutOver.has(key))
+        note('key-not-selected', `${arn}: ${key}`);
+  }
+}
+
+/**
+ * Brings the server's cutover records up to date, before anything is mirrored. It completes the records of
+ * the resources that are open, and returns those that an interrupted cutover has left closed to mirroring.
+ */
+export async function settleCutovers({ records, phases }: Plan, note: Note): Promise<void> {
+  for (const arn of phases.cutOver)
+    if (!(await records.setCutover(arn, 'open'))) note('changed-meanwhile', arn);
+  for (const arn of phases.unopened)
+    if (!(await records.setCutover(arn, 'mirror'))) note('changed-meanwhile', arn);
+}
+
+/**
+ * Opens the buckets, and then the keys. The caller MUST have found no difference and no open decision. Each
+ * failure is reported. Returns the ARNs of the resources that were opened.
+ */
+export async function openResources(
+  plan: Plan,
+  applier: Applier,
+  migrator: Identity,
+  note: Note,
+): Promise<readonly string[]> {
+  const { records } = plan;
+  const mirrored = findMirrored(plan);
+  const stepsOf = Map.groupBy(
+    plan.steps.filter(({ stage }) => stage === 'cutover'),
+    ({ item }) => item.arn,
+  );
+  const record = async (arn: string, state: 'opening' | 'open') => {
+    const isStored = await records.setCutover(arn, state);
+    if (!isStored) note('changed-meanwhile', arn);
+    return isStored;
+  };
+  async function open(arn: string): Promise<boolean> {
+    if (!(await record(arn, 'opening'))) return false;
+    const steps = stepsOf.get(arn) ?? [];
+    for (const step of steps) await applier.take(step);
+    if (!steps.some(({ item }) => applier.isMissing(item.name))) return record(arn, 'open');
+    // The resource is mirrored again by the next run, so its lifecycle rules must not expire anything.
+    for (const step of steps)
+      if (step.item.kind === 'lifecycle' && step.item.value) await applier.take(closingOf(step, migrator));
+    return false;
+  }
+
+  const opened: string[] = [];
+  let hasFailed = false;
+  for (const { arn } of mirrored.filter(({ kind }) => kind === 'bucket')) {
+    if (await open(arn)) opened.push(arn);
+    else hasFailed = true;
+  }
+  for (const { arn } of mirrored.filter(({ kind }) => kind === 'key')) {
+    if (hasFailed) note('waiting', `${arn}#policy, for the buckets`);
+    else if (await open(arn)) opened.push(arn);
+  }
+  // An open key or bucket implies this record, but the selection may have none.
+  if (mirrored.length === 0) await record(IDENTITIES_CUTOVER, 'open');
+  return opened;
+}

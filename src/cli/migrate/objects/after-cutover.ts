@@ -1,0 +1,52 @@
+/** Checks a bucket that is cut over. Its objects belong to the applications, so nothing is written to it. */
+import type { CopyMark } from '../../../base/aws/shapes/lockholm.ts';
+import type { CopyJob } from '../contract.ts';
+import { type OnPair, pairsOf } from './compare.ts';
+import { type OpenJob, withConnections } from './connection.ts';
+import { reportCause, reportError } from './errors.ts';
+import { forEachKey } from './for-each-key.ts';
+import { type KeyHistory, listSource } from './listing.ts';
+import { isMarker, NULL_VERSION, nameOf } from './page.ts';
+import { readMarks } from './plan.ts';
+import { Scanning } from './scanning.ts';
+
+const BATCH_KEYS = 100;
+
+/**
+ * Reports the keys that were written at the source after their last copy, and retries the adoptions that
+ * earlier runs left open. Rejects as `copyBucket` does.
+ */
+export const checkAfterCutover = (job: CopyJob, onPair: OnPair | undefined): Promise<void> =>
+  withConnections(job, async (open) => {
+    await findLateWrites(open).catch((error: unknown) => reportError(job, error));
+    const scanning = job.scanner && (await Scanning.open(open, job.scanner));
+    // The bucket's own policy may deny the listing, so it is requested only if something needs it.
+    if (onPair === undefined && !scanning?.hasOpenRecords) return;
+    await forEachKey(open, async (plan) => {
+      for (const { version, copy } of pairsOf(plan)) onPair?.(plan.key, version.id, copy.id);
+      await scanning?.rescan(plan);
+    });
+  });
+
+async function findLateWrites(job: OpenJob): Promise<void> {
+  const batch: KeyHistory[] = [];
+  const checkBatch = async () => {
+    const marks = await readMarks(job, batch);
+    for (const history of batch.splice(0))
+      if (hasLateWrite(history, marks.get(history.key)))
+        reportCause(job, 'written-after-cutover', history.key);
+  };
+  for await (const history of listSource(job)) if (batch.push(history) === BATCH_KEYS) await checkBatch();
+  if (batch.length > 0) await checkBatch();
+}
+
+/** Delete markers do not count, because the source's lifecycle rules keep adding them. */
+function hasLateWrite({ versions }: KeyHistory, mark: CopyMark | undefined): boolean {
+  const objects = versions.filter((version) => !isMarker(version));
+  if (mark === undefined) return objects.length > 0;
+  const marked = objects.findIndex((version) => nameOf(version) === mark.SourceVersionId);
+  if (marked >= 0) return marked > 0;
+  const wasNull = mark.SourceVersionId.startsWith(`${NULL_VERSION}:`);
+  const isOverwritten = wasNull && versions.length === 1 && objects[0]?.id === NULL_VERSION;
+  return isOverwritten || objects.some(({ date }) => date > mark.SourceDate);
+}

@@ -1,0 +1,45 @@
+/** Determines which keys and buckets are still mirrored, and which are cut over. */
+import type { Item } from './items.ts';
+import { hasInterimPolicy, kinds } from './kinds.ts';
+import type { Inventory } from './read/inventory.ts';
+import type { Records } from './records.ts';
+
+/** The name of the cutover record that covers users, groups, roles, policies and providers. */
+export const IDENTITIES_CUTOVER = 'identities';
+
+/** 0.5.0 wrote a record of this name at the end of a run. Its identities may be in use since then. */
+const FIRST_RUN_ENDED = 'first run';
+
+export interface Phases {
+  /** The ARNs of the keys and buckets that are cut over. */
+  readonly cutOver: ReadonlySet<string>;
+  /** The ARNs of the selected keys and buckets that an interrupted cutover has left closed. */
+  readonly unopened: ReadonlySet<string>;
+  /** Whether there has been a cutover. The copied identities are then in use, and are no longer changed. */
+  readonly hasCutOver: boolean;
+}
+
+/**
+ * The policy is the last thing that a cutover sets. So it shows whether an interrupted cutover, or a run of
+ * 0.5.0, has opened a resource.
+ */
+export function findPhases(selected: readonly Item[], here: Inventory, records: Records): Phases {
+  const cutOver = new Set<string>();
+  const unopened = new Set<string>();
+  for (const [arn, state] of records.cutovers) if (state === 'open') cutOver.add(arn);
+  for (const { kind, arn, listing = '' } of selected) {
+    const record = kinds[kind].isContainer ? records.get(arn) : undefined;
+    if (record === undefined || record.state === 'begun' || cutOver.has(arn)) continue;
+    const isOpening = records.cutovers.get(arn) === 'opening';
+    if (!isOpening && record.isMirror) continue;
+    const policy = `${arn}#policy`;
+    if (record.state === 'kept') cutOver.add(arn);
+    else if ([arn, policy, listing].some((name) => here.unread.has(name))) {
+      // The resource's own policy may deny the read.
+      if (records.get(policy)?.state === 'done') cutOver.add(arn);
+    } else if (!hasInterimPolicy(here.items.get(policy))) cutOver.add(arn);
+    else if (isOpening) unopened.add(arn);
+  }
+  const mayBeOpen = [...records.cutovers].some(([arn, state]) => state === 'opening' && !unopened.has(arn));
+  return { cutOver, unopened, hasCutOver: cutOver.size > 0 || mayBeOpen || records.has(FIRST_RUN_ENDED) };
+}
