@@ -41,5 +41,8 @@ export function findPhases(selected: readonly Item[], here: Inventory, records: 
     else if (isOpening) unopened.add(arn);
   }
   const mayBeOpen = [...records.cutovers].some(([arn, state]) => state === 'opening' && !unopened.has(arn));
-  return { cutOver, unopened, hasCutOver: cutOver.size > 0 || mayBeOpen || records.has(FIRST_RUN_ENDED) };
+  const hasOldRun =
+    records.has(FIRST_RUN_ENDED) ||
+    records.namesAfter('').some((name) => name.endsWith('#policy') && records.get(name)?.isMirror === false);
+  return { cutOver, unopened, hasCutOver: cutOver.size > 0 || mayBeOpen || hasOldRun };
 }

@@ -97,8 +97,9 @@ export async function makePlan(
     isSelected: ({ arn }) => !unselected.has(arn) && (atSource.has(arn) || records.has(arn)),
   };
   const { inventory: here } = await readAccount(to, hereScope);
+  // A resource may be missing on either side, and is still in use if only the source has deleted it.
   const renamed = [...source.items.values()].map((item) => ({ ...item, arn: renameItem(item.arn, scope) }));
-  const phases = findPhases(renamed, here, records);
+  const phases = findPhases([...renamed, ...here.items.values()], here, records);
   const principals = findPrincipals(scope, here, records, phases);
   const listings = renameAll(source.listings);
   const wanted = findWanted({ ...scope, principals, keysHere: here.keys });

@@ -165,10 +165,14 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
   const record = records.get(item.name);
   const present = here.items.get(item.name);
   if (record?.state === 'begun') return false;
+  // What 0.5.0 has copied is never removed automatically.
+  if (record?.isMirror === false && item.value === undefined && item.listing !== undefined) return true;
+  // A copied key that this run does not read may have been opened by 0.5.0.
+  const isOpenKey = (arn = '') => phases.cutOver.has(arn) || (records.has(arn) && !here.keys.has(arn));
   // A new replica has the material of its primary key, and so decrypts what was encrypted here since.
-  if (item.kind === 'key') return record === undefined && phases.cutOver.has(item.needs?.[0] ?? '');
+  if (item.kind === 'key') return record === undefined && isOpenKey(item.needs?.[0]);
   if (item.kind === 'alias')
-    return [item, present].some((each) => each?.kind === 'alias' && phases.cutOver.has(each.value ?? ''));
+    return [item, present].some((each) => each?.kind === 'alias' && isOpenKey(each.value));
   if (!phases.hasCutOver || !(isIdentity(item) || item.kind === 'trust' || item.kind === 'account-block'))
     return false;
   // An identity is not in use while it is new, or closed until the user supplies its policy.

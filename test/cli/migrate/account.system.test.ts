@@ -282,7 +282,10 @@ test("a role's session is renewed, and a setting that changes at the source duri
     return '';
   };
   const changes = meanwhile();
-  const [result] = await Promise.all([migrate(3, ['--cutover', '--profile', 'person', '--stdin'], changes), changes]);
+  const [result] = await Promise.all([
+    migrate(3, ['--cutover', '--profile', 'person', '--stdin'], changes),
+    changes,
+  ]);
 
   assert.deepEqual(result.decisions, []);
   assert.deepEqual(result.subjects('only-here'), [arn('user/local')]);

@@ -1,4 +1,7 @@
-/** A live account is mirrored and cut over. A seed chooses the changes at the source, and when runs are killed. */
+/**
+ * A live account is mirrored and cut over. A seed chooses the changes at the source, and when runs are
+ * killed.
+ */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,18 +9,16 @@ import { test } from 'node:test';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
 import { describeBucket, lockholmOf } from '../../support/migration.ts';
-import { seeded } from '../../support/random.ts';
+import { rounds, seeded } from '../../support/random.ts';
 import { accepting, allow, env, newAccount, policy, servers, signIn } from './two-accounts.ts';
 
-const ROUNDS = Number(process.env.LOCKHOLM_TEST_MIRROR_ROUNDS ?? 3);
+const ROUNDS = rounds(3);
 const BUCKETS = ['live-plain', 'live-versioned'];
 const KEYS = ['a', 'b', 'c'];
 const USERS = ['ann', 'bob'];
 
 test('after random changes and killed runs, both sides have the same data and decisions', async (t) => {
-  const random = seeded('mirror');
-  const below = (limit: number) => random.below(limit);
-  const pick = <T>(all: readonly T[]): T => all[below(all.length)] ?? assert.fail();
+  const { below, pick } = seeded('mirror');
   const id = '300000000001';
   const { from, to, migrate, cutOver, arn } = await newAccount(id);
   const proxy = await startFaultyProxy(servers[1].endpoint);
@@ -25,7 +26,10 @@ test('after random changes and killed runs, both sides have the same data and de
   const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
   for (const UserName of USERS) await from.iam.createUser({ UserName });
   for (const Bucket of BUCKETS) await from.s3.createBucket({ Bucket });
-  await from.s3.putBucketVersioning({ Bucket: 'live-versioned', VersioningConfiguration: { Status: 'Enabled' } });
+  await from.s3.putBucketVersioning({
+    Bucket: 'live-versioned',
+    VersioningConfiguration: { Status: 'Enabled' },
+  });
 
   const object = () => ({ Bucket: pick(BUCKETS), Key: pick(KEYS) });
   const pickVersion = async (withMarkers: boolean) => {
@@ -55,7 +59,11 @@ test('after random changes and killed runs, both sides have the same data and de
     },
     () => {
       const statement = allow(pick(['s3:*', 'kms:*', '*']), { Effect: pick(['Allow', 'Allow', 'Deny']) });
-      return from.iam.putUserPolicy({ UserName: pick(USERS), PolicyName: 'p', PolicyDocument: policy(statement) });
+      return from.iam.putUserPolicy({
+        UserName: pick(USERS),
+        PolicyName: 'p',
+        PolicyDocument: policy(statement),
+      });
     },
     () => {
       const Bucket = pick(BUCKETS);
@@ -99,7 +107,8 @@ test('after random changes and killed runs, both sides have the same data and de
   await change(15);
   for (let round = 0; round < ROUNDS; round++) {
     let writes = 1 + below(8);
-    if (round % 2 === 0) await runKilled([], (method) => ['PUT', 'DELETE'].includes(method) && --writes === 0);
+    if (round % 2 === 0)
+      await runKilled([], (method) => ['PUT', 'DELETE'].includes(method) && --writes === 0);
     else await finish([]);
     await change(12);
   }
@@ -107,7 +116,11 @@ test('after random changes and killed runs, both sides have the same data and de
   const signInAll = (side: typeof from, server: 0 | 1) =>
     Promise.all(
       USERS.map(async (UserName) =>
-        signIn(servers[server], `${UserName}-${server}`, (await side.iam.createAccessKey({ UserName })).AccessKey),
+        signIn(
+          servers[server],
+          `${UserName}-${server}`,
+          (await side.iam.createAccessKey({ UserName })).AccessKey,
+        ),
       ),
     );
   const [there, here] = [await signInAll(from, 0), await signInAll(to, 1)];
@@ -116,7 +129,9 @@ test('after random changes and killed runs, both sides have the same data and de
       users
         .flatMap(({ s3, kms }): Promise<unknown>[] => [
           kms.generateDataKey({ KeyId, KeySpec: 'AES_256' }),
-          ...BUCKETS.flatMap((Bucket) => KEYS.map((Key) => s3.getObject({ Bucket, Key }).then(({ Body }) => Body?.transformToString()))),
+          ...BUCKETS.flatMap((Bucket) =>
+            KEYS.map((Key) => s3.getObject({ Bucket, Key }).then(({ Body }) => Body?.transformToString())),
+          ),
         ])
         .map((call) => call.then(() => 'allowed').catch((error: Error) => error.name)),
     );
@@ -139,7 +154,10 @@ test('a large loss needs a decision, and so does any loss of what 0.5.0 copied i
   await migrate(0);
 
   // The records of 0.5.0 differ only in that they lack `isMirror`.
-  const lockholm = lockholmOf({ endpoint: servers[1].endpoint, credentials: await to.s3.config.credentials() });
+  const lockholm = lockholmOf({
+    endpoint: servers[1].endpoint,
+    credentials: await to.s3.config.credentials(),
+  });
   const Source = new URL(servers[0].endpoint).host;
   for (const { Name, Value: Expected } of (await lockholm('ListMigrationRecords', { Source })).Records) {
     const Value = Expected.replace(',"isMirror":true', '');
@@ -148,7 +166,8 @@ test('a large loss needs a decision, and so does any loss of what 0.5.0 copied i
   await to.s3.deleteBucketPolicy({ Bucket: 'old-open' });
   for (const Bucket of buckets) await from.s3.deleteObject({ Bucket, Key: 'a' });
   await from.s3.deleteObject({ Bucket: 'emptied', Key: 'b' });
-  const counts = () => Promise.all(buckets.map(async (Bucket) => (await to.s3.listObjectsV2({ Bucket })).KeyCount));
+  const counts = () =>
+    Promise.all(buckets.map(async (Bucket) => (await to.s3.listObjectsV2({ Bucket })).KeyCount));
 
   const undecided = await cutOver(3);
   assert.deepEqual(undecided.plan.deletions, { 'arn:aws:s3:::emptied': 2, 'arn:aws:s3:::old-closed': 1 });

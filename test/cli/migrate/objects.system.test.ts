@@ -39,7 +39,13 @@ async function newPair(kind: 'plain' | 'versioned' | 'locked') {
       await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   }
   const run = async <T>(work: (job: CopyJob) => Promise<T>, more: Partial<CopyJob> = {}) => {
-    const { job, problems } = copyJob(store, store, { bucket, toBucket, toAccount, maxDeletions: 100, ...more });
+    const { job, problems } = copyJob(store, store, {
+      bucket,
+      toBucket,
+      toAccount,
+      maxDeletions: 100,
+      ...more,
+    });
     return { result: await work(job), problems: summary(problems) };
   };
   return {
@@ -125,7 +131,15 @@ test('deletions at the source are mirrored, a deleted copy returns, and what was
   assert.equal((await run(copyBucket)).result.deleted, 2);
   assert.deepEqual(
     (await describeBucket(s3, toBucket)).map(({ key, content }) => `${key}: ${content}`),
-    ['erased: old', 'gone: theirs', 'gone: old', 'ours: ours', 'undeleted: old', 'written: ours', 'written: old'],
+    [
+      'erased: old',
+      'gone: theirs',
+      'gone: old',
+      'ours: ours',
+      'undeleted: old',
+      'written: ours',
+      'written: old',
+    ],
   );
   assert.deepEqual((await run(compareBucket)).problems, [
     'changed-here ours',
@@ -157,7 +171,8 @@ test('without versioning, overwrites and deletions follow, and a run without cha
 test('tags and locks are updated on request, and a locked copy is never deleted', async () => {
   const { bucket: Bucket, toBucket, put, copy, run, assertSame } = await newPair('locked');
   const lock = { ObjectLockMode: 'GOVERNANCE', ObjectLockRetainUntilDate: inDays(1) } as const;
-  for (const key of ['longer', 'held', 'retagged', 'untagged']) await put(key, 'x', { Tagging: 'a=1', ...lock });
+  for (const key of ['longer', 'held', 'retagged', 'untagged'])
+    await put(key, 'x', { Tagging: 'a=1', ...lock });
   const { VersionId } = await put('bypassed', 'x', lock);
   await copy();
   const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: inDays(2) } as const;

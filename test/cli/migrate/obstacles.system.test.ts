@@ -69,7 +69,8 @@ test('an archived old version is skipped only on request, and a public bucket ge
       '--public-access-block-configuration BlockPublicAcls=true,IgnorePublicAcls=true',
   ]);
 
-  // The answer is remembered, but never covers a current version. The failed cutover has not ended the mirror.
+  // The answer is remembered, but never covers a current version. The failed cutover has not ended the
+  // mirror.
   versions.push(version('b', 'v2', 'GLACIER'));
   const later = await migrate(3, flags);
   const incomplete = later.problems.filter(({ isIncomplete }) => isIncomplete);

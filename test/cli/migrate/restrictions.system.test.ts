@@ -92,9 +92,7 @@ test('what has an untranslatable Deny stays closed until the user supplies its p
       writeFileSync(suppliedPath(path), change(text));
     }
   };
-  edit('127.0.0.0/8', (text) =>
-    text.includes('kms:*') ? text.replace('user/administrator', 'root') : text,
-  );
+  edit('127.0.0.0/8', (text) => (text.includes('kms:*') ? text.replace('user/administrator', 'root') : text));
   const lockedOut = await cutOver(3, flags);
   assert.deepEqual(lockedOut.decisions, []);
   assert.match(lockedOut.subjects('not-written')?.join() ?? '', /^arn:aws:kms:/);

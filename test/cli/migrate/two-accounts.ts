@@ -92,7 +92,8 @@ export async function newAccount(id: string) {
     const subjects = (cause: string) => result.problems.find((each) => each.cause === cause)?.subjects;
     return { ...result, code, stderr, subjects };
   };
-  const cutOver = (expected: number, flags: readonly string[] = []) => migrate(expected, ['--cutover', ...flags]);
+  const cutOver = (expected: number, flags: readonly string[] = []) =>
+    migrate(expected, ['--cutover', ...flags]);
   return { from, to, migrate, cutOver, arn: (name: string) => `arn:aws:iam::${id}:${name}` };
 }
 

@@ -59,8 +59,10 @@ export function isRevocation(item: Item, present: Item | undefined, sides: BothS
     !allowsNoMore(ours ?? {}, theirs ?? {});
   if (['description', 'rotation', 'cors', 'lifecycle', 'suspension', 'versioning'].includes(item.kind))
     return false;
+  // Retiring the source's key is the last step of a migration, and must not be repeated here.
+  if (item.kind === 'key' || item.kind === 'disabled') return false;
   if (item.kind === 'grant') return item.value === undefined;
-  if (['disabled', 'block', 'account-block'].includes(item.kind)) return item.value !== undefined;
+  if (item.kind === 'block' || item.kind === 'account-block') return item.value !== undefined;
   if (item.kind === 'policy' && present?.kind === 'policy')
     return item.value === undefined || exceeds(present.value?.document, item.value.document);
   if (item.kind === 'trust' && present?.kind === 'trust') return exceeds(present.value, item.value);
