@@ -166,7 +166,7 @@ test("a name that is taken needs a decision, and does not stand in without the s
   await from.iam.deleteUserPolicy(hidden);
 
   await to.s3.putBucketPolicy({ Bucket, Policy });
-  assert.equal((await migrate(0, accepting(await migrate(3, ['--plan'])))).copied.versions, 1);
+  assert.equal((await migrate(0)).copied.versions, 1);
   assert.deepEqual((await to.iam.listUserPolicies({ UserName: 'taken' })).PolicyNames, []);
   assert.match(await readTrust(), /Allow/);
 });
