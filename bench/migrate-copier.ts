@@ -35,7 +35,7 @@ const scanner = new Adopter({
   lockholm: lockholmOf(to),
   report: () => {},
 });
-// The stand-in keeps nothing, so the comparison reports each of its keys.
+// The stand-in keeps nothing, so the comparison reports each key that was copied.
 const { job } = copyJob(from, to, { ...buckets, scanner, report: () => {} });
 const began = performance.now();
 await surveyBucket(job);

@@ -5,38 +5,28 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { text } from 'node:stream/consumers';
 
 const PAGE_SIZE = 1000;
 const VERSIONS_OF_KEY = 10;
 
 const versionId = (index: number): string => String(index).padStart(32, '0');
 
-function page(first: number, total: number): string {
+/** With `step`, this is the destination's page, which has copies of all keys but one in every `step`. */
+function page(first: number, total: number, step?: number): string {
   const end = Math.min(first + PAGE_SIZE, total);
   const entries = Array.from({ length: end - first }, (_, i) => {
-    const key = `folder/object-${String(Math.floor((first + i) / VERSIONS_OF_KEY)).padStart(9, '0')}`;
+    const index = Math.floor((first + i) / VERSIONS_OF_KEY);
+    if (step !== undefined && index % step === 0) return '';
+    const key = `folder/object-${String(index).padStart(9, '0')}`;
     const id = versionId(first + i);
-    return `<Version><Key>${key}</Key><VersionId>${id}</VersionId><LastModified>2025-01-01T00:00:00Z</LastModified><Size>1</Size></Version>`;
+    const position = VERSIONS_OF_KEY - ((first + i) % VERSIONS_OF_KEY);
+    const copy = step
+      ? `<SourceVersionId>${id}</SourceVersionId><CopyPosition>${position}</CopyPosition>`
+      : '';
+    return `<Version><Key>${key}</Key><VersionId>${id}</VersionId><LastModified>2025-01-01T00:00:00Z</LastModified><Size>1</Size>${copy}</Version>`;
   });
   const next = `<IsTruncated>${end < total}</IsTruncated><NextVersionIdMarker>${end}</NextVersionIdMarker>`;
   return `<ListVersionsResult>${next}${entries.join('')}</ListVersionsResult>`;
-}
-
-function marksOf(keys: readonly string[], step: number) {
-  return keys.flatMap((Key) => {
-    const index = Number(Key.slice(Key.lastIndexOf('-') + 1));
-    const SourceVersionId = versionId(index * VERSIONS_OF_KEY);
-    const mark = {
-      Key,
-      Source: 'aws',
-      SourceVersionId,
-      SourceDate: 0,
-      Copies: VERSIONS_OF_KEY,
-      IsIntact: false,
-    };
-    return index % step === 0 ? [] : mark;
-  });
 }
 
 /** One key in every `step` is left to copy. */
@@ -45,15 +35,16 @@ export async function startStandIn(
   step: number,
 ): Promise<{ readonly endpoint: string; stop(): void }> {
   const server = createServer(async (request, response) => {
-    if (request.method === 'POST') {
-      const { Keys = [] } = JSON.parse(await text(request));
-      return void response.end(JSON.stringify({ Marks: marksOf(Keys, step), Records: [] }));
-    }
     const { pathname, searchParams: query } = new URL(request.url ?? '', 'http://stand-in');
     const reply = (): string => {
+      if (request.method === 'POST') return JSON.stringify({ Marks: [], Records: [] });
       if (query.has('versioning')) return '<Status>Enabled</Status>';
       if (!query.has('versions')) return 'x';
-      return page(Number(query.get('version-id-marker')), pathname === '/source' ? versions : 0);
+      return page(
+        Number(query.get('version-id-marker')),
+        versions,
+        pathname === '/source' ? undefined : step,
+      );
     };
     request.resume().on('end', () => response.end(reply()));
   });

@@ -171,7 +171,9 @@ interface Work {
   readonly problems: Problems;
 }
 
-/** Updates the mirror, and with `--cutover` opens it if nothing differs. Returns the ARNs of what it opened. */
+/**
+ * Updates the mirror, and with `--cutover` opens it if nothing differs. Returns the ARNs of what it opened.
+ */
 async function carryOut(work: Work): Promise<readonly string[]> {
   const { sides, plan, data, planned, open, options, problems } = work;
   const { note, report } = problems;
