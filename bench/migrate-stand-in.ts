@@ -1,6 +1,6 @@
 /**
- * Plays both sides of a copy without storing anything: the bucket `source` has many versions, and others
- * none. Only some keys are left to copy. The copy marks say that the others were copied and then deleted.
+ * Plays both sides of a copy without storing anything. The bucket `source` has many versions. Other buckets
+ * list copies of most of them, so only some keys are left to copy.
  */
 import { once } from 'node:events';
 import { createServer } from 'node:http';

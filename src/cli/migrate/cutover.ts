@@ -2,9 +2,10 @@
 import type { Applier } from './apply.ts';
 import { comparisonOf, keyUsesOf } from './data.ts';
 import { kinds } from './kinds.ts';
-import { IDENTITIES_CUTOVER } from './phases.ts';
+import { IDENTITIES_CUTOVER, openerOf } from './phases.ts';
 import type { Plan } from './plan.ts';
 import type { Note } from './problems.ts';
+import { migratorIdOf } from './rights/interim.ts';
 import type { Identity } from './sides.ts';
 import { closingOf } from './steps.ts';
 
@@ -61,6 +62,7 @@ export async function openResources(
     return isStored;
   };
   async function open(arn: string): Promise<boolean> {
+    await records.put(openerOf(arn), migratorIdOf(migrator));
     if (!(await record(arn, 'opening'))) return false;
     const steps = stepsOf.get(arn) ?? [];
     for (const step of steps) await applier.take(step);

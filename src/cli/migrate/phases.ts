@@ -3,12 +3,17 @@ import type { Item } from './items.ts';
 import { hasInterimPolicy, kinds } from './kinds.ts';
 import type { Inventory } from './read/inventory.ts';
 import type { Records } from './records.ts';
+import { migratorIdOf } from './rights/interim.ts';
+import type { Identity } from './sides.ts';
 
 /** The name of the cutover record that covers users, groups, roles, policies and providers. */
 export const IDENTITIES_CUTOVER = 'identities';
 
 /** 0.5.0 wrote a record of this name at the end of a run. Its identities may be in use since then. */
 const FIRST_RUN_ENDED = 'first run';
+
+/** The record with this name identifies the user or role that began the cutover of a resource. */
+export const openerOf = (arn: string): string => `${arn}#opener`;
 
 export interface Phases {
   /** The ARNs of the keys and buckets that are cut over. */
@@ -23,7 +28,12 @@ export interface Phases {
  * The policy is the last thing that a cutover sets. So it shows whether an interrupted cutover, or a run of
  * 0.5.0, has opened a resource.
  */
-export function findPhases(selected: readonly Item[], here: Inventory, records: Records): Phases {
+export function findPhases(
+  selected: readonly Item[],
+  here: Inventory,
+  records: Records,
+  migrator: Identity,
+): Phases {
   const cutOver = new Set<string>();
   const unopened = new Set<string>();
   for (const [arn, state] of records.cutovers) if (state === 'open') cutOver.add(arn);
@@ -35,8 +45,11 @@ export function findPhases(selected: readonly Item[], here: Inventory, records: 
     const policy = `${arn}#policy`;
     if (record.state === 'kept') cutOver.add(arn);
     else if ([arn, policy, listing].some((name) => here.unread.has(name))) {
-      // The resource's own policy may deny the read.
-      if (records.get(policy)?.state === 'done') cutOver.add(arn);
+      // The resource's own policy may deny the read. The interim policy would have allowed it to the opener.
+      const isOpener = isOpening && records.getText(openerOf(arn)) === migratorIdOf(migrator);
+      const isDenied = isOpener && (here.denied.has(arn) || here.denied.has(policy));
+      const state = records.get(policy)?.state;
+      if (state === 'done' || (state === 'begun' && isDenied)) cutOver.add(arn);
     } else if (!hasInterimPolicy(here.items.get(policy))) cutOver.add(arn);
     else if (isOpening) unopened.add(arn);
   }

@@ -99,7 +99,7 @@ export async function makePlan(
   const { inventory: here } = await readAccount(to, hereScope);
   // A resource may be missing on either side, and is still in use if only the source has deleted it.
   const renamed = [...source.items.values()].map((item) => ({ ...item, arn: renameItem(item.arn, scope) }));
-  const phases = findPhases([...renamed, ...here.items.values()], here, records);
+  const phases = findPhases([...renamed, ...here.items.values()], here, records, to.identity);
   const principals = findPrincipals(scope, here, records, phases);
   const listings = renameAll(source.listings);
   const wanted = findWanted({ ...scope, principals, keysHere: here.keys });

@@ -1,6 +1,6 @@
 /**
- * Decides what a run does with one item. A mirrored item follows the source, whoever has changed it. An item
- * that is in use here is never changed, and a change at the source is only reported.
+ * Decides what a run does with one item. A mirrored item follows the source, even if it was changed here. An
+ * item that is in use here is never changed, and a change at the source is only reported.
  */
 import { ABSENT } from './items.ts';
 import type { ItemRecord } from './records.ts';

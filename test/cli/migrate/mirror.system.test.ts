@@ -17,12 +17,28 @@ const BUCKETS = ['live-plain', 'live-versioned'];
 const KEYS = ['a', 'b', 'c'];
 const USERS = ['ann', 'bob'];
 
-test('after random changes and killed runs, both sides have the same data and decisions', async (t) => {
+/** Runs the command, and kills it at the first request for which `isLast` holds. That request fails. */
+async function runKilled(
+  id: string,
+  flags: readonly string[],
+  isLast: (method: string, url: string) => boolean,
+) {
+  const proxy = await startFaultyProxy(servers[1].endpoint);
+  const line = `migrate --from from-${id} --profile to-${id} --region us-east-1 --yes --endpoint-url ${proxy.endpoint}`;
+  const child = spawn(process.execPath, [lockholmMain, ...line.split(' '), ...flags], {
+    env: { ...programEnvironment, ...env },
+    stdio: 'ignore',
+  });
+  proxy.choose = ({ method = '', url = '' }) =>
+    isLast(method, url) && child.kill('SIGKILL') ? 'fail' : undefined;
+  await once(child, 'exit');
+  await proxy.stop();
+}
+
+test('after random changes and killed runs, both sides have the same data and decisions', async () => {
   const { below, pick } = seeded('mirror');
   const id = '300000000001';
   const { from, to, migrate, cutOver, arn } = await newAccount(id);
-  const proxy = await startFaultyProxy(servers[1].endpoint);
-  t.after(() => proxy.stop());
   const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
   for (const UserName of USERS) await from.iam.createUser({ UserName });
   for (const Bucket of BUCKETS) await from.s3.createBucket({ Bucket });
@@ -87,16 +103,6 @@ test('after random changes and killed runs, both sides have the same data and de
     for (let i = 0; i < count; i++) await pick(changes)();
   };
 
-  /** Runs the command, and kills it at the first request for which `isLast` holds. */
-  async function runKilled(flags: readonly string[], isLast: (method: string, url: string) => boolean) {
-    const line = `migrate --from from-${id} --profile to-${id} --region us-east-1 --yes --endpoint-url ${proxy.endpoint}`;
-    const child = spawn(process.execPath, [lockholmMain, ...line.split(' '), ...flags], {
-      env: { ...programEnvironment, ...env },
-      stdio: 'ignore',
-    });
-    proxy.choose = ({ method = '', url = '' }) => void (isLast(method, url) && child.kill('SIGKILL'));
-    await once(child, 'exit');
-  }
   /** Runs the command to its end. Only the loss of most of a bucket may need a decision. */
   async function finish(flags: readonly string[]) {
     const first = await migrate(undefined, flags);
@@ -108,7 +114,7 @@ test('after random changes and killed runs, both sides have the same data and de
   for (let round = 0; round < ROUNDS; round++) {
     let writes = 1 + below(8);
     if (round % 2 === 0)
-      await runKilled([], (method) => ['PUT', 'DELETE'].includes(method) && --writes === 0);
+      await runKilled(id, [], (method) => ['PUT', 'DELETE'].includes(method) && --writes === 0);
     else await finish([]);
     await change(12);
   }
@@ -137,7 +143,7 @@ test('after random changes and killed runs, both sides have the same data and de
     );
   for (const decision of await decisionsOf(here)) assert.match(decision, /^AccessDenied/);
 
-  await runKilled(['--cutover'], (method, url) => method !== 'GET' && url.includes('?policy'));
+  await runKilled(id, ['--cutover'], (method, url) => method !== 'GET' && url.includes('?policy'));
   await cutOver(0);
   for (const bucket of BUCKETS)
     assert.deepEqual(await describeBucket(to.s3, bucket), await describeBucket(from.s3, bucket));
@@ -176,4 +182,26 @@ test('a large loss needs a decision, and so does any loss of what 0.5.0 copied i
   assert.deepEqual(await counts(), [3, 3, 3]);
   await cutOver(0, accepting(undecided));
   assert.deepEqual(await counts(), [1, 2, 3]);
+});
+
+test('a cutover resumes if it was killed just after it set a policy that denies the migrating user', async () => {
+  const id = '300000000003';
+  const { from, to, cutOver } = await newAccount(id);
+  const Bucket = 'locks-out';
+  await to.iam.tagUser({ UserName: 'administrator', Tags: [{ Key: 'side', Value: 'here' }] });
+  await from.s3.createBucket({ Bucket });
+  const Condition = { StringEquals: { 'aws:PrincipalTag/side': 'here' } };
+  const deny = { Effect: 'Deny', Principal: '*', Resource: `arn:aws:s3:::${Bucket}`, Condition };
+  await from.s3.putBucketPolicy({ Bucket, Policy: policy(allow('s3:*', deny)) });
+  const flags = ['--except', 'kind:iam-*'];
+
+  // The first of the two policies is the interim one.
+  let policies = 0;
+  await runKilled(id, ['--cutover', ...flags], (method, url) => {
+    if (policies === 2) return true;
+    if (method === 'PUT' && url.includes('?policy')) policies++;
+    return false;
+  });
+  await assert.rejects(to.s3.getBucketPolicy({ Bucket }), { name: 'AccessDenied' });
+  assert.deepEqual((await cutOver(0, flags)).subjects('cut-over'), [`arn:aws:s3:::${Bucket}`]);
 });

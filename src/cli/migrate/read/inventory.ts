@@ -1,5 +1,6 @@
 import type { KeyMetadata } from '@aws-sdk/client-kms';
 import { isObject } from '../../../base/text/json.ts';
+import { errorName } from '../../../custody/aws/collect/recording.ts';
 import { describeError, throwIfFatal } from '../errors.ts';
 import type { Item, PolicyJson } from '../items.ts';
 
@@ -8,6 +9,8 @@ export class Inventory {
   readonly items = new Map<string, Item>();
   /** The errors, by the name of the item or listing that could not be read. */
   readonly unread = new Map<string, string>();
+  /** The names in `unread` whose read was denied. */
+  readonly denied = new Set<string>();
   /** The names of the listings that are complete. */
   readonly listings = new Set<string>();
   /** The ARNs of resources that exist, and that the selection leaves out. */
@@ -43,7 +46,10 @@ export class Inventory {
       return await read();
     } catch (error) {
       throwIfFatal(error, this.#side);
-      for (const name of [names].flat()) this.unread.set(name, describeError(error));
+      for (const name of [names].flat()) {
+        this.unread.set(name, describeError(error));
+        if (errorName(error).startsWith('AccessDenied')) this.denied.add(name);
+      }
       return undefined;
     }
   }

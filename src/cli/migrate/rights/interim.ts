@@ -16,9 +16,8 @@ export const isInterim = (policy: PolicyJson | undefined): boolean =>
   statementsOf(policy).some((statement) => statement.Sid === Sid);
 
 /** Every session of the migrating role matches, because the next run has another. */
-const migrator = ({ arn, userId }: Identity) => ({
-  'aws:userid': arn.includes(':assumed-role/') ? `${userId.split(':')[0]}:*` : userId,
-});
+export const migratorIdOf = ({ arn, userId }: Identity): string =>
+  arn.includes(':assumed-role/') ? `${userId.split(':')[0]}:*` : userId;
 
 /** Returns whether an ARN is that of the migrating user, or of the role whose session migrates. */
 export const isMigrator = (arn: string, identity: Identity): boolean =>
@@ -31,7 +30,7 @@ const denyOthers = (identity: Identity, Action: string, Resource: string | reado
   Principal: '*',
   Action,
   Resource,
-  Condition: { StringNotLike: migrator(identity) },
+  Condition: { StringNotLike: { 'aws:userid': migratorIdOf(identity) } },
 });
 
 const root = ({ account }: Identity) => ({ AWS: `arn:aws:iam::${account}:root` });
