@@ -16,6 +16,7 @@ import {
 import { announceRootRecipient } from '../../../src/server/operator/accounts/announce-root-recipient.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
+import { isConflict } from '../../../src/server/platform/database/conflict.ts';
 import { RowError, type RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
 import { requireRecipient } from '../../../src/server/platform/service/custodians/recipients.ts';
@@ -157,7 +158,7 @@ test('a resume that began before a theft was recorded does not commit', async (t
   const { change, unsecured } = await plan();
   assert.equal(unsecured.size, 0);
   await recordTheft();
-  await assert.rejects(rows.commit(change));
+  await assert.rejects(rows.commit(change), isConflict);
   assert.equal((await rows.get(accountTable, account))?.value.suspendedBy, 'restore');
   assert.deepEqual([...(await plan()).unsecured], [account]);
 });
