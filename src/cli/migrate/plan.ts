@@ -122,6 +122,7 @@ export async function makePlan(
       !item.arn.includes(':policy/from-aws/') &&
       isInScope(item, selection, options),
   });
+  requireOwnBuckets(steps, records);
   // The source may have revoked these, and only their records show that they are still here.
   const planned = new Set(steps.map(({ item }) => item.name));
   for (const name of records.findCopied().filter((each) => !planned.has(each) && !atSource.has(each))) {
@@ -181,6 +182,20 @@ export async function makePlan(
       return new Set([...all.map(({ name }) => name).filter(differs), ...hidden]);
     },
   };
+}
+
+/**
+ * Throws Failure if a bucket has the copies of another account of the same source. Copy marks name no
+ * account, so those copies would be deleted as versions that this account lacks.
+ */
+function requireOwnBuckets(steps: readonly Step[], records: Records): void {
+  for (const { item, verdict } of steps) {
+    const account = verdict === 'taken' ? records.findOtherAccount(item.name) : undefined;
+    if (account !== undefined)
+      throw new Failure(
+        `${item.arn} was copied from account ${account}. Check --from, or leave the bucket out with --except.`,
+      );
+  }
 }
 
 /** Returns the ARNs of the resources and identities that existed here before the migration, and still do. */

@@ -36,6 +36,8 @@ export class Records {
   readonly #values = new Map<string, string>();
   /** The cutover records, by the ARN of their resource. The server reads them, so they have no account. */
   readonly #cutovers = new Map<string, string>();
+  /** The other accounts of the same source that have a record of a bucket, by the bucket's ARN. */
+  readonly #otherAccounts = new Map<string, string>();
 
   private constructor(lockholm: CallLockholm, source: string, account: string) {
     this.#lockholm = lockholm;
@@ -51,6 +53,8 @@ export class Records {
       for (const { Name, Value } of page.Records) {
         if (Name.startsWith(records.#prefix)) records.#values.set(Name.slice(records.#prefix.length), Value);
         if (Name.startsWith(CUTOVER_PREFIX)) records.#cutovers.set(Name.slice(CUTOVER_PREFIX.length), Value);
+        const [, owner, bucket] = /^(\d{12}) (arn:aws:s3:::[^#]+)$/.exec(Name) ?? [];
+        if (owner && bucket && owner !== account) records.#otherAccounts.set(bucket, owner);
       }
       After = page.Next;
     } while (After !== undefined);
@@ -67,6 +71,11 @@ export class Records {
       const record = /^arn:[^#]*(?:$|#grant-)/.test(name) ? this.get(name) : undefined;
       return record !== undefined && record.state !== 'kept' && record.wanted !== ABSENT;
     });
+  }
+
+  /** Returns another account of the same source from which a bucket with this ARN was copied. */
+  findOtherAccount(arn: string): string | undefined {
+    return this.#otherAccounts.get(arn);
   }
 
   hasKeysIn(region: string): boolean {

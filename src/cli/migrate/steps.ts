@@ -147,9 +147,12 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
   if (isInUse(item, comparison, resource)) return reconcileInUse(facts);
   if (facts.here === undefined) return 'unreadable';
   if (traits.opens) return item.value === undefined && !item.kind.endsWith('-policy') ? 'record' : 'write';
-  // A bucket that was created again here is not the mirror.
-  if (item.kind === 'bucket' && record?.state === 'done' && present && facts.here !== record.here)
-    return 'taken';
+  if (item.kind === 'bucket' && present !== undefined) {
+    // A bucket that was created again here is not the mirror.
+    if (record?.state === 'done' && facts.here !== record.here) return 'taken';
+    // If an earlier run failed to create or close the bucket, a user may have set a policy on it.
+    if (record?.state === 'begun' && !hasInitialValue(here.items.get(`${item.arn}#policy`))) return 'taken';
+  }
   // Versioning and Object Lock cannot be turned off, and key material cannot be read back.
   if ((item.kind === 'versioning' || item.kind === 'lock') && item.value === undefined) return 'nothing';
   if (item.kind === 'material' && record?.state === 'done') return 'nothing';

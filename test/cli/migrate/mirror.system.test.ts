@@ -184,6 +184,33 @@ test('a large loss needs a decision, and so does any loss of what 0.5.0 copied i
   assert.deepEqual(await counts(), [1, 2, 3]);
 });
 
+test('a bucket that somebody else has created, or that mirrors another account, is not the mirror', async () => {
+  const id = '300000000004';
+  const [{ from, to, migrate, arn }, other] = [await newAccount(id), await newAccount('300000000005')];
+  const Bucket = 'contested';
+  await from.s3.createBucket({ Bucket });
+  await from.s3.putObject({ Bucket, Key: 'a', Body: 'a' });
+
+  // A run is killed just before it creates the bucket, and a user then takes the name.
+  await runKilled(id, [], (method, url) => method === 'PUT' && url.startsWith(`/${Bucket}`));
+  await to.s3.createBucket({ Bucket });
+  const readers = { Principal: { AWS: arn('root') }, Resource: `arn:aws:s3:::${Bucket}/*` };
+  await to.s3.putBucketPolicy({ Bucket, Policy: policy(allow('s3:GetObject', readers)) });
+  const { decisions } = await migrate(1);
+  assert.deepEqual(
+    decisions.map(({ subject }) => subject),
+    [`arn:aws:s3:::${Bucket}`],
+  );
+  await to.s3.deleteBucket({ Bucket });
+  await migrate(0);
+
+  await from.s3.deleteObject({ Bucket, Key: 'a' });
+  await from.s3.deleteBucket({ Bucket });
+  await other.from.s3.createBucket({ Bucket });
+  const { stderr } = await migrate(1, ['--from', 'from-300000000005']);
+  assert.match(stderr, /contested was copied from account 300000000004/);
+});
+
 test('a cutover resumes if it was killed just after it set a policy that denies the migrating user', async () => {
   const id = '300000000003';
   const { from, to, cutOver } = await newAccount(id);

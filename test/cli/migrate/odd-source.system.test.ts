@@ -207,6 +207,25 @@ test('a listing alone neither deletes a copy, nor shows that an object is not de
   ]);
 });
 
+test('a copy is deleted only if the source says that the object is missing', async () => {
+  const Bucket = 'not-found';
+  const error = (status: number, code: string): Reply => [status, `<Error><Code>${code}</Code></Error>`];
+  const replies: Record<string, Reply> = {
+    bucket: error(404, 'NoSuchBucket'),
+    deleted: error(404, 'NoSuchKey'),
+    denied: error(403, 'AccessDenied'),
+    omitted: [200, 'x'],
+    proxy: [404, '<html>Not found</html>'],
+  };
+  const all = listing(...Object.keys(replies).map((key) => entry(key, 1)));
+  await copyFrom(Bucket, (key) => (key ? [200, 'x'] : all));
+  const { keys } = await copyFrom(Bucket, (key, query) =>
+    // A store without versioning may know no version with the id `null`.
+    key === 'omitted' && query.has('versionId') ? error(404, 'NoSuchVersion') : (replies[key] ?? listing()),
+  );
+  assert.deepEqual(keys, ['bucket', 'denied', 'omitted', 'proxy']);
+});
+
 test('objects with ACL grants for others come without them, and a comparison of details lists them', async () => {
   const grant = (grantee: string) =>
     `<Grant><Grantee>${grantee}</Grantee><Permission>READ</Permission></Grant>`;

@@ -111,7 +111,8 @@ part(
       user: 'ana',
       input: application.file('settings'),
     });
-    assert.match(await ana.type(own(block('use/migrate', '--stdin'))), /Adopted ciphertexts: 3\./);
+    const cutover = own(block('use/migrate', '--stdin')).replace('--stdin', '--cutover $&');
+    assert.match(await ana.type(cutover), /Adopted ciphertexts: 3\..*The selection is cut over/s);
     await aws.switchOff();
     await assert.rejects(application.assertReadsAll(), /Could not connect/);
 

@@ -1,13 +1,13 @@
 /**
  * Mirrors the deletions of the source. A listing can omit objects, so a copy is deleted only after the source
- * has answered a request for its original with 404. The server checks the rest: that the version is a copy
- * from this source, that it is not locked, and that the bucket is not cut over.
+ * has answered a request for its original with NoSuchKey or NoSuchVersion. The server checks the rest: that
+ * the version is a copy from this source, that it is not locked, and that the bucket is not cut over.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { statedHeaders } from '../../../base/aws/migration.ts';
-import type { OpenJob } from './connection.ts';
+import type { OpenJob, ReadRequest } from './connection.ts';
 import { head, lockOf } from './details.ts';
-import { Obstacle, RequestError } from './errors.ts';
+import { isDeleted, Obstacle, RequestError } from './errors.ts';
 import { isMarker, type ListedVersion, NULL_VERSION } from './page.ts';
 import type { KeyPlan } from './plan.ts';
 import { write } from './upload.ts';
@@ -70,9 +70,26 @@ async function isDeletedAtSource(job: OpenJob, plan: KeyPlan, { sourceName = '' 
     return false;
   } catch (error) {
     if (!(error instanceof RequestError) || ![404, 405].includes(error.status)) throw error;
+    // If a key has no versions at all, a request without an id must fail too. Every store supports that.
+    const query = isNull && plan.there.length === 0 ? {} : { versionId: isNull ? NULL_VERSION : sourceName };
+    if (error.status === 404) return isMissing(job, { key: plan.key, query });
     // S3 answers 405 for a delete marker, which may have replaced a `null` version.
     const listed = plan.there.find(({ id }) => id === NULL_VERSION);
-    return error.status === 404 || (isNull && listed !== undefined && isMarker(listed));
+    return isNull && listed !== undefined && isMarker(listed);
+  }
+}
+
+/**
+ * Confirms a 404 with a GET request, because a reply to HEAD has no error code. A missing bucket or a proxy
+ * also answers with 404, and then this rejects with RequestError.
+ */
+async function isMissing({ origin }: OpenJob, address: Omit<ReadRequest, 'method'>): Promise<boolean> {
+  try {
+    (await origin.retry(() => origin.send({ method: 'GET', ...address }))).destroy();
+    return false;
+  } catch (error) {
+    if (isDeleted(error)) return true;
+    throw error;
   }
 }
 

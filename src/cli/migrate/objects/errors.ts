@@ -165,6 +165,10 @@ function problemOfRequest(error: RequestError): Omit<Problem, 'subject'> {
 export const unavailable = ({ side, message }: RequestError): Failure =>
   new Failure(`The ${side} is not available: ${message}. Check it and the network. ${AGAIN}`);
 
+/** Whether a store says that the object or version does not exist. */
+export const isDeleted = (error: unknown): boolean =>
+  error instanceof RequestError && ['NoSuchKey', 'NoSuchVersion'].includes(error.code);
+
 const TRANSIENT_STATUSES = [0, 408, 429, 500, 502, 503, 504];
 const TRANSIENT_CODES = ['RequestTimeout', 'IncompleteBody', 'OperationAborted', 'ThrottlingException'];
 

@@ -22,7 +22,7 @@ import {
   type VersionAddress,
   type VersionDetails,
 } from './details.ts';
-import { type Cause, RequestError, reportCause, throwIfFatal } from './errors.ts';
+import { type Cause, isDeleted, RequestError, reportCause, throwIfFatal } from './errors.ts';
 import type { KeyPlan } from './plan.ts';
 
 /** A listing without a stated length can come in place of a bucket's subresource. */
@@ -161,9 +161,6 @@ function isRefusal(error: unknown): boolean {
   if (error instanceof RequestError) throwIfFatal(error);
   return error instanceof RequestError && error.status === 403;
 }
-
-const isDeleted = (error: unknown): boolean =>
-  error instanceof RequestError && ['NoSuchKey', 'NoSuchVersion'].includes(error.code);
 
 /** The comparison reports a version that was deleted after it was listed. */
 function ignoreDeleted(error: unknown): undefined {

@@ -2,7 +2,6 @@
 
 import type { BucketLocationConstraint, S3 } from '@aws-sdk/client-s3';
 import { type Item, type ItemOf, type Kind, lastPartOf, tagList, type Values } from '../items.ts';
-import { hasInitialValue } from '../kinds.ts';
 import { settingsOf } from '../read/buckets.ts';
 import { allPages } from '../read/inventory.ts';
 import { interimBucketPolicy } from '../rights/interim.ts';
@@ -47,14 +46,12 @@ export const bucketWriters = {
       ? to.s3Control().deletePublicAccessBlock({ AccountId })
       : to.s3Control().putPublicAccessBlock({ AccountId, PublicAccessBlockConfiguration: value });
   },
-  async bucket({ arn, region }, present, { to, here }) {
+  async bucket({ arn, region }, present, { to }) {
     const target = targetOf(arn, to);
     const CreateBucketConfiguration =
       region === 'us-east-1' ? undefined : { LocationConstraint: region as BucketLocationConstraint };
     if (present === undefined)
       await to.s3(region).createBucket({ Bucket: target.Bucket, CreateBucketConfiguration });
-    // If an earlier run failed to create the bucket, the user may have done so, and set a policy.
-    else if (!hasInitialValue(here.items.get(`${arn}#policy`))) return;
     await to
       .s3(region)
       .putBucketPolicy({ ...target, Policy: policyText(interimBucketPolicy(to.identity, arn)) });

@@ -194,7 +194,10 @@ test('a stated date does not shorten the default retention', async () => {
     '<Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>';
   succeeded(await s3('PUT', '/locked?object-lock', { body, headers: md5(body) }));
   const put = await s3('PUT', '/locked/a', { body: 'x', headers: { ...stating('v1'), ...md5('x') } });
-  assert.equal((await s3('DELETE', `/locked/a?versionId=${put.headers['x-amz-version-id']}`)).status, 403);
+  const version = `/locked/a?versionId=${put.headers['x-amz-version-id']}`;
+  assert.equal((await s3('DELETE', version)).status, 403);
+  const bypassing = { ...stating('v1'), 'x-amz-bypass-governance-retention': 'true' };
+  assert.equal((await s3('DELETE', version, { headers: bypassing })).status, 403);
 });
 
 test('incomplete or malformed statements are refused, and so is one on a copy', async () => {
@@ -233,6 +236,7 @@ test('kms:*, s3:* and resource policies grant none of the three actions', async 
     await call('kms:CreateKey', keeping(randomUUID()), as),
     await call('lockholm:AdoptCiphertext', { SourceCiphertextBlob: base64('old'), CiphertextBlob }, as),
     await s3('PUT', '/rights/a', { ...as, headers: stating('v1') }),
+    await s3('DELETE', '/rights/a?versionId=null', { ...as, headers: stating('v1') }),
   ];
 
   await allow('kms:*', 's3:*');
