@@ -134,7 +134,11 @@ test('a provider that arrives after the HSMs are gone counts if it could open th
 });
 
 test('a provider counts if a server backup may have had HSM images that it has pruned since', async () => {
-  for (const more of [{ start: 'unattended' }, { secretsOn: { server: kms.clock.time } }])
+  for (const more of [
+    { start: 'unattended' },
+    { wasUnattended: true },
+    { secretsOn: { server: kms.clock.time } },
+  ])
     for (const days of [1, 10]) {
       const site = siteWith();
       const key = await site.createKeyInStore(await site.createCluster(true, more));

@@ -95,13 +95,13 @@ export const untilUnattendedBackupsExpire = (
 
 /** Returns `HsmCluster.files`. `erased` is when the material left the last HSM, if it has. */
 export const filesHistory = (
-  { id, start }: ClusterRecord,
+  { id, start, wasUnattended }: ClusterRecord,
   erased: number | undefined,
   backups: readonly BackupRecord[],
 ): NonNullable<HsmCluster['files']> => ({
   clusters: [id],
   to: latest([erased, ...backups.map(erasureOf)]),
-  wasUnattended: start === 'unattended' || backups.some(isUnattended),
+  wasUnattended: start === 'unattended' || wasUnattended === true || backups.some(isUnattended),
 });
 
 /**
