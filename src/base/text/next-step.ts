@@ -12,7 +12,7 @@
  */
 
 export interface NextStep {
-  /** What a person does, including the colon before a command. Empty if the step is only a command. */
+  /** The sentence, including the colon before a command. Empty if the step is only a command. */
   readonly instruction: string;
   /** A command line that is quoted for a shell. Empty if the step has none. */
   readonly command: string;

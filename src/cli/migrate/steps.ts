@@ -168,7 +168,7 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
   const record = records.get(item.name);
   const present = here.items.get(item.name);
   if (record?.state === 'begun') return false;
-  // What 0.5.0 has copied is never removed automatically.
+  // Items that 0.5.0 copied are never removed automatically.
   if (record?.isMirror === false && item.value === undefined && item.listing !== undefined) return true;
   // A copied key that this run does not read may have been opened by 0.5.0.
   const isOpenKey = (arn = '') => phases.cutOver.has(arn) || (records.has(arn) && !here.keys.has(arn));

@@ -36,7 +36,7 @@ const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
 
 export interface HsmProblem {
   readonly code: HsmStateCode;
-  /** What is wrong and how to fix it, on one line. */
+  /** A description of the problem and its remedy, on one line. */
   readonly message: string;
 }
 
