@@ -4,8 +4,7 @@
  * server. There is no default endpoint, so a call never goes to AWS by accident.
  */
 
-import { realpath } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
 import type { AwsCredentials } from '../base/aws/credentials.ts';
 import { ProfileError } from '../base/aws/profiles/errors.ts';
@@ -27,6 +26,7 @@ import {
   withoutVariables,
 } from '../base/aws/profiles/resolve.ts';
 import { type CredentialSource, firstSourceOf, noCredentials } from '../base/aws/profiles/source.ts';
+import { requireTrustedFiles } from '../base/aws/profiles/trust.ts';
 import { isUntrusted } from '../base/net/connection-error.ts';
 import { Failure } from './failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from './options.ts';
@@ -245,29 +245,8 @@ async function requireSource(
     throw new Failure(
       'A web identity token goes only to a server that you name. Set endpoint_url in the profile, or use --endpoint-url.',
     );
-  await requireTrustedFiles(profile, source, data);
+  await requireTrustedFiles(profile, data);
   return source;
-}
-
-/**
- * Rejects with a Failure if a file of the profile is in the data folder, and the credentials are not an
- * access key. The server can write that file, and could make the command run a program or send a token.
- */
-export async function requireTrustedFiles(
-  { name, profiles }: ResolvedProfile,
-  source: CredentialSource,
-  data: string,
-): Promise<void> {
-  if (source.kind === 'environment' || firstSourceOf(source).kind === 'key') return;
-  const [folder, ...files] = await Promise.all(
-    [data, ...profiles.files].map((path) => realpath(path).catch(() => '')),
-  );
-  const untrusted = files.find((file) => dirname(file) === folder);
-  if (untrusted === undefined) return;
-  throw new Failure(
-    `The profile ${name} may use only an access key, because the server can write ${untrusted}. Keep the ` +
-      'profile in files of your own: unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE',
-  );
 }
 
 /** A command may load its profile several times, and must ask only once for an MFA code. */

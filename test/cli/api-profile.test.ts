@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -114,6 +114,16 @@ test('the files of a data folder, which the front can write, never make a comman
     { AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials') },
   ])
     await assert.rejects(loadProfile({ data }, { ...env, ...named }), /the server can write/);
+  assert.ok(!hasRun());
+});
+
+test('the front cannot avoid that check by replacing its file with a link', async (t) => {
+  const { data, env, program, write, hasRun } = createHome(t);
+  mkdirSync(join(data, 'other'));
+  write('data/other/config', `[default]\n${SERVER}${program}`);
+  symlinkSync('other/config', join(data, 'config'));
+  const named = { ...env, AWS_CONFIG_FILE: join(data, 'config') };
+  await assert.rejects(loadProfile({ data }, named), /the server can write/);
   assert.ok(!hasRun());
 });
 

@@ -109,7 +109,7 @@ const readers: Readonly<
     const { endpoint, region, ca, credentials } = await loadProfile({ data, profile });
     return { url: endpoint.href, region, ca, ...credentials };
   },
-  custody: async (_, profile) => ofAws(await openProfile(profile, undefined, askCode)),
+  custody: async (_, profile) => ofAws(await openProfile(profile, undefined, askCode, data)),
   async source(_, from = '') {
     const { profile, url } = await resolveSource({ from, data }, 'DESTINATION', process.env);
     return { ...(await ofAws(await connectProfile(profile, undefined, askCode))), url: url?.href };

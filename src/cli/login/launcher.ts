@@ -8,10 +8,13 @@
  *
  * 1. the link to this program that was in PATH at the last login, which an upgrade usually redirects;
  * 2. the program that ran the last login;
- * 3. `lockholm` in the caller's PATH. On POSIX systems, it is not run if it was found through a relative
- *    folder, because a client may run in a folder of untrusted files.
+ * 3. `lockholm` in the caller's PATH, unless it was found through a relative folder, because a client may run
+ *    in a folder of untrusted files. The script for Windows omits this step, since cmd's search accepts those.
+ *
+ * Another user can recreate a recorded path that was removed from a folder such as /tmp. So on POSIX systems,
+ * the script skips a recorded path unless each of its parts has a trusted owner.
  */
-import { realpath } from 'node:fs/promises';
+import { lstat, realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join } from 'node:path';
 import { quoteLinesForShell } from '../../base/text/printable.ts';
@@ -21,7 +24,7 @@ import { createPrivateFolder, replaceUserFile, statePath } from '../user-state.t
 const IS_WINDOWS = process.platform === 'win32';
 const NAME = IS_WINDOWS ? 'lockholm.cmd' : 'lockholm';
 const REMOVED =
-  'lockholm: The program that wrote this profile was removed. Put the new lockholm in PATH, or run lockholm login with it.';
+  'lockholm: The program that wrote this profile was removed or replaced. Install Lockholm, and run lockholm login with it.';
 
 /** The script has its own name, so that it cannot find itself in PATH. */
 const scriptPath = (): string => statePath(IS_WINDOWS ? 'credential-process.cmd' : 'credential-process');
@@ -42,7 +45,19 @@ export function quoteForProfile(word: string, isWindows = IS_WINDOWS): string {
 export async function saveScript(launcher = join(dirname(LAUNCHER), NAME)): Promise<void> {
   const programs = [...new Set([...(await findLinksInPath(launcher)), launcher])];
   await createPrivateFolder(statePath());
-  await replaceUserFile(scriptPath(), (IS_WINDOWS ? batchScript : shellScript)(programs), 0o700);
+  const script = IS_WINDOWS ? batchScript(programs) : shellScript(programs, await findOwners(launcher));
+  await replaceUserFile(scriptPath(), script, 0o700);
+}
+
+/**
+ * Returns the IDs of the trusted owners: root, the user, and the owners of `path` and its folders. Those
+ * already control the program that is running, as in an installation that several users share.
+ */
+async function findOwners(path: string): Promise<ReadonlySet<number>> {
+  const owners = new Set([0, process.getuid?.() ?? 0]);
+  for (let part = path; part !== dirname(part); part = dirname(part))
+    owners.add((await lstat(part).catch(() => undefined))?.uid ?? 0);
+  return owners;
 }
 
 async function findLinksInPath(launcher: string): Promise<readonly string[]> {
@@ -54,13 +69,30 @@ async function findLinksInPath(launcher: string): Promise<readonly string[]> {
   return candidates.filter((_, index) => own !== undefined && targets[index] === own);
 }
 
-const shellScript = (programs: readonly string[]): string => `#!/bin/sh
+/**
+ * `is_trusted` checks each folder before its content, so that another user cannot swap a part that has been
+ * checked. It checks both a link and the path of its target. `command -p` ignores the caller's PATH.
+ */
+const shellScript = (programs: readonly string[], owners: ReadonlySet<number>): string => `#!/bin/sh
 # Written by lockholm login. AWS profiles run this script to get credentials.
-for program in ${programs.map(quoteLinesForShell).join(' ')} "$(command -v lockholm)"; do
-  case $program in
-    /*) if [ -x "$program" ]; then exec "$program" "$@"; fi ;;
+is_trusted() {
+  [ -n "$1" ] || return 0
+  is_trusted "\${1%/*}" || return 1
+  [ -n "$(command -p find "$1" -prune \\( -user ${[...owners].join(' -o -user ')} \\))" ] || return 1
+  [ -L "$1" ] || return 0
+  target=$(command -p readlink "$1") || return 1
+  case $target in
+    /*) is_trusted "$target" ;;
+    *) is_trusted "\${1%/*}/$target" ;;
   esac
+}
+for program in ${programs.map(quoteLinesForShell).join(' ')}; do
+  if [ -x "$program" ] && is_trusted "$program"; then exec "$program" "$@"; fi
 done
+program=$(command -v lockholm)
+case $program in
+  /*) if [ -x "$program" ]; then exec "$program" "$@"; fi ;;
+esac
 echo '${REMOVED}' >&2
 exit 1
 `;
@@ -71,7 +103,6 @@ const batchScript = (programs: readonly string[]): string =>
     '@echo off',
     'rem Written by lockholm login. AWS profiles run this script to get credentials.',
     ...programs.map(inBatchFile).map((program) => `if exist "${program}" "${program}" %*`),
-    `for %%P in (${NAME}) do if not "%%~$PATH:P"=="" "%%~$PATH:P" %*`,
     `echo ${REMOVED} 1>&2`,
     'exit /b 1\r\n',
   ].join('\r\n');

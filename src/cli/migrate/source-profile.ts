@@ -12,7 +12,7 @@ import {
 } from '../../base/aws/profiles/files.ts';
 import { type ResolvedProfile, resolveProfile, withoutVariables } from '../../base/aws/profiles/resolve.ts';
 import { firstSourceOf } from '../../base/aws/profiles/source.ts';
-import { requireTrustedFiles } from '../api-profile.ts';
+import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 export interface SourceProfile {
@@ -36,8 +36,7 @@ export async function resolveSource(
     // A credential_process must see the same files, and must not send the source's tokens to the destination.
     const [AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE] = profiles.files;
     const profile = resolveProfile(profiles, from, { ...env, AWS_CONFIG_FILE, AWS_SHARED_CREDENTIALS_FILE });
-    const source = profile.findSource();
-    if (source !== undefined) await requireTrustedFiles(profile, source, data);
+    await requireTrustedFiles(profile, data);
     const url = requireOneEndpoint(profile);
     const region = profile.settings.region || profile.region;
     // IAM Identity Center and `aws login` belong to AWS, wherever the source is.

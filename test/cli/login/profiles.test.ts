@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { lchownSync, lstatSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { after, beforeEach, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
@@ -104,6 +104,30 @@ test('a profile keeps working after an upgrade has removed the folder of the old
   assert.match(run(dirname(last)).stdout, /^3 login/);
   assert.equal(run(relative('.', dirname(last))).status, 1, 'a relative folder in PATH is not trusted');
   assert.deepEqual([run().status, /run lockholm login/.test(run().stderr)], [1, true]);
+});
+
+test('the script does not run a recorded path that another user has recreated', {
+  skip: process.getuid?.() !== 0 && 'only root can create files of another user',
+}, async (t) => {
+  const launcher = join(folder.path, 'shared', 'lockholm');
+  const link = join(folder.path, 'links', 'lockholm');
+  for (const path of [launcher, link]) mkdirSync(dirname(path));
+  writeFileSync(launcher, '#!/bin/sh\n', { mode: 0o755 });
+  symlinkSync('../shared/lockholm', link);
+  const { PATH } = process.env;
+  t.after(() => Object.assign(process.env, { PATH }));
+  process.env.PATH = dirname(link);
+  await saveScript(launcher);
+  const run = () => spawnSync('/bin/sh', ['-c', scriptCommand()], { env: { PATH: '/nowhere' } }).status;
+  assert.equal(run(), 0);
+  for (const part of [launcher, dirname(launcher)]) {
+    lchownSync(part, 12_345, 0);
+    assert.equal(run(), 1, part);
+    lchownSync(part, 0, 0);
+  }
+  lchownSync(launcher, 12_345, 0);
+  await saveScript(launcher);
+  assert.equal(run(), 0, 'the owner of the installation that ran the login is trusted');
 });
 
 test('every role and host gets a usable name of its own', async () => {

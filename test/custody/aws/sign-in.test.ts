@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -85,7 +85,7 @@ async function signIn(
     AWS_MAX_ATTEMPTS: '1',
     ...env,
   };
-  await connectToAws({ profile, role: assumed, regions: [REGION], askCode });
+  await connectToAws({ profile, role: assumed, regions: [REGION], askCode, data: join(home, 'data') });
   return lastKey;
 }
 const trusting = { AWS_CA_BUNDLE: bundle };
@@ -172,4 +172,14 @@ test('a blank MFA code is refused before it is sent', async () => {
   const env = { HOME: home, AWS_CONFIG_FILE: join(home, 'config'), AWS_ENDPOINT_URL: 'http://127.0.0.1:1' };
   const { stderr } = await lockholm(['custody', 'aws', '--profile', 'mfa'], { env, cwd: home, input: ' \n' });
   assert.match(stderr, /needs the MFA code of device: use a terminal/);
+});
+
+test("a file in a server's data folder cannot make the command run a program", async () => {
+  const [config, ran] = [join(home, 'data', 'config'), join(home, 'ran')];
+  mkdirSync(join(home, 'data'));
+  writeFileSync(config, `[default]\ncredential_process = : > '${ran}'\n`);
+  const env = { HOME: home, AWS_CONFIG_FILE: config, AWS_ENDPOINT_URL: 'http://127.0.0.1:1' };
+  const { stderr } = await lockholm(['custody', 'aws'], { env, cwd: home });
+  assert.ok(!existsSync(ran));
+  assert.match(stderr, /the server can write/);
 });

@@ -52,6 +52,7 @@ async function signIn() {
     values.profile,
     values.region[0],
     askMfaCode,
+    process.env.LOCKHOLM_DATA || 'data',
   );
   const { endpoint: url } = clientSettings('STS');
   const standIn = url ? new URL(url) : undefined;

@@ -68,10 +68,10 @@ function checkOptions({ profile = [], role = [], organization, region = [] }: Li
 
 /** Signs in everywhere first, so that a wrong profile fails at once. */
 async function signInToAll(
-  { profile: profiles, role: roles, organization, region }: LiveOptions,
+  { profile: profiles, role: roles, organization, region, data }: LiveOptions,
   progress: ProgressLine,
 ): Promise<readonly AccountEntry[]> {
-  const signIn = { profile: profiles?.[0], regions: [...new Set(region)], askCode: askMfaCode };
+  const signIn = { profile: profiles?.[0], regions: [...new Set(region)], askCode: askMfaCode, data };
   // The first sign-in may ask for an MFA code, which needs the line.
   const onNext = (done: number, total: number) => {
     if (done > 0) progress.show(`Signing in to account ${done + 1} of ${total}`);

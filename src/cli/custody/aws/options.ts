@@ -3,11 +3,12 @@
 import { Option } from 'commander';
 import { type OptionsOf, optionGroup } from '../../options.ts';
 import { parsePath } from '../../path-argument.ts';
+import { withDataFolder } from '../../program.ts';
 
 const repeat = (value: string, earlier: readonly string[] = []): readonly string[] => [...earlier, value];
 const LIVE = ['profile', 'role', 'organization', 'region'];
 
-export const addAwsOptions = optionGroup((command) =>
+const addFlags = optionGroup((command) =>
   command
     .option('--profile <name>', "a profile of AWS's configuration; repeat it for several accounts", repeat)
     .option(
@@ -22,6 +23,11 @@ export const addAwsOptions = optionGroup((command) =>
       ).conflicts('role'),
     )
     .option('--region <name>', 'examine only this Region, not all enabled ones; may be repeated', repeat)
+    .option(
+      '--data <folder>',
+      'data folder of a local server, whose profiles may use only access keys (LOCKHOLM_DATA; default: ./data)',
+    )
+    .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .option(
       '--only <selector>',
       'judge only the resources that match arn:PATTERN, kind:KIND or tag:KEY=VALUE; may be repeated',
@@ -67,7 +73,9 @@ export const addAwsOptions = optionGroup((command) =>
     ),
 );
 
+export const addAwsOptions = optionGroup((command) => withDataFolder(addFlags(command)));
+
 export type AwsOptions = OptionsOf<typeof addAwsOptions>;
 
 /** The options that choose the accounts and Regions to read. */
-export type LiveOptions = Pick<AwsOptions, 'profile' | 'role' | 'organization' | 'region'>;
+export type LiveOptions = Pick<AwsOptions, 'profile' | 'role' | 'organization' | 'region' | 'data'>;

@@ -19,6 +19,8 @@ export interface SignIn {
   readonly regions: readonly string[];
   /** Sign-ins that share this function also share the session of each profile. */
   readonly askCode: AskCode;
+  /** The data folder of a local server. A profile in its files may use only an access key. */
+  readonly data: string;
 }
 
 export interface AwsConnection {
@@ -55,10 +57,10 @@ const settings = (profile: AwsProfile, service: string) => ({
 /** A run opens each profile once, so that it asks for one MFA code however many roles it assumes. */
 const profiles = new WeakMap<AskCode, Map<string | undefined, Promise<AwsProfile>>>();
 
-const profileOf = ({ profile, regions, askCode }: SignIn): Promise<AwsProfile> =>
+const profileOf = ({ profile, regions, askCode, data }: SignIn): Promise<AwsProfile> =>
   profiles
     .getOrInsert(askCode, new Map<string | undefined, Promise<AwsProfile>>())
-    .getOrInsertComputed(profile, () => openProfile(profile, regions[0], askCode));
+    .getOrInsertComputed(profile, () => openProfile(profile, regions[0], askCode, data));
 
 /** Finds the account of the credentials. Rejects with SignInError. */
 export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {

@@ -27,6 +27,7 @@ import {
   type SessionProviders,
 } from '../../../base/aws/profiles/session.ts';
 import { noCredentials, type Role, type SdkSource } from '../../../base/aws/profiles/source.ts';
+import { requireTrustedFiles } from '../../../base/aws/profiles/trust.ts';
 import { commandRoute } from '../../../base/net/outgoing.ts';
 import { SdkHandler } from '../../../base/net/sdk-handler.ts';
 import { isObject } from '../../../base/text/json.ts';
@@ -59,15 +60,19 @@ export const SESSION_NAME = 'lockholm-custody';
 
 /**
  * Resolves a profile from this process's environment, and connects to it. `named` is the value of
- * `--profile`, and `region` replaces the profile's. Rejects with a ProfileError.
+ * `--profile`, and `region` replaces the profile's. `data` is the data folder of a local server, whose files
+ * are not trusted. Rejects with a ProfileError.
  */
 export async function openProfile(
   named: string | undefined,
   region: string | undefined,
   askCode: AskCode,
+  data: string,
 ): Promise<AwsProfile> {
   const { env } = process;
-  return connectProfile(resolveProfile(await readProfiles(awsFiles(env)), named, env), region, askCode);
+  const resolved = resolveProfile(await readProfiles(awsFiles(env)), named, env);
+  await requireTrustedFiles(resolved, data);
+  return connectProfile(resolved, region, askCode);
 }
 
 /** `region` replaces the profile's. Rejects with a ProfileError if the CA bundle cannot be read. */

@@ -1,0 +1,29 @@
+import { realpath } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { ProfileError } from './errors.ts';
+import type { ResolvedProfile } from './resolve.ts';
+import { firstSourceOf } from './source.ts';
+
+/**
+ * Rejects with a ProfileError if a file of the profile is in the data folder `data`, and the credentials are
+ * not an access key. The server can write that file, and could make the command run a program or send a
+ * token.
+ */
+export async function requireTrustedFiles(profile: ResolvedProfile, data: string): Promise<void> {
+  const source = profile.findSource();
+  if (source === undefined || source.kind === 'environment' || firstSourceOf(source).kind === 'key') return;
+  const folder = await realPathOf(data);
+  for (const file of profile.profiles.files) {
+    // The server can replace its file with a link, or delete it after it was read, so both folders count.
+    const folders = [await realPathOf(dirname(file)), dirname(await realPathOf(file))];
+    if (folders.includes(folder))
+      throw new ProfileError(
+        'Invalid',
+        profile.name,
+        `The profile ${profile.name} may use only an access key, because the server can write ${file}. Keep ` +
+          'the profile in files of your own: unset AWS_CONFIG_FILE AWS_SHARED_CREDENTIALS_FILE',
+      );
+  }
+}
+
+const realPathOf = (path: string): Promise<string> => realpath(path).catch(() => path);
