@@ -3,6 +3,7 @@ import type { Report } from './contract.ts';
 import { acceptanceOf, type Decision } from './decisions.ts';
 import { describeError, statusOf, throwIfFatal } from './errors.ts';
 import { digestOf, type ItemOf, type Kind, ownerOf } from './items.ts';
+import { hasInterimPolicy } from './kinds.ts';
 import type { Plan } from './plan.ts';
 import { type Note, problemOf } from './problems.ts';
 import { findUnblockCommand } from './public-access.ts';
@@ -45,6 +46,22 @@ export class Applier {
 
   isMissing(name: string): boolean {
     return this.#missing.has(name);
+  }
+
+  /**
+   * Returns whether a key or bucket should be closed, but may be open after the early steps: closing it again
+   * has failed, or was not tried because a policy cannot be read. Such a resource must receive no data.
+   */
+  mayBeOpen(arn: string): boolean {
+    const { steps, here, records, phases } = this.#plan;
+    const policy = `${arn}#policy`;
+    if (phases.cutOver.has(arn) || records.get(arn)?.state === 'kept') return false;
+    // A resource is closed when it is created.
+    if (!here.items.has(arn) || hasInterimPolicy(here.items.get(policy))) return false;
+    const closing = steps
+      .filter(({ stage, verdict }) => stage === 'early' && verdict === 'write')
+      .find(({ item }) => item.name === policy || (item.kind === 'bucket' && item.name === arn));
+    return closing === undefined || this.#missing.has(closing.item.name);
   }
 
   setMissing(name: string): void {

@@ -105,7 +105,7 @@ export class DataMover {
     return this.#adopter.counts;
   }
 
-  /** Forgets the keys that could not be created, so that nothing is encrypted under them. */
+  /** Forgets the keys that could not be created or closed, so that nothing is encrypted under them. */
   dropKeys(isMissing: (arn: string) => boolean): void {
     for (const [sourceArn, arn] of this.#keys) if (isMissing(arn)) this.#keys.delete(sourceArn);
   }

@@ -41,6 +41,18 @@ export function isOutage(error: unknown): boolean {
   return OUTAGE_STATUSES.includes(status) || OUTAGE_CODES.includes(code) || isOutage(error.cause);
 }
 
+const TRANSIENT_CODES = ['Throttling', 'RequestLimitExceeded', 'RequestTimeout', 'SlowDown'];
+
+/**
+ * Whether an error of the SDK is a complete response that a retry would not change. A server that lacks an
+ * API may answer with any client error, with 501, or with a page that the SDK cannot parse.
+ */
+export function isFinalResponse(error: unknown): boolean {
+  const [status, name] = [statusOf(error), errorName(error)];
+  if (isOutage(error) || isNetworkError(name) || TRANSIENT_CODES.includes(name)) return false;
+  return typeof status === 'number' && status !== 408 && (status < 500 || status === 501);
+}
+
 /** Returns an error's code and the beginning of its message, which a hostile source may have chosen. */
 export const describeError = (error: unknown): string =>
   printable(`${errorName(error)}: ${messageOf(error).split('\n', 1)[0]?.slice(0, MAX_MESSAGE_LENGTH)}`);

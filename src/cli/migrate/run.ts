@@ -189,8 +189,9 @@ async function carryOut(work: Work): Promise<readonly string[]> {
   await settleCutovers(plan, note);
   for (const step of plan.steps) if (step.stage === 'early') await applier.take(step);
 
-  data.dropKeys((arn) => applier.isMissing(arn));
+  data.dropKeys((arn) => applier.isMissing(arn) || applier.mayBeOpen(arn));
   const isReady = (arn: string) =>
+    !applier.mayBeOpen(arn) &&
     ![arn, `${arn}#versioning`, `${arn}#lock`].some((name) => applier.isMissing(name));
   const ready = data.buckets.filter(({ arn }) => isReady(arn));
   for (const bucket of data.buckets) {

@@ -23,7 +23,7 @@ import { loadProfile, type ProfileOptions } from '../api-profile.ts';
 import { askMfaCode } from '../custody/aws/mfa.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { CallLockholm, Endpoint } from './contract.ts';
-import { describeError, isOutage, throwIfFatal } from './errors.ts';
+import { describeError, isFinalResponse, isOutage, throwIfFatal } from './errors.ts';
 import type { MigrateOptions } from './options.ts';
 import { retryOutages, withRetries } from './retries.ts';
 import { explainProfileError, resolveSource, type SourceProfile } from './source-profile.ts';
@@ -121,7 +121,7 @@ async function openSource({ profile, url }: SourceProfile): Promise<Source> {
   if (await isLockholm(url, endpoint))
     return { ...clients, name: url.host, isLockholm: true, identity: await identify(clients) };
   // A store without STS may answer with any error, so only its list of buckets shows that the login is good.
-  const identity = await identify(clients).catch(() => undefined);
+  const identity = await identifyIfSupported(clients);
   return { ...clients, name: identity ? AWS_SOURCE : url.host, isLockholm: false, identity };
 }
 
@@ -141,20 +141,43 @@ async function isLockholm(url: URL, { region, ca, credentials }: Endpoint): Prom
     );
 }
 
-async function identify(side: Clients): Promise<Identity> {
+type StsSide = Pick<Clients, 'label' | 'sts'>;
+
+/** Resolves to undefined if the response names no account. */
+async function readIdentity(side: StsSide): Promise<Identity | undefined> {
+  const {
+    Account: account = '',
+    Arn: arn = '',
+    UserId: userId = '',
+  } = await side.sts().getCallerIdentity({});
+  return /^\d{12}$/.test(account)
+    ? { account, arn, userId, partition: arn.split(':')[1] ?? 'aws' }
+    : undefined;
+}
+
+async function identify(side: StsSide): Promise<Identity> {
   try {
-    const {
-      Account: account = '',
-      Arn: arn = '',
-      UserId: userId = '',
-    } = await side.sts().getCallerIdentity({});
-    if (!/^\d{12}$/.test(account)) throw new Error('STS named no account');
-    return { account, arn, userId, partition: arn.split(':')[1] ?? 'aws' };
+    const identity = await readIdentity(side);
+    if (identity === undefined) throw new Error('STS named no account');
+    return identity;
   } catch (error) {
     throwIfFatal(error, side.label);
     throw new Failure(`Signing in with ${side.label} failed: ${describeError(error)}`);
   }
 }
+
+/**
+ * Resolves to undefined for a store without STS. Rejects with a Failure after an error that may be transient,
+ * because the run would otherwise leave out the source's keys and identities.
+ */
+export const identifyIfSupported = (side: StsSide): Promise<Identity | undefined> =>
+  readIdentity(side).catch((error: unknown) => {
+    if (isFinalResponse(error)) return undefined;
+    throwIfFatal(error, side.label);
+    throw new Failure(
+      `STS failed for ${side.label} (${describeError(error)}), so it is unknown whether the source has keys and identities. Check the source, and run the command again.`,
+    );
+  });
 
 interface Connection {
   /** A phrase for messages, such as `the profile old`. */

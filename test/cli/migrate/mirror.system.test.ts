@@ -232,3 +232,26 @@ test('a cutover resumes if it was killed just after it set a policy that denies 
   await assert.rejects(to.s3.getBucketPolicy({ Bucket }), { name: 'AccessDenied' });
   assert.deepEqual((await cutOver(0, flags)).subjects('cut-over'), [`arn:aws:s3:::${Bucket}`]);
 });
+
+test('a bucket or key that cannot be closed again receives no objects', async () => {
+  const { from, to, migrate, arn } = await newAccount('300000000006');
+  const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
+  const buckets = ['stuck-open', 'open-key', 'closed-again'];
+  for (const Bucket of buckets) await from.s3.createBucket({ Bucket });
+  await migrate(0);
+
+  const deny = { Effect: 'Deny', Principal: '*' };
+  const stuck = allow('s3:PutBucketPolicy', { ...deny, Resource: 'arn:aws:s3:::stuck-open' });
+  await to.s3.putBucketPolicy({ Bucket: 'stuck-open', Policy: policy(stuck) });
+  await to.s3.deleteBucketPolicy({ Bucket: 'closed-again' });
+  const Policy = policy(allow('kms:*', { Principal: { AWS: arn('root') } }), allow('kms:PutKeyPolicy', deny));
+  await to.kms.putKeyPolicy({ KeyId, Policy, BypassPolicyLockoutSafetyCheck: true });
+  for (const Bucket of buckets) {
+    const encryption =
+      Bucket === 'open-key' && ({ ServerSideEncryption: 'aws:kms', SSEKMSKeyId: KeyId } as const);
+    await from.s3.putObject({ Bucket, Key: 'a', Body: 'a', ...encryption });
+  }
+  await migrate(3);
+  const counts = buckets.map(async (Bucket) => (await to.s3.listObjectsV2({ Bucket })).KeyCount);
+  assert.deepEqual(await Promise.all(counts), [0, 0, 1]);
+});

@@ -183,6 +183,12 @@ test('tags and locks are updated on request, and a locked copy is never deleted'
   await copy({ details: { tags: true, locks: true, acls: true } });
   await assertSame();
 
+  const heldHere = { Bucket: toBucket, Key: 'longer' };
+  await s3.putObjectLegalHold({ ...heldHere, LegalHold: { Status: 'ON' } });
+  const { problems } = await run(copyBucket, { details: { tags: false, locks: true, acls: false } });
+  assert.deepEqual(problems, ['held-here longer']);
+  assert.equal((await s3.getObjectLegalHold(heldHere)).LegalHold?.Status, 'ON');
+
   await s3.deleteObject({ Bucket, Key: 'bypassed', VersionId, BypassGovernanceRetention: true });
   assert.deepEqual((await run(copyBucket)).problems, ['locked-here bypassed']);
   await s3.headObject({ Bucket: toBucket, Key: 'bypassed' });

@@ -8,6 +8,7 @@ import { after, test } from 'node:test';
 import { STS } from '@aws-sdk/client-sts';
 import { compareBucket } from '../../../src/cli/migrate/objects/compare.ts';
 import { copyBucket } from '../../../src/cli/migrate/objects/copy.ts';
+import { identifyIfSupported } from '../../../src/cli/migrate/sides.ts';
 import { encodeWords } from '../../../src/server/platform/api/rest-xml/encoded-words.ts';
 import { copyJob } from '../../support/migration.ts';
 import { startServer } from '../../support/server.ts';
@@ -258,4 +259,33 @@ test('a store that switches to another protocol does not leave the run waiting',
     return switches++ === 0 ? [101, '', { connection: 'upgrade', upgrade: 'other' }] : [200, 'x'];
   };
   assert.deepEqual(await copyFrom('switching', script), { problems: [], keys: ['a'] });
+});
+
+test('a transient failure of STS is not taken for a store without STS', async (t) => {
+  let reply: Reply | undefined;
+  const store = createServer((_, response) =>
+    reply ? response.writeHead(reply[0]).end(reply[1]) : response.destroy(),
+  );
+  await once(store.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => store.close().closeAllConnections());
+  const endpoint = `http://127.0.0.1:${(store.address() as AddressInfo).port}`;
+  const sts = new STS({ ...to, endpoint, region: 'us-east-1', maxAttempts: 1 });
+  const identify = () => identifyIfSupported({ label: 'the profile old', sts: () => sts });
+  const error = (code: string) => `<ErrorResponse><Error><Code>${code}</Code></Error></ErrorResponse>`;
+  const unsupported: readonly Reply[] = [
+    [400, error('InvalidParameterValue')],
+    [403, '<Error><Code>SignatureDoesNotMatch</Code></Error>'],
+    [404, '<html><p>Not found</html>'],
+    [405, 'Method not allowed'],
+    [501, ''],
+    [200, '<ListAllMyBucketsResult/>'],
+    [200, 'OK'],
+  ];
+  for (reply of unsupported) assert.equal(await identify(), undefined);
+  const transient: readonly Reply[] = [
+    [500, error('InternalFailure')],
+    [503, ''],
+    [400, error('Throttling')],
+  ];
+  for (reply of [...transient, undefined]) await assert.rejects(identify(), /run the command again/);
 });

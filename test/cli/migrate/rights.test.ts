@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { IAM } from '@aws-sdk/client-iam';
 import { ABSENT, digestOf, type Item } from '../../../src/cli/migrate/items.ts';
 import { hasOwnArn } from '../../../src/cli/migrate/read/account.ts';
+import { Inventory } from '../../../src/cli/migrate/read/inventory.ts';
 import { reconcileInUse, reconcileMirrored } from '../../../src/cli/migrate/reconcile.ts';
 import { findOwnActions } from '../../../src/cli/migrate/remarks.ts';
+import { addAwsPolicies } from '../../../src/cli/migrate/rights/aws-policies.ts';
 import { allowsNoMore } from '../../../src/cli/migrate/rights/compare.ts';
 import { lacksRestriction } from '../../../src/cli/migrate/rights/existing.ts';
 
@@ -44,6 +47,35 @@ test('a policy that existed here may allow more than that of the source, unless 
   assert.equal(lacks(arn, policyOf(limited, deny)), true);
   assert.equal(lacks(arn, policyOf(limited), ['user', user]), true);
   assert.equal(lacks('user', policyOf(limited), ['user', user]), true);
+});
+
+test('a Deny in an AWS managed policy counts if the source is in another partition', async (t) => {
+  const iam = new IAM({ region: 'us-east-1' });
+  const Document = encodeURIComponent(JSON.stringify({ Statement: [deny] }));
+  t.mock.method(iam, 'send', async () => ({
+    Policy: { PolicyName: 'AWSDenyAll', DefaultVersionId: 'v1' },
+    PolicyVersion: { Document },
+  }));
+  const userWith = (...attached: string[]): Item => {
+    const value = {
+      name: 'user',
+      path: '/',
+      tags: {},
+      inline: {},
+      attached,
+      groups: [],
+      boundary: undefined,
+    };
+    return { kind: 'user', arn: 'user', name: 'user', value };
+  };
+  const source = new Inventory('the source');
+  source.add(userWith('arn:aws-us-gov:iam::aws:policy/AWSDenyAll'));
+  const identity = { account: '111111111111', partition: 'aws', arn: '', userId: '' };
+  const sides = { from: { iam: () => iam }, to: { iam: () => iam, identity } };
+  const { builtIn } = await addAwsPolicies(sides, source, new Set(['user']));
+  const wanted = new Map([['user', userWith('arn:aws:iam::aws:policy/AWSDenyAll')]]);
+  assert.equal(lacksRestriction('user', { wanted, here: new Map([['user', userWith()]]), builtIn }), true);
+  assert.equal(lacksRestriction('user', { wanted, here: wanted, builtIn }), false);
 });
 
 test("policies that allow Lockholm's own actions are found", () => {

@@ -145,6 +145,27 @@ const cases: readonly (readonly [string, object, object | typeof SAME | undefine
     deny(when('ArnEquals', 'iam:PolicyARN', MANAGED)),
     deny(when('ArnEquals', 'iam:PolicyARN', [MANAGED, COPY])),
   ],
+  ...(
+    [
+      ['aws', '*', [iam(OWN, 'policy/from-aws/*')]],
+      ['aws', 'Power?ser*', [COPY]],
+      ['*', 'Power*', [COPY]],
+      ['aws', 'ReadOnly*', []],
+      ['*', '*', []],
+    ] as const
+  ).map(([account, name, added]) => {
+    const pattern = iam(account, `policy/${name}`);
+    return [
+      `a Deny for the managed policies ${pattern}`,
+      deny(when('ArnLike', 'iam:PolicyARN', pattern)),
+      deny(when('ArnLike', 'iam:PolicyARN', [pattern, ...added])),
+    ] as const;
+  }),
+  [
+    'an Allow for all managed policies',
+    allow(when('ArnLike', 'iam:PolicyARN', iam('aws', 'policy/*'))),
+    SAME,
+  ],
   [
     "a Deny by a key's tag",
     deny({ Action: 'kms:*', ...when('StringEquals', 'aws:ResourceTag/a', 'b') }),

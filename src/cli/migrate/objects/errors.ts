@@ -77,6 +77,9 @@ const listed = {
     'These objects have archived noncurrent versions that you chose to skip. Those exist only at the source.',
   'locked-longer':
     'These objects have a version whose retention was shortened at the source. It keeps the longer retention here.',
+  'held-here':
+    'These objects have a version with a legal hold here, but not at the source. The hold stays. ' +
+    'If it is no longer needed, remove it with aws s3api put-object-legal-hold.',
   'acl-grants':
     'These objects have ACL grants for others than their owner, which do not come. If you need them, write a bucket policy.',
   'acl-unread':

@@ -1,6 +1,7 @@
 /**
  * Compares the details of a version that no listing shows, and that can change after its copy: its tags, its
- * lock and its ACL. Tags and locks are updated here. A retention period is never shortened.
+ * lock and its ACL. Tags and locks are updated here. A retention period is never shortened, and a legal hold
+ * is never removed.
  */
 import { hash } from 'node:crypto';
 import {
@@ -80,8 +81,9 @@ export class Review {
     const { origin, destination } = this.#job;
     const { isHeld, retention } = await details.readLock(original, await head(origin, original));
     const ours = lockOf(await head(destination, copy));
-    if (isHeld !== ours.isHeld)
-      await this.#put(copy, 'legal-hold', 'LegalHold', { Status: isHeld ? 'ON' : 'OFF' });
+    if (isHeld && !ours.isHeld) await this.#put(copy, 'legal-hold', 'LegalHold', { Status: 'ON' });
+    // Nothing records whether the hold was copied, or placed here by a user.
+    if (!isHeld && ours.isHeld) reportCause(this.#job, 'held-here', copy.key);
     const until = Math.max(retention?.until ?? 0, ours.retention?.until ?? 0);
     if (until > (retention?.until ?? 0)) reportCause(this.#job, 'locked-longer', copy.key);
     if (retention === undefined) return;

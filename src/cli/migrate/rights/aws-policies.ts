@@ -3,7 +3,7 @@ import { type Decision, newDecision } from '../decisions.ts';
 import type { PolicyJson } from '../items.ts';
 import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
 import { forEachInLanes, type Inventory } from '../read/inventory.ts';
-import type { Sides } from '../sides.ts';
+import type { Destination, Source } from '../sides.ts';
 import { allowsNoMore, hasDeniesOf } from './compare.ts';
 import { isOwnAction } from './conditions.ts';
 import { holderOf, referencesOf } from './identities.ts';
@@ -14,7 +14,7 @@ const COPY_PATH = '/from-aws/';
 export interface AwsPolicies {
   /** The ARNs of the copies, by the ARN of the original. */
   readonly copies: ReadonlyMap<string, string>;
-  /** The documents of the policies that this server has itself, by the source's ARN. */
+  /** The documents of the policies that this server has itself, by this server's ARN. */
   readonly builtIn: ReadonlyMap<string, PolicyJson>;
   /** There is a stop for each of those that may allow more here. */
   readonly stops: readonly Decision[];
@@ -26,7 +26,7 @@ export interface AwsPolicies {
  * limit of a permissions boundary.
  */
 export async function addAwsPolicies(
-  { from, to }: Sides,
+  { from, to }: { from: Pick<Source, 'iam'>; to: Pick<Destination, 'iam' | 'identity'> },
   source: Inventory,
   chosen: ReadonlySet<string>,
 ): Promise<AwsPolicies> {
@@ -36,14 +36,15 @@ export async function addAwsPolicies(
   const stops: Decision[] = [];
   await forEachInLanes(new Set(holders.flatMap(referencesOf).filter(isAwsManaged)), (arn) =>
     source.attempt(arn, async () => {
-      const ours = await readAwsPolicy(to.iam(), arn.replace(/^arn:[a-z-]+:/, 'arn:aws:'));
+      const arnHere = arn.replace(/^arn:[a-z-]+:/, 'arn:aws:');
+      const ours = await readAwsPolicy(to.iam(), arnHere);
       const policy = await readAwsPolicy(from.iam(), arn);
       if (policy === undefined) throw new Error('the source does not have this policy');
       const document = withOwnServices(policy.document);
       const here = ours && withOwnServices(ours.document);
       const isBoundary = holders.some(({ boundary }) => boundary === arn);
       if (here !== undefined && (isBoundary ? allowsNoMore : hasDeniesOf)(here, document)) {
-        builtIn.set(arn, here);
+        builtIn.set(arnHere, here);
         const text = `This server has another version of it, which may allow more. If you accept, that applies: ${JSON.stringify(here)}`;
         if (!allowsNoMore(here, document)) stops.push(newDecision(arn, text, document));
         return;

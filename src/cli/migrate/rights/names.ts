@@ -1,4 +1,5 @@
 /** Translates the names in policies and grants: ARNs, accounts and principals. */
+import { matchesPattern } from '../../../custody/aws/judge/selection.ts';
 import type { Note } from '../problems.ts';
 
 export interface Translation {
@@ -31,6 +32,20 @@ export function rename(text: string, { fromAccount, toAccount, copies }: Account
   // AWS keeps the slash at the end of an issuer such as Entra ID's, and this server does not.
   const arn = fields.join(':');
   return copies.get(text) ?? (fields[5]?.startsWith('oidc-provider/') ? arn.replace(/\/$/, '') : arn);
+}
+
+/**
+ * Returns the ARNs to add to a restriction, so that a pattern for AWS managed policies also covers their
+ * copies. A pattern for all of them gets one wildcard, because the size of a policy is limited. A `?` counts
+ * as `*`, which can only restrict more.
+ */
+export function findCopiesMatching(pattern: string, accounts: Accounts): readonly string[] {
+  const wide = pattern.replaceAll('?', '*');
+  return [...accounts.copies].flatMap(([original, copy]) => {
+    if (!matchesPattern(wide, original) || matchesPattern(rename(pattern, accounts), copy)) return [];
+    const matchesAll = pattern.endsWith('*') && matchesPattern(pattern, original.replace(/\/.*/, '/'));
+    return matchesAll ? copy.replace(/[^/]+$/, '*') : copy;
+  });
 }
 
 const accountIn = (name: string): string | undefined => {

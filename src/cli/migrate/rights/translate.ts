@@ -10,7 +10,7 @@ import { isObject } from '../../../base/text/json.ts';
 import { variablesIn } from '../../../policy/pattern.ts';
 import type { PolicyJson } from '../items.ts';
 import { findDifference, isOwnAction, PLACEHOLDER, proposeTest } from './conditions.ts';
-import { canExist, otherAccountIn, rename, type Translation } from './names.ts';
+import { canExist, findCopiesMatching, otherAccountIn, rename, type Translation } from './names.ts';
 
 type Statement = Record<string, unknown>;
 
@@ -152,7 +152,11 @@ const translateConditions: Step = (statement, place) => {
       const isOwnText = /^kms:EncryptionContext:(?!aws:)/i.test(key);
       // A restriction on an AWS managed policy must cover both its copy and this server's own version.
       const originals = admits ? [] : values.filter((value) => place.copies.has(value));
-      const renamed = [...values.map((value) => renameValue(key, value, place)), ...originals];
+      const isPattern = /Like|Arn/.test(operator) && /^iam:(?:PolicyARN|PermissionsBoundary)$/i.test(key);
+      const copies = new Set(
+        admits || !isPattern ? [] : values.flatMap((each) => findCopiesMatching(each, place)),
+      );
+      const renamed = [...values.map((value) => renameValue(key, value, place)), ...originals, ...copies];
       Condition[operator] = {
         ...Condition[operator],
         [renameKey(key)]: isOwnText ? values : renamed,
