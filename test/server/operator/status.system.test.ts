@@ -49,6 +49,7 @@ test('status reports the processes, locations, uptime and versions', async () =>
     HsmClusters: [],
     KeyStores: [],
     Problems: [],
+    LowDisks: [],
     Backup: { Drill: false, IncompletePoints: 0, NotBackedUp: [], SuspendedAccounts: [] },
     Facts: [
       {

@@ -23,6 +23,7 @@ import {
   runFile,
   testRules,
 } from '../../../support/custodians.ts';
+import { ACCOUNT } from '../../../support/kms.ts';
 import { startOperator } from '../../../support/operator.ts';
 import { newOwner } from './tenant.ts';
 
@@ -52,7 +53,7 @@ const probe = unlistedOperation(
       return {};
     },
   },
-  { describe: () => ({ effects: [effect], accounts: [], boundTo: [] }) },
+  { describe: () => ({ effects: [effect], account: ACCOUNT, accounts: [], boundTo: [] }) },
 );
 
 /** It changes an account, but does not say which. */
