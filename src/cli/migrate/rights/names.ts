@@ -44,7 +44,7 @@ export function findCopiesMatching(pattern: string, accounts: Accounts): readonl
   return [...accounts.copies].flatMap(([original, copy]) => {
     if (!matchesPattern(wide, original) || matchesPattern(rename(pattern, accounts), copy)) return [];
     const matchesAll = pattern.endsWith('*') && matchesPattern(pattern, original.replace(/\/.*/, '/'));
-    return matchesAll ? copy.replace(/[^/]+$/, '*') : copy;
+    return matchesAll ? `${copy.slice(0, copy.lastIndexOf('/'))}/*` : copy;
   });
 }
 
