@@ -71,6 +71,9 @@ const repeatKernelBytes = (): Disposable =>
 
 for (const [name, generate] of Object.entries(values))
   test(`${name} comes from the kernel at the time of use`, async () => {
+    // Some values contain the time of their creation, which must not be what makes them differ.
+    const now = Date.now();
+    using _clock = replaceBuiltin(Date, 'now', () => now);
     assert.notDeepEqual(await generate(), await generate());
     using _ = repeatKernelBytes();
     assert.deepEqual(await generate(), await generate());

@@ -9,7 +9,8 @@
  * 1. the link to this program that was in PATH at the last login, which an upgrade usually redirects;
  * 2. the program that ran the last login;
  * 3. `lockholm` in the caller's PATH, unless it was found through a relative folder, because a client may run
- *    in a folder of untrusted files. The script for Windows omits this step, since cmd's search accepts those.
+ *    in a folder of untrusted files. The script for Windows omits this step, since cmd's search accepts
+ *    those.
  *
  * Another user can recreate a recorded path that was removed from a folder such as /tmp. So on POSIX systems,
  * the script skips a recorded path unless each of its parts has a trusted owner.

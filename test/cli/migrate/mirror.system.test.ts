@@ -184,7 +184,7 @@ test('a large loss needs a decision, and so does any loss of what 0.5.0 copied i
   assert.deepEqual(await counts(), [1, 2, 3]);
 });
 
-test('a bucket that somebody else has created, or that mirrors another account, is not the mirror', async () => {
+test('a bucket that another user has created, or that mirrors another account, is not the mirror', async () => {
   const id = '300000000004';
   const [{ from, to, migrate, arn }, other] = [await newAccount(id), await newAccount('300000000005')];
   const Bucket = 'contested';

@@ -261,7 +261,7 @@ test('a store that switches to another protocol does not leave the run waiting',
   assert.deepEqual(await copyFrom('switching', script), { problems: [], keys: ['a'] });
 });
 
-test('a transient failure of STS is not taken for a store without STS', async (t) => {
+test('a transient failure of STS does not count as a store without STS', async (t) => {
   let reply: Reply | undefined;
   const store = createServer((_, response) =>
     reply ? response.writeHead(reply[0]).end(reply[1]) : response.destroy(),

@@ -70,6 +70,7 @@ test("other commands load neither this one's code nor AWS's SDK", () => {
     'commander',
     'cli/options.ts',
     'cli/path-argument.ts',
+    'cli/program.ts',
   ]);
 });
 
