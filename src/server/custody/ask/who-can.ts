@@ -16,7 +16,7 @@ import { findSubject } from '../subjects/subjects.ts';
 export interface Permitted {
   /** The ARN of the key or bucket. */
   readonly arn: string;
-  /** By the name of a principal. Direct paths come first, and paths with conditions last. */
+  /** Each principal's path, keyed by its name. Direct paths come first, and paths with conditions last. */
   readonly paths: ReadonlyMap<string, Path>;
 }
 

@@ -50,7 +50,7 @@ export interface Attempt {
   readonly resource: string;
   /** Whether `resource` stands for every ARN that begins with it. */
   readonly isPrefix?: boolean;
-  /** What must be true for the allowed call to give access: `if ...`. */
+  /** The condition under which the allowed call gives access: `if ...`. */
   readonly condition?: string;
   /**
    * The lower-case prefixes of the condition keys whose values the call changes, if that is its only effect.
