@@ -1,4 +1,4 @@
-# A container image that holds the output of `npm run package`. docs/try/containers.md says how to build and run it.
+# A container image that holds the output of `npm run package`. docs/getting-started/docker.md says how to build and run it.
 FROM docker.io/library/node:24-trixie-slim AS build
 # The Node that Lockholm is built with, and runs on, needs libatomic.
 RUN apt-get update && apt-get install -y --no-install-recommends libatomic1

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Pulls a server's repository into a new run, FOLDER/TIME: docs/operate/pulled-copy.md.
+# Pulls a server's repository into a new run, FOLDER/TIME: docs/operations/off-site-backups.md.
 #
 #   SOURCE  the repository: USER@HOST:PATH for rsync, or s3://BUCKET/PREFIX for rclone
 #   FOLDER  the folder of the runs, which must exist

@@ -165,7 +165,7 @@ groups:
         annotations:
           summary: A custom key store has failed to connect, so its keys cannot be used.
           description: "`lockholm status` shows the error code. The tenant disconnects the store, follows
-            docs/use/custom-key-store.md or external-key-store.md for that code, and connects it again."
+            docs/kms/custom-key-stores.md or external-key-store.md for that code, and connects it again."
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m
@@ -425,7 +425,7 @@ groups:
         annotations:
           summary: PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo
             revocations.
-          description: Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/operate/failover.md
+          description: Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/deployment/postgresql-failover.md
             describes.
       - alert: LockholmLoneSynchronousStandby
         expr: lockholm_problem{kind="LoneSynchronousStandby"} == 1
@@ -597,7 +597,7 @@ groups:
           severity: warning
         annotations:
           summary: There is no backup of the last hour, or of the last 26 hours without a repository.
-          description: Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted
+          description: Set up backups as docs/operations/backup-and-restore.md describes. If they are set up, check that their target is mounted
             and has space. If this disk fails, keys created since the last backup are lost, with all data under them.
       - alert: LockholmClusterNotBackedUp
         expr: lockholm_problem{kind="BackupIncomplete"} == 1
@@ -624,7 +624,7 @@ groups:
           cause: NotPromoted
         annotations:
           summary: The server was restored and not promoted, so it writes no backup and runs no HSM or timer.
-          description: If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it
+          description: If it replaces a lost server, promote it as docs/operations/backup-and-restore.md describes. If this is a drill, stop it
             when you are done.
       - alert: LockholmRestoreUnfinished
         expr: lockholm_problem{kind="AccountsSuspended"} == 1
@@ -635,4 +635,4 @@ groups:
         annotations:
           summary: Accounts are still suspended after a restore.
           description: The restore may have brought back access that was revoked. Review and resume each account as
-            docs/operate/backup.md describes.
+            docs/operations/backup-and-restore.md describes.

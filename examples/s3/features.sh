@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tries the features of S3 in a new bucket, and removes it. It needs curl, and the aws command as docs/use/s3.md sets it up.
+# Tries the features of S3 in a new bucket, and removes it. It needs curl, and the aws command as docs/storage/s3-encryption.md sets it up.
 # It writes note.txt and large.bin to the current folder.
 set -euo pipefail
 

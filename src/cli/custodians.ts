@@ -14,7 +14,11 @@ export function registerCustodians(program: Command): void {
   const set = custodians
     .command('set')
     .description('request new rules; everyone in the first rules must sign those')
-    .argument('<rules>', 'a YAML file, or - for standard input: docs/operate/custodians.md', parsePath);
+    .argument(
+      '<rules>',
+      'a YAML file, or - for standard input: docs/audit/multi-party-approval.md',
+      parsePath,
+    );
   addServerOptions(withRequestOptions(set)).action(async (path, options) => {
     const Rules = await readRules(path);
     // The server checks this again when the request is run.

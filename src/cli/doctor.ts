@@ -47,7 +47,7 @@ function addAccepted(name: string, earlier: readonly string[] | undefined): read
   throw new InvalidArgumentError(`Give CHECK or CHECK:CAUSE. The checks are ${names.join(', ')}.`);
 }
 
-/** Registers `lockholm doctor`: docs/operate/production.md. */
+/** Registers `lockholm doctor`: docs/deployment/production-setup.md. */
 export function registerDoctor(program: Command, parts: DoctorParts): void {
   addServerOptions(program.command('doctor'))
     .summary('check that this machine is fit for real data')
@@ -111,5 +111,5 @@ function showFindings(findings: readonly NamedFinding[], problems: number): void
   if (acceptable.size > 0)
     print(`\nIf one is intentional, give --accept its name: ${[...acceptable].join(' ')}`);
   const count = `${problems || 'No'} ${problems === 1 ? 'problem' : 'problems'}`;
-  print(`\n${count}. What only a person can check is in docs/operate/production.md#checklist.`);
+  print(`\n${count}. What only a person can check is in docs/deployment/production-setup.md#checklist.`);
 }

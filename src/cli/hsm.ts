@@ -53,7 +53,9 @@ export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
     .summary('manage and use HSMs')
-    .description('activate, unlock and use HSMs, over TLS that terminates inside them: docs/use/hsm.md')
+    .description(
+      'activate, unlock and use HSMs, over TLS that terminates inside them: docs/kms/cloudhsm-clusters.md',
+    )
     .hook('preAction', (_, command) => {
       applyCloudHsmVariables(command);
       return applyClusterProfile(command);

@@ -58,7 +58,7 @@ import { parsePath } from './path-argument.ts';
 import { givenFlags } from './program.ts';
 
 /**
- * Registers `lockholm init`: docs/operate/production.md, and
+ * Registers `lockholm init`: docs/deployment/production-setup.md, and
  * docs/internals/decisions/task-commands.md#setting-up-a-server.
  */
 export function registerInit(program: Command): void {
@@ -71,7 +71,7 @@ export function registerInit(program: Command): void {
     .option('--answers <file>', 'answers as YAML, by the names of these flags')
     .option('--another-node', 'set up a further node, from copies of the first one’s settings and seal')
     .addOption(
-      new Option('--as <kind>', 'set up a machine that works for a server: docs/operate/machines.md').choices(
+      new Option('--as <kind>', 'set up a machine that works for a server: docs/deployment/hosts.md').choices(
         kindNames,
       ),
     )
@@ -84,7 +84,7 @@ export function registerInit(program: Command): void {
     .option('--at <time>', 'with --restore: go back to the last point up to this time', parseInstant)
     .addHelpText(
       'after',
-      '\nThe other settings of lockholm serve can be given too. See docs/operate/production.md.',
+      '\nThe other settings of lockholm serve can be given too. See docs/deployment/production-setup.md.',
     )
     .allowExcessArguments();
   const command = addMachineOptions(addShareOption(withOwn));

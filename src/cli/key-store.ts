@@ -10,7 +10,7 @@ export function registerKeyStore(program: Command): void {
   const keyStore = program
     .command('key-store')
     .summary('keep KMS keys in HSMs or behind a proxy')
-    .description('keep KMS keys in HSMs or behind a proxy: docs/use/custom-key-store.md');
+    .description('keep KMS keys in HSMs or behind a proxy: docs/kms/custom-key-stores.md');
   registerCreate(keyStore);
   registerConnect(keyStore);
   registerDisconnect(keyStore);

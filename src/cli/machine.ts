@@ -1,4 +1,4 @@
-/** `lockholm machine`: the same commands for every kind of machine (docs/operate/machines.md). */
+/** `lockholm machine`: the same commands for every kind of machine (docs/deployment/hosts.md). */
 import type { Command } from 'commander';
 import { registerGiveUp } from './machine/give-up.ts';
 import { registerList } from './machine/list.ts';
@@ -9,7 +9,7 @@ export function registerMachines(program: Command): void {
     .command('machine')
     .summary('add, list, give up and cut off machines')
     .description(
-      'the machines for keys, HSMs and volumes; with --profile, those of your account: docs/operate/machines.md',
+      'the machines for keys, HSMs and volumes; with --profile, those of your account: docs/deployment/hosts.md',
     );
   registerList(machine);
   registerGiveUp(machine);

@@ -233,7 +233,7 @@ function unreachable(data: string, error: NodeJS.ErrnoException): Failure {
     case 'EACCES':
     case 'EPERM':
       return new Failure(
-        `You may not use the server on ${data}: only the user that it runs as may. Use sudo -u with that user, or the staff's socket: docs/operate/staff.md`,
+        `You may not use the server on ${data}: only the user that it runs as may. Use sudo -u with that user, or the staff's socket: docs/audit/restricting-operators.md`,
       );
     case 'ECONNRESET':
     case 'EPIPE':

@@ -1,6 +1,6 @@
 /**
  * The one way out when a server's data has gone back in time, or contradicts its journal:
- * docs/operate/recover.md.
+ * docs/operations/rollback-recovery.md.
  */
 
 import type { Command } from 'commander';

@@ -1,4 +1,4 @@
-/** `lockholm key rekey` (docs/use/rekey.md). */
+/** `lockholm key rekey` (docs/storage/re-encrypting-a-bucket.md). */
 
 import type { Command } from 'commander';
 import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey } from '../base/aws/rekey.ts';

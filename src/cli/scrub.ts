@@ -1,4 +1,4 @@
-/** `lockholm admin scrub`: docs/operate/scrub.md. */
+/** `lockholm admin scrub`: docs/operations/scrub-and-repair.md. */
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -115,7 +115,7 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
     row: `To look for the damaged rows in the backup, or to give them up: ${recover}`,
     content:
       'Have the owners upload or delete the damaged objects, or copy them from an older restored backup.',
-    log: `To keep the damaged entries, restore the backup (docs/operate/backup.md). To give them up: ${recover}`,
+    log: `To keep the damaged entries, restore the backup (docs/operations/backup-and-restore.md). To give them up: ${recover}`,
     tiles: `Older checkpoints may no longer verify. To begin a new log: ${recover}`,
     backup: 'The backup is whole again once those items are deleted or replaced on the server.',
   };

@@ -151,7 +151,7 @@ const LOCALSTACK_HOOKS = ['/etc/localstack/init', '/docker-entrypoint-initaws.d'
 
 const ignoredHooks = (): readonly string[] =>
   LOCALSTACK_HOOKS.filter((folder) => existsSync(folder)).map(
-    (folder) => `The scripts in ${folder} are not run. See docs/try/from-localstack.md#what-to-change`,
+    (folder) => `The scripts in ${folder} are not run. See docs/getting-started/testing.md#what-to-change`,
   );
 
 /**

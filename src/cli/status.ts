@@ -177,7 +177,7 @@ function backupText({ Backup }: Status): readonly string[] {
   if (Drill) return ['RESTORED and not promoted: no backup is written, and no HSM or timer runs'];
   if (Repository === undefined)
     return [
-      'NO REPOSITORY: if this disk is lost, so is everything since the last snapshot (docs/operate/backup.md)',
+      'NO REPOSITORY: if this disk is lost, so is everything since the last snapshot (docs/operations/backup-and-restore.md)',
     ];
   const withAge = (time: string) =>
     `${time} (${duration(Math.max(0, Date.now() - Date.parse(time)) / 1000)} ago)`;
@@ -190,7 +190,9 @@ function backupText({ Backup }: Status): readonly string[] {
       : [`copying the content of ${IncompletePoints} ${IncompletePoints === 1 ? 'point' : 'points'}`]),
     ...(Backup.BulkSpace === undefined
       ? []
-      : [`space for rekeys and migrations: ${readableSize(Backup.BulkSpace)} (docs/operate/backup.md)`]),
+      : [
+          `space for rekeys and migrations: ${readableSize(Backup.BulkSpace)} (docs/operations/backup-and-restore.md)`,
+        ]),
     ...NotBackedUp.map((what) => `in no backup: ${what}`),
   ];
 }
@@ -209,7 +211,7 @@ function sandboxText({ Sandbox }: Status): readonly string[] {
   if (Sandbox === undefined) return [];
   const { State, Abi, Readable, Writable, ExposedHsms, Refused } = Sandbox;
   if (State === 'off') return ['OFF: a flaw in the server could reveal the seal'];
-  if (State !== 'on') return ['NONE: this system offers no Landlock (docs/operate/sandbox.md)'];
+  if (State !== 'on') return ['NONE: this system offers no Landlock (docs/deployment/sandbox.md)'];
   const gaps = [
     ...Readable.map((path) => `can READ ${path}`),
     ...Writable.map((path) => `can WRITE ${path}`),

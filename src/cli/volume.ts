@@ -6,7 +6,7 @@ export function registerVolume(program: Command): void {
   const volume = program
     .command('volume')
     .summary('use block volumes')
-    .description('use block volumes: docs/use/volumes.md');
+    .description('use block volumes: docs/storage/ebs-volumes.md');
   registerConnect(volume);
   registerRevoke(volume);
 }

@@ -9,7 +9,7 @@ export function registerXks(program: Command): void {
   const xks = program
     .command('xks')
     .summary('hold the keys of AWS KMS')
-    .description('hold the keys of an external key store of AWS KMS: docs/use/xks-proxy.md');
+    .description('hold the keys of an external key store of AWS KMS: docs/kms/xks-proxy.md');
   registerCreate(xks);
   registerList(xks);
   registerKeys(xks);

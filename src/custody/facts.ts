@@ -45,7 +45,8 @@ export const vocabulary = {
   /** The party can act as this user of the operating system. */
   account: { party: 'text', user: 'text' },
   /**
-   * The party reaches only the operator's socket, and cannot act as the server's user: docs/operate/staff.md.
+   * The party reaches only the operator's socket, and cannot act as the server's user:
+   * docs/audit/restricting-operators.md.
    */
   confined: { party: 'text' },
   /** The party can connect to the process over the network. */

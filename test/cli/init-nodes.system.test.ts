@@ -1,4 +1,6 @@
-/** `lockholm init` for nodes on PostgreSQL, as in docs/operate/several-nodes.md, with an interruption. */
+/**
+ * `lockholm init` for nodes on PostgreSQL, as in docs/deployment/high-availability.md, with an interruption.
+ */
 import assert from 'node:assert/strict';
 import {
   copyFileSync,
@@ -35,7 +37,7 @@ const { cert, key } = (await openLocalAuthority(cwd)).issue(['keys.test']);
 writeFileSync(at('tls.pem'), cert + key);
 writeFileSync(at('password'), POSTGRES_PASSWORD);
 const url = postgres.url.replace(`:${POSTGRES_PASSWORD}`, '');
-const [firstNode = [], anotherNode = []] = shellBlocks('docs/operate/several-nodes.md').map((block) =>
+const [firstNode = [], anotherNode = []] = shellBlocks('docs/deployment/high-availability.md').map((block) =>
   block
     .replace('lockholm init', '')
     .replace(/postgres:\S+/, url)

@@ -1,4 +1,4 @@
-/** `lockholm init` with sign-in, by the commands of docs/operate/production.md. */
+/** `lockholm init` with sign-in, by the commands of docs/deployment/production-setup.md. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { globSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 const provider = await startOidcIssuer((await openLocalAuthority(folder)).issue([]));
 after(provider.stop);
 
-const [first = '', later = ''] = shellBlocks('docs/operate/production.md').flatMap((block) =>
+const [first = '', later = ''] = shellBlocks('docs/deployment/production-setup.md').flatMap((block) =>
   (block.match(/--sign-in .*admins/) ?? []).map((flags) =>
     flags.replace('https://id.example.com', `${provider.url}/honest --sign-in-ca ${authorityPath(folder)}`),
   ),

@@ -133,7 +133,7 @@ test('lone snapshots get a folder beside the backup, but not under custodians or
 test('the guide gives a reason for each setting whose default differs between init and --dev', async () => {
   const { settings } = await planOf({ 'public-url': 'https://keys.example.com:4566' });
   const ofDev = loadSettings({ flags: { dev: 'true' }, env: {}, cwd: at('new') });
-  const guide = readFileSync(join(import.meta.dirname, '../../docs/try/from-localstack.md'), 'utf8');
+  const guide = readFileSync(join(import.meta.dirname, '../../docs/getting-started/testing.md'), 'utf8');
   const [, section = ''] = guide.split('## How a real server differs');
   const unexplained = settingRows.filter(
     ({ name, key }) => !isDeepStrictEqual(settings[name], ofDev[name]) && !section.includes(`${key}\``),

@@ -117,7 +117,8 @@ test('she works past the first hour, and two programs share one renewal', async 
 
 test('the commands of the production guide upload under a KMS key, and the log names her', async () => {
   const block =
-    shellBlocks('docs/operate/production.md').find((each) => each.startsWith('lockholm login')) ?? '';
+    shellBlocks('docs/deployment/production-setup.md').find((each) => each.startsWith('lockholm login')) ??
+    '';
   const afterLogin = block.slice(block.indexOf('\n')).replaceAll('keys-administrators', PROFILE);
   writeFileSync(join(ana.home, 'plan.pdf'), 'plan');
   await outputOf(runShell(`${lockholmFunction}\n${afterLogin}`, { cwd: ana.home, env: ana.env }));

@@ -76,7 +76,7 @@ const ALICE = 'export LOCKHOLM_HSM_USER=alice LOCKHOLM_HSM_PASSWORD=$(cat alice-
 
 test('the first steps lead to an object under a key in HSMs, and its custody answer', async () => {
   const block =
-    shellBlocks('docs/try/first-steps.md').find((each) => each.includes('key-store create')) ?? '';
+    shellBlocks('docs/getting-started/tutorial.md').find((each) => each.includes('key-store create')) ?? '';
   writeFileSync(join(folder, 'README.md'), 'attack at dawn');
   const shown = await run(block);
   clusterId = (await requireStore(api, 'vault')).CloudHsmClusterId;
@@ -122,7 +122,7 @@ test('the commands that are printed for an object with a hostile name run as pri
 test('a store is listed, disconnected and connected, and repeating a creation changes nothing', async () => {
   const keys = await keyCount();
   assert.match(
-    await run(shellScript('docs/use/custom-key-store.md')),
+    await run(shellScript('docs/kms/custom-key-stores.md')),
     /^vault +cks-[\s\S]*is DISCONNECTED[\s\S]*is CONNECTED/m,
   );
   assert.equal(await keyCount(), keys);
@@ -156,7 +156,7 @@ test('an existing key is not mistaken for one in HSMs, and gets no new users', a
 });
 
 test('imported material can be imported again, but not replaced', async () => {
-  await run(shellScript('docs/use/byok.md'));
+  await run(shellScript('docs/kms/importing-key-material.md'));
   const { KeyId = '', CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/brought');
   await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });
   assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /IncorrectKeyMaterial/);
@@ -171,7 +171,7 @@ test('material is not imported into an empty key that another client has named',
 });
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
-  const shown = await run(shellScript('docs/use/hsm-to-kms.md'));
+  const shown = await run(shellScript('docs/kms/exporting-from-cloudhsm.md'));
   assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*who can access it/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
@@ -210,7 +210,7 @@ lockholm hsm key wrap aes-kw --payload-filter attr.label=archive --wrapping-filt
 });
 
 test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
-  const [create = '', , forbid = ''] = shellBlocks('docs/use/keys.md');
+  const [create = '', , forbid = ''] = shellBlocks('docs/kms/customer-managed-keys.md');
   assert.match(await run(create), /^alias\/payroll .* Enabled .* key store vault$/m);
   await run(
     'lockholm key create managed --admin billing --json\nlockholm key create invoices --user billing --json',
@@ -252,7 +252,7 @@ test('users and administrators get their rights, and the documented policy requi
 
 test('a key is rotated, disabled, deleted and brought back by its name', async () => {
   const [rotate = '', disable = '', remove = '', enable = ''] =
-    shellBlocks('docs/use/keys.md')[1]?.split('\n') ?? [];
+    shellBlocks('docs/kms/customer-managed-keys.md')[1]?.split('\n') ?? [];
   assert.match(await run(rotate), /alias\/invoices was rotated/);
   assert.match(await run('lockholm key delete invoices', 2), /After 30 days, all data under it is lost/);
   await run(disable);

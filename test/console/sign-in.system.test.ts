@@ -24,7 +24,7 @@ const stored = (page: Page) =>
   page.evaluate<string>('JSON.stringify([sessionStorage, localStorage, document.cookie])');
 
 async function createLink(): Promise<string> {
-  const [command = ''] = shellBlocks('docs/use/console.md');
+  const [command = ''] = shellBlocks('docs/getting-started/web-console.md');
   const { stdout, stderr } = await lockholm([...command.trim().split(' ').slice(1), '--data', server.data]);
   assert.ok(stdout.startsWith(url), stderr);
   return stdout.trim();

@@ -63,7 +63,7 @@ const rules: readonly Rule[] = [
     catches: ['key.export({ format })'],
   },
   {
-    name: "key pairs are the only keys from OpenSSL's generator, and only where docs/reference/cryptographic-design.md says so",
+    name: "key pairs are the only keys from OpenSSL's generator, and only where docs/concepts/cryptographic-design.md says so",
     pattern:
       /\b(?:generateKeyPair(?:Sync)?\b(?!\(\{|:)|generateKeySync|generatePrime(?:Sync)?|createECDH|createDiffieHellman|subtle\.(?:generateKey|encapsulate))/,
     allowed: [

@@ -8,7 +8,7 @@ import { projectFiles, read } from './source.ts';
 
 /** The text below each heading of the reference, such as `lockholm key list` or `Server options`. */
 const sections = new Map(
-  read('docs/reference/commands.md')
+  read('docs/reference/cli.md')
     .split(/^#+ /m)
     .map((section) => [section.slice(0, section.indexOf('\n')), section]),
 );
@@ -17,7 +17,9 @@ const sections = new Map(
 const findAll = (text: string, pattern: RegExp): string[] =>
   [...text.matchAll(pattern)].map(([, found = '']) => found);
 
-const settings = findAll(read('docs/reference/settings.md'), /^\| `([\w-]+)`/gm).map((name) => `--${name}`);
+const settings = findAll(read('docs/reference/configuration.md'), /^\| `([\w-]+)`/gm).map(
+  (name) => `--${name}`,
+);
 
 /** The options of a command, including the common ones and the settings that it accepts. */
 function optionsOf(command: string): string[] {

@@ -48,7 +48,7 @@ test('no page, example or message tells users to install Lockholm from a registr
   const texts = projectFiles().filter((path) =>
     /\.md$|^(?:examples|packaging|src|console\/src|tools\/bootstrap)\//.test(path),
   );
-  assert.ok(texts.includes('docs/try/install.md'));
+  assert.ok(texts.includes('docs/getting-started/installation.md'));
   assert.deepEqual(
     texts.flatMap((path) => unpublishedNames(read(path)).map((name) => `${path}: ${name}`)),
     [],

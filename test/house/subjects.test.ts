@@ -80,7 +80,7 @@ const SELECTIONS = [
   ['src/policy/new.ts', 'server/services/s3/policy-keys', 'server/services/s3/kill'],
   ['src/keys/pkcs11/new.ts', 'server/rotation/device', 'system/docs/iam'],
   ['src/cli/recover.ts', 'server/recovery/with-repository', 'server/services/s3/kill'],
-  ['docs/use/volumes.md', 'server/services/ec2/connect', 'system/docs/iam'],
+  ['docs/storage/ebs-volumes.md', 'server/services/ec2/connect', 'system/docs/iam'],
   ['README.md', 'system/docs/readme', 'system/docs/iam'],
   ['test/support/console.ts', 'console/keys', 'system/docs/iam'],
 ] as const;

@@ -10,7 +10,7 @@ import { projectFiles, read, sourceFiles, stringsOf, withoutComments } from './s
  * help.
  */
 const isAboutCustody = (path: string): boolean =>
-  /custody|tour|who-can-read-it|reference\/commands/.test(path);
+  /custody|tour|government-access-demo|who-can-read-it|reference\/cli/.test(path);
 const unnamedActors = /\b(?:somebody|nobody|whoever)\b/gi;
 
 /** The first column of the last table of the glossary. */
@@ -129,7 +129,12 @@ test('the command line, the console and the guides have no jargon', () => {
         ...printedText(path).filter((text) => !text.includes('by-party')),
         ...(withoutComments(read(path)).match(/(?<=\w>)[^<>{}=;]+(?=<)|^ +[A-Z][a-z]* [^<>{}=;]+$/gm) ?? []),
       ]);
-    if (!/^(?:README|docs\/(?:ideas|(?:try|use|operate)\/.*))\.md$/.test(path)) return [];
+    if (
+      !/^(?:README|docs\/(?!internals\/|reference\/|concepts\/crypto|audit\/custody-report).*)\.md$/.test(
+        path,
+      )
+    )
+      return [];
     return of(
       read(path)
         .replace(/```[\s\S]*?```|`[^`]*`|\]\([^)]*\)/g, '')

@@ -172,7 +172,7 @@ export async function createNetwork(packages: readonly string[] = TEST_PACKAGES)
 
 /** Returns the documented commands that install the package on a machine, without setting up a server. */
 export const installScript = (): string =>
-  blockWith('docs/operate/move-from-aws.md', 'npm run package')
+  blockWith('docs/deployment/migrating-from-aws.md', 'npm run package')
     .split('\n')
     .filter((line) => !/npm run package|lockholm init/.test(line))
     .join('\n')

@@ -1,4 +1,7 @@
-/** A server and its users behind an authenticating proxy, with a private CA: docs/operate/proxies.md. */
+/**
+ * A server and its users behind an authenticating proxy, with a private CA:
+ * docs/deployment/proxies-and-private-cas.md.
+ */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { globSync, mkdtempDisposableSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';

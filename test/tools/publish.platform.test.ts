@@ -29,7 +29,7 @@ const FILES = {
   'package-lock.json': '{"version": "1.2.0"}',
   'console/package.json': '{}',
   'CHANGELOG.md': '# Release notes\n\n## 1.2.0\n\n## 1.1.0\n',
-  'docs/try/install.md': 'lockholm-1.2.0-linux-x64.tgz',
+  'docs/getting-started/installation.md': 'lockholm-1.2.0-linux-x64.tgz',
   'test/vectors/1.2.0/README.md': '',
   'tools/release/node-release-keys.txt': dist.trustedKeys,
   [CHART]: 'version: 1.2.0\nappVersion: 1.2.0\n',

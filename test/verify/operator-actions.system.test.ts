@@ -1,4 +1,6 @@
-/** The check that docs/use/verify.md gives to cron prints what the operator has done, once. */
+/**
+ * The check that docs/audit/verifying-the-audit-log.md gives to cron prints what the operator has done, once.
+ */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -115,8 +115,11 @@ const check = (saved?: Saved, acceptsLoss = false) =>
   checkLog(fetchEvidence(client(), saved), expecting(saved, acceptsLoss));
 const { LogKey } = await call(acme, 'lockholm:GetCheckpoint');
 
-test('the commands of docs/use/verify.md work', async () => {
-  const guide = await readFile(join(import.meta.dirname, '../../docs/use/verify.md'), 'utf8');
+test('the commands of docs/audit/verifying-the-audit-log.md work', async () => {
+  const guide = await readFile(
+    join(import.meta.dirname, '../../docs/audit/verifying-the-audit-log.md'),
+    'utf8',
+  );
   // verify-log.system.test.ts runs the operator's commands.
   const [page = ''] = guide.split('\n## Check the whole log\n');
   const notices: string[] = [];

@@ -1,4 +1,4 @@
-/** The entry point of `npm run cluster`, which docs/try/cluster.md describes. */
+/** The entry point of `npm run cluster`, which docs/getting-started/local-cluster.md describes. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

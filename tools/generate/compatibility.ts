@@ -72,9 +72,9 @@ const sections: Readonly<Record<string, () => string>> = {
   s3: s3Section,
   cloudtrail: cloudTrailSection,
   xks: () =>
-    '## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../use/xks-proxy.md) that external key stores of AWS KMS call.\n',
+    '## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../kms/xks-proxy.md) that external key stores of AWS KMS call.\n',
   lockholm: () =>
-    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](custody.md#as-a-tenant), and serves [their logs](../use/log.md).\n',
+    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](../audit/custody-report.md#as-a-tenant), and serves [their logs](../audit/audit-log.md).\n',
 };
 
 /**
@@ -158,7 +158,7 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\`, \`AWS_CLOUDHSM\` and \`EXTE
 \`ReplicateKey\` creates a replica in any Region that the server serves. What differs from AWS:
 
 - All Regions are in the one database of the server. A replica lets clients of another Region use the key; it does not
-  protect it from the loss of the server. [Backups](../operate/backup.md) do.
+  protect it from the loss of the server. [Backups](../operations/backup-and-restore.md) do.
 - A replica is usable as soon as \`ReplicateKey\` returns, although the response says \`Creating\` as on AWS.
   \`UpdatePrimaryRegion\` is complete when it returns, so no key is ever \`Updating\`.
 - \`ReplicateKey\` and the rotation of a primary key each write one audit log event, which names the related keys as
@@ -166,7 +166,7 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\`, \`AWS_CLOUDHSM\` and \`EXTE
 
 ### Imported key material
 
-Keys of origin \`EXTERNAL\` accept imported material ([byok.md](../use/byok.md)). Expiry, deletion, re-import, and on-demand
+Keys of origin \`EXTERNAL\` accept imported material ([byok.md](../kms/importing-key-material.md)). Expiry, deletion, re-import, and on-demand
 rotation to new material are supported. Unsupported wrapping algorithms return \`UnsupportedOperationException\`; AWS
 itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 
@@ -185,7 +185,7 @@ one that the setting \`attestation-roots\` names. The recipient's RSA key may ha
 
 ### Custom key stores
 
-Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../use/external-key-store.md#what-differs-from-aws). Stores of type
+Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../kms/external-key-stores.md#what-differs-from-aws). Stores of type
 \`AWS_CLOUDHSM\` need a cluster in the same account and Region. What differs from AWS:
 
 - On disconnect, the HSMs discard the password of \`kmsuser\` and sign a receipt. To reconnect, have a cluster
@@ -204,7 +204,7 @@ Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../use/external
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
   is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
   caller's permissions.
-- Policies are evaluated as on AWS ([policy-decide.md](../use/policy-decide.md)).
+- Policies are evaluated as on AWS ([policy-decide.md](../identity/policy-testing.md)).
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
   \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
 - A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.
@@ -254,7 +254,7 @@ ${operationLists(service)}
 function cloudHsmSection(): string {
   return `## ${cloudHsm.metadata.serviceFullName} (${cloudHsm.metadata.apiVersion})
 
-Clients speak AWS JSON or Smithy RPC v2 CBOR. See [the guide](../use/hsm.md).
+Clients speak AWS JSON or Smithy RPC v2 CBOR. See [the guide](../kms/cloudhsm-clusters.md).
 
 ${operationLists(cloudHsmService)}
 
@@ -269,9 +269,9 @@ ${operationLists(cloudHsmService)}
   \`PreCoPassword\` is absent too, because activation creates the first administrator.
 - The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects how HSMs start.
   After that, the tag is read-only and shows the mode that the HSMs report.
-- The tag \`lockholm:client-networks\` of a cluster [takes the place of its security group](../operate/machines.md#client-networks).
-- The tag \`lockholm:device\` in \`CreateCluster\` keeps the cluster's keys in a [PKCS#11 device](../operate/devices.md).
-- A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../use/custom-key-store.md#where-the-secrets-are), and cannot be removed.
+- The tag \`lockholm:client-networks\` of a cluster [takes the place of its security group](../deployment/hosts.md#client-networks).
+- The tag \`lockholm:device\` in \`CreateCluster\` keeps the cluster's keys in a [PKCS#11 device](../kms/hardware-hsms.md).
+- A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../kms/custom-key-stores.md#where-the-secrets-are), and cannot be removed.
 - A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
 - If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` then refuses it, and so it does one
@@ -301,7 +301,7 @@ or Smithy RPC v2 CBOR. To tag a resource the caller needs the right to tag it in
 function cloudTrailSection(): string {
   return `## AWS CloudTrail (2013-11-01)
 
-\`LookupEvents\` reads [the account's log](../use/log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
+\`LookupEvents\` reads [the account's log](../audit/audit-log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
 trails cannot be created. There are no Insights events.
 
 - Events are available at once, and for the audit log's retention period instead of 90 days.
@@ -334,7 +334,7 @@ function s3Section(): string {
 
 The operations below work in path style and, under \`localhost\` and the names of \`s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
 (such as those of access points), and every query parameter, condition and \`x-amz-\`
-header that is not in this table, unless it changes nothing. How to use them: [s3.md](../use/s3.md).
+header that is not in this table, unless it changes nothing. How to use them: [s3.md](../storage/s3-encryption.md).
 
 - **Built:** ${s3Table
     .map(({ name }) => name)
@@ -352,7 +352,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 
 ### What differs
 
-- RekeyObjects is Lockholm's own operation, behind [\`lockholm key rekey\`](../use/rekey.md).
+- RekeyObjects is Lockholm's own operation, behind [\`lockholm key rekey\`](../storage/re-encrypting-a-bucket.md).
 - Settings that only concern AWS's bill or speed are validated, stored and returned, and **have no effect**: lifecycle transitions,
   Intelligent-Tiering, metrics, analytics and acceleration. No object changes its storage class, and no metric or export is written.
   The expiry in a rule with transitions works. A bucket's configurations of one kind can have 128 KiB in all.

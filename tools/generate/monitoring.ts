@@ -135,6 +135,6 @@ mkdirSync(join(root, 'packaging'), { recursive: true });
 for (const [path, text] of Object.entries({
   'packaging/prometheus-alerts.yaml': `# ${NOTE}\n${stringify({ groups: [{ name: 'lockholm', rules }] }, { lineWidth: 120 })}`,
   'packaging/grafana-dashboard.json': `${JSON.stringify(dashboard, null, 2)}\n`,
-  'docs/reference/alerts.md': `<!-- ${NOTE} -->\n# Alerts, and what to do\n\n[monitoring.md](../operate/monitoring.md) explains the levels and the setup. If an alert has several causes, its label \`cause\` names the one that fired.\n\n${sections.join('\n')}`,
+  'docs/reference/alerts.md': `<!-- ${NOTE} -->\n# Alerts, and what to do\n\n[monitoring.md](../operations/monitoring.md) explains the levels and the setup. If an alert has several causes, its label \`cause\` names the one that fired.\n\n${sections.join('\n')}`,
 }))
   writeFileSync(join(root, path), text);

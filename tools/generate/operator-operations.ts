@@ -42,8 +42,8 @@ writeFileSync(
 # What an operator's commands reveal
 
 Commands reach a running server through these operations, and the operator's log records them under these names. Each declares what it
-reveals and where it writes. That decides whether it needs approval on a server with [custodians](../operate/custodians.md), and whether
-tenants see it in their logs. An operator who can read the data folder or the seal [needs no operation](../operate/staff.md).
+reveals and where it writes. That decides whether it needs approval on a server with [custodians](../audit/multi-party-approval.md), and whether
+tenants see it in their logs. An operator who can read the data folder or the seal [needs no operation](../audit/restricting-operators.md).
 
 ${legend('reveals', openlyRevealed, guardedRevealed)}
 
@@ -51,7 +51,7 @@ ${legend('writes', openlyWritten, guardedWritten)}
 
 The column *approval* names the action in the rules. Each operation that has one also has \`Request<Name>\`, which drafts its request
 and reveals no more than the inventory. Deactivating or renaming an access key, and a dry run, need no approval. The entries of a
-[legal order](../operate/legal-orders.md#notice) reach the tenant with its notice.
+[legal order](../audit/legal-orders.md#notice) reach the tenant with its notice.
 
 | operations | reveals | writes | approval | in a tenant's log |
 |---|---|---|---|---|

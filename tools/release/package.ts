@@ -1,6 +1,7 @@
 /**
- * npm run package: writes the packages, their bill of materials and their checksums (docs/try/install.md).
- * Clean clones of one commit give the same bytes on the same platform.
+ * npm run package: writes the packages, their bill of materials and their checksums
+ * (docs/getting-started/installation.md). Clean clones of one commit give the same bytes on the same
+ * platform.
  *   --out FOLDER        default: release/
  *   --compression N     gzip's level, from 0 to 9; default: 6
  */
@@ -89,7 +90,7 @@ async function writeRelease(folder: string, out: string, level: string) {
       .map((file) => `${sumOf(file)}  ${file}\n`)
       .join(''),
   );
-  console.log(`Wrote ${names.sbom} and SHA256SUMS. To install, see docs/try/install.md.`);
+  console.log(`Wrote ${names.sbom} and SHA256SUMS. To install, see docs/getting-started/installation.md.`);
 }
 
 await main(async () => {

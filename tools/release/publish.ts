@@ -38,7 +38,9 @@ function findStaleFiles(): readonly string[] {
     'package-lock.json': JSON.parse(read('package-lock.json')).version === version,
     [CHART]: chart.includes(`version: ${version}`) && chart.includes(`appVersion: ${version}`),
     'CHANGELOG.md': /^## (.*)/m.exec(read('CHANGELOG.md'))?.[1] === version,
-    'docs/try/install.md': read('docs/try/install.md').includes(`lockholm-${version}-`),
+    'docs/getting-started/installation.md': read('docs/getting-started/installation.md').includes(
+      `lockholm-${version}-`,
+    ),
   };
   return Object.entries(hasVersion).flatMap(([file, isRight]) => (isRight ? [] : file));
 }

@@ -1,4 +1,4 @@
-/** The entry point of `npm run tour`, which docs/try/who-can-read-it.md describes. */
+/** The entry point of `npm run tour`, which docs/getting-started/government-access-demo.md describes. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-# See docs/operate/kubernetes.md. The chart creates no Secret, so Helm's history never has one.
+# See docs/deployment/kubernetes.md. The chart creates no Secret, so Helm's history never has one.
 
 # Required. Build it from the Containerfile, and push it to your registry. A published chart names its release's image.
 image: ""
@@ -22,7 +22,7 @@ tls:
   # Set this instead only if a service mesh encrypts the traffic: calls carry keys and plaintext.
   insecurePlainHttp: false
 
-# The forward proxy through which nodes reach buckets, token issuers and witnesses: docs/operate/proxies.md.
+# The forward proxy through which nodes reach buckets, token issuers and witnesses: docs/deployment/proxies-and-private-cas.md.
 proxy:
   # The URL for HTTPS, such as http://proxy.example.com:3128, and the one for plain HTTP. Neither may have a password.
   https: ""

@@ -4,7 +4,7 @@
  * OpenSSL keeps its generator in process memory, so a process repeats its output after a VM snapshot is
  * reverted or cloned. A repeated AES-GCM nonce reveals plaintext. The kernel reseeds its own generator when
  * the hypervisor reports such an event, so each call here reads from the kernel. Callers MUST NOT generate
- * values in advance. docs/reference/cryptographic-design.md lists the values that have another source.
+ * values in advance. docs/concepts/cryptographic-design.md lists the values that have another source.
  *
  * Windows has no such device. Only client commands run there, and they use OpenSSL's generator.
  */

@@ -1,4 +1,7 @@
-/** The settings of forward proxies, from the environment or a configuration: docs/operate/proxies.md. */
+/**
+ * The settings of forward proxies, from the environment or a configuration:
+ * docs/deployment/proxies-and-private-cas.md.
+ */
 
 /** The URLs of the proxies may contain passwords, so they MUST NOT be logged or shown. */
 export interface Proxies {

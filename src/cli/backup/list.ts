@@ -10,7 +10,7 @@ export function registerList(backup: Command): void {
     const listed = await callOperator(data, 'ListBackups', {});
     if (json) return printJson(listed);
     if (listed.Backups.length === 0)
-      return print('No backup was made. To set one up, see docs/operate/backup.md.');
+      return print('No backup was made. To set one up, see docs/operations/backup-and-restore.md.');
     printTable(
       ['BACKUP', 'KIND', 'FROM', 'STATUS', 'DOMAIN KEYS', 'PATH'],
       listed.Backups.map((each) => [

@@ -57,8 +57,8 @@ export function describeAccountSteps(
   if (MayBeCompromised)
     return [
       'It was restored from an off-site copy. The accounts stay suspended, because an attacker may have their access keys.',
-      'If you are sure that there was no attacker, see "Going back in time" in docs/operate/backup.md.',
-      'Otherwise record the compromise, and follow docs/operate/intrusion.md:',
+      'If you are sure that there was no attacker, see "Going back in time" in docs/operations/backup-and-restore.md.',
+      'Otherwise record the compromise, and follow docs/operations/incident-response.md:',
       recordCompromise,
     ];
   const unsecured = new Set(UnsecuredAccounts);
@@ -105,8 +105,8 @@ export async function showPromoted(promoted: Promoted, data: string, json = fals
  */
 export const UP_TO_DATE_ADVICE = [
   'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
-  'If it does, or if the log is incomplete, leave out --up-to-date: see "Going back in time" in docs/operate/backup.md.',
-  'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operate/intrusion.md.',
+  'If it does, or if the log is incomplete, leave out --up-to-date: see "Going back in time" in docs/operations/backup-and-restore.md.',
+  'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operations/incident-response.md.',
 ];
 
 /**

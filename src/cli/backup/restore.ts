@@ -224,7 +224,7 @@ function nextSteps(
     ...(newestPoint === null
       ? [
           'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
-          'To keep it, stop the old server, start this one with a new repository (docs/operate/backup.md), and run:',
+          'To keep it, stop the old server, start this one with a new repository (docs/operations/backup-and-restore.md), and run:',
           ...switchFolder,
           ...promote,
         ]

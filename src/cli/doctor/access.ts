@@ -170,7 +170,7 @@ const dev: Check = (checkup) => {
 
 /** From this version on, Landlock keeps a process from the sockets of service managers. */
 const SOCKETS_ABI = 9;
-const SANDBOX_PAGE = `less ${quoteForShell(join(programFolder, '..', 'docs/operate/sandbox.md'))}`;
+const SANDBOX_PAGE = `less ${quoteForShell(join(programFolder, '..', 'docs/deployment/sandbox.md'))}`;
 
 const sandbox: Check = (checkup) => {
   const { settings, status, manager, command, set } = checkup;
@@ -276,7 +276,7 @@ const custodians: Check = async (checkup) => {
   const prepared = file === undefined ? undefined : filesBeside(file);
   if (prepared === undefined || !existsSync(prepared.rules))
     return note(
-      'Each operator acts alone. If there are several, appoint custodians: docs/operate/custodians.md has the RULES.',
+      'Each operator acts alone. If there are several, appoint custodians: docs/audit/multi-party-approval.md has the RULES.',
       command('custodians', 'set', 'RULES', ...REQUEST),
     );
   const { rules, request } = prepared;

@@ -1,4 +1,6 @@
-/** Checks that the server reaches the services that it depends on: docs/operate/proxies.md. */
+/**
+ * Checks that the server reaches the services that it depends on: docs/deployment/proxies-and-private-cas.md.
+ */
 import type { Dependency } from '../../server/operator/dependencies.ts';
 import { readAsRestored } from '../init/outdated-copy.ts';
 import { exposesPassword } from '../init/proxy.ts';
@@ -7,7 +9,7 @@ import { type Check, type Checkup, fault, NEEDS_SERVER, passUnless, problem, ski
 
 const describe = ({ Setting, Target, Problem = '' }: Dependency): string =>
   `The server cannot use ${Target} (${Setting}): ${Problem.replace(/\.$/, '')}. ` +
-  'For proxies and private CAs, see docs/operate/proxies.md.';
+  'For proxies and private CAs, see docs/deployment/proxies-and-private-cas.md.';
 
 /** Returns the result of connecting to the identity provider, or false if that succeeded. */
 export function checkProviderConnection({ dependencies, command }: Checkup) {

@@ -178,7 +178,7 @@ const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
       'systemctl status lockholm-pull  # on the machine that pulls the copy',
     );
   return note(
-    'Root on this machine can erase the data and its backup. Does another machine pull a copy? Set that up by docs/operate/pulled-copy.md, and declare who has it:',
+    'Root on this machine can erase the data and its backup. Does another machine pull a copy? Set that up by docs/operations/off-site-backups.md, and declare who has it:',
     command('custody', 'declare', '--pulled-copy', 'NAMES'),
   );
 };

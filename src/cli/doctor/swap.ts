@@ -1,5 +1,5 @@
 /**
- * Checks that keys cannot be written to unencrypted swap: docs/operate/production.md#swap.
+ * Checks that keys cannot be written to unencrypted swap: docs/deployment/production-setup.md#swap.
  *
  * For a running server or host, the check reads the limit that the kernel enforces, and not the unit file. An
  * upgrade keeps the old unit, and systemd ignores `MemorySwapMax` on a system with cgroup v1.
@@ -16,7 +16,7 @@ export async function checkSwap(checkup: Checkup, root = '/'): Promise<Finding> 
   if (devices === undefined) return skipped('Only Linux reports its swap devices.');
   if (devices.length === 0) return PASSED;
   const swap = `swap that is not known to be encrypted (${devices.join(', ')})`;
-  const guide = 'docs/operate/production.md#swap';
+  const guide = 'docs/deployment/production-setup.md#swap';
   const unit = showUnit(checkup);
   const setLimit = problem(
     `The service can write keys to ${swap}. Disable swap for the service, and then erase the old swap (${guide}):`,

@@ -11,20 +11,23 @@ export const GUESSES: readonly (readonly [guesses: readonly string[], hint: stri
   [['create', 'key new|add|generate'], 'To create a key: lockholm key create NAME'],
   [['key remove|rm|destroy|schedule-deletion'], 'To schedule a key’s deletion: lockholm key delete NAME'],
   [['key cancel-deletion|restore|undelete'], 'To cancel a key’s deletion: lockholm key enable NAME'],
-  [['byok|import'], 'To import key material: lockholm key import NAME FILE\nSee docs/use/byok.md'],
+  [
+    ['byok|import'],
+    'To import key material: lockholm key import NAME FILE\nSee docs/kms/importing-key-material.md',
+  ],
   [
     ['export', 'key export', 'hsm export', 'hsm key export'],
-    'KMS keys cannot be exported. To export an HSM key to KMS: lockholm hsm key export-to-kms NAME\nSee docs/use/hsm-to-kms.md',
+    'KMS keys cannot be exported. To export an HSM key to KMS: lockholm hsm key export-to-kms NAME\nSee docs/kms/exporting-from-cloudhsm.md',
   ],
   [
     ['encrypt', 'key encrypt'],
-    'To encrypt up to 4 KiB: aws kms encrypt --key-id alias/NAME --plaintext fileb://FILE\nFor larger files, see docs/use/keys.md#encrypt-a-file',
+    'To encrypt up to 4 KiB: aws kms encrypt --key-id alias/NAME --plaintext fileb://FILE\nFor larger files, see docs/kms/customer-managed-keys.md#encrypt-a-file',
   ],
   [
     ['decrypt', 'key decrypt'],
-    'To decrypt: aws kms decrypt --ciphertext-blob fileb://FILE\nFor larger files, see docs/use/keys.md#encrypt-a-file',
+    'To decrypt: aws kms decrypt --ciphertext-blob fileb://FILE\nFor larger files, see docs/kms/customer-managed-keys.md#encrypt-a-file',
   ],
-  [['sign|verify', 'key sign|verify'], 'Use aws kms sign and aws kms verify. See docs/use/sign-a-file.md'],
+  [['sign|verify', 'key sign|verify'], 'Use aws kms sign and aws kms verify. See docs/kms/signing.md'],
   [['alias|aliases', 'key alias|aliases'], 'Use aws kms create-alias and aws kms list-aliases.'],
   [['grant|grants', 'key grant|grants'], 'Use aws kms create-grant and aws kms list-grants.'],
   [
@@ -33,12 +36,12 @@ export const GUESSES: readonly (readonly [guesses: readonly string[], hint: stri
   ],
   [
     ['key policy|get-policy|put-policy', 'policy get|put|set|show|list|create|attach'],
-    'For key policies, use aws kms get-key-policy and aws kms put-key-policy. For IAM policies, see docs/use/iam.md',
+    'For key policies, use aws kms get-key-policy and aws kms put-key-policy. For IAM policies, see docs/identity/iam.md',
   ],
   [['kms'], 'The AWS CLI works with this server: aws kms\nFor common tasks: lockholm key --help'],
   [
     ['cloudhsm|cloudhsmv2|cluster', 'hsm create|init|create-cluster', 'hsm cluster create|init|initialize'],
-    'To create an HSM cluster with a custom key store: lockholm key-store create NAME\nFor single steps, use aws cloudhsmv2. See docs/use/hsm.md',
+    'To create an HSM cluster with a custom key store: lockholm key-store create NAME\nFor single steps, use aws cloudhsmv2. See docs/kms/cloudhsm-clusters.md',
   ],
   [
     ['hsm list|describe|status', 'hsm cluster list|describe|show|status|hsm-info'],
@@ -46,18 +49,24 @@ export const GUESSES: readonly (readonly [guesses: readonly string[], hint: stri
   ],
   [
     ['hsm key create|generate'],
-    'To generate a key in the HSMs: lockholm hsm key generate-symmetric aes --label NAME\nSee docs/use/hsm.md',
+    'To generate a key in the HSMs: lockholm hsm key generate-symmetric aes --label NAME\nSee docs/kms/cloudhsm-clusters.md',
   ],
-  [['hsm login|interactive'], 'To log in, add --user NAME to each hsm command. See docs/use/hsm.md'],
+  [
+    ['hsm login|interactive'],
+    'To log in, add --user NAME to each hsm command. See docs/kms/cloudhsm-clusters.md',
+  ],
   [['custom-key-store'], 'To manage custom key stores: lockholm key-store --help'],
   [['key-store describe|show|get|status'], 'To show key stores and their states: lockholm key-store list'],
-  [['s3|s3api|bucket|buckets|object'], 'Use aws s3 and aws s3api. See docs/use/s3.md'],
+  [['s3|s3api|bucket|buckets|object'], 'Use aws s3 and aws s3api. See docs/storage/s3-encryption.md'],
   [
     ['ebs|ec2|snapshot', 'volume list|snapshot'],
-    'Use aws ec2, such as aws ec2 describe-volumes or aws ec2 create-snapshot. See docs/use/volumes.md',
+    'Use aws ec2, such as aws ec2 describe-volumes or aws ec2 create-snapshot. See docs/storage/ebs-volumes.md',
   ],
-  [['volume attach|mount'], 'To attach a volume: lockholm volume connect VOLUME\nSee docs/use/volumes.md'],
-  [['iam|sts|user|users|role|roles|group'], 'Use aws iam and aws sts. See docs/use/iam.md'],
+  [
+    ['volume attach|mount'],
+    'To attach a volume: lockholm volume connect VOLUME\nSee docs/storage/ebs-volumes.md',
+  ],
+  [['iam|sts|user|users|role|roles|group'], 'Use aws iam and aws sts. See docs/identity/iam.md'],
   [['whoami'], 'To show who you are signed in as: aws sts get-caller-identity'],
   [['cloudtrail|log|logs|events', 'audit list|log'], 'To read the audit log: lockholm audit tail'],
   [['configure|sso'], 'To sign in and create an AWS profile: lockholm login URL'],

@@ -1,5 +1,5 @@
 /**
- * Serves an HSM cluster to p11-kit's PKCS #11 module, p11-kit-client.so (docs/use/pkcs11.md). The bridge
+ * Serves an HSM cluster to p11-kit's PKCS #11 module, p11-kit-client.so (docs/kms/pkcs11.md). The bridge
  * holds sessions and passwords, but no keys. Every rule about keys is enforced by the HSMs.
  */
 import type { Readable, Writable } from 'node:stream';

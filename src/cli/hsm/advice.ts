@@ -36,7 +36,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
 
 const byState: Partial<Record<HsmState, string>> = {
   uninitialized:
-    'Sign its request and initialize the cluster: see "Sign the request with a CA of your own" in docs/use/hsm.md.',
+    'Sign its request and initialize the cluster: see "Sign the request with a CA of your own" in docs/kms/cloudhsm-clusters.md.',
   initialized: 'Activate the cluster: lockholm hsm cluster activate',
   joining:
     'An administrator must approve it. Its StateMessage has the command: aws cloudhsmv2 describe-clusters',
@@ -57,7 +57,7 @@ const byDetail: Readonly<Record<HsmErrorDetail['kind'], string | undefined>> = {
   'expired-and-not-pinned':
     'Nothing was sent to it. Pass --cluster-key: the fingerprint that activation printed, ' +
     'or that lockholm hsm info shows on the machine of the HSM.',
-  'loopback-refused': `This address works only on the HSM’s own machine. If you are on another, see docs/use/hsms-on-your-machine.md. ${byCode.unavailable}`,
+  'loopback-refused': `This address works only on the HSM’s own machine. If you are on another, see docs/kms/on-premises-hsms.md. ${byCode.unavailable}`,
   'unconfirmed-key': MISSING_MEMBER,
   'unconfirmed-change': `It may have taken effect. Repeat the command when no HSM is missing. ${MISSING_MEMBER}`,
   'needs-trusted-key':

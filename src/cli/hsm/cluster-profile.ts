@@ -1,5 +1,6 @@
 /**
- * A user's saved settings for a cluster (docs/use/hsm.md, "Saved profiles"). A profile contains no secret.
+ * A user's saved settings for a cluster (docs/kms/cloudhsm-clusters.md, "Saved profiles"). A profile contains
+ * no secret.
  */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';

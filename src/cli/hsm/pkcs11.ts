@@ -28,7 +28,7 @@ const defineCommand = (hsm: Command) =>
   addHsmOptions(
     hsm
       .command('pkcs11')
-      .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/use/pkcs11.md`)
+      .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/kms/pkcs11.md`)
       .option('--socket <path>', 'where to create the socket (default: in a private folder)')
       .option('--socket-owner <user>', 'the user who owns the socket of --socket (default: you)')
       .option('--socket-group <group>', 'a group whose members may open it too')

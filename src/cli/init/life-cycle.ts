@@ -13,7 +13,7 @@ export const addMachineOptions = optionGroup((command) =>
       .option('--dry-run', 'check the answers and show what would be written')
       .option(
         '--restore <recovery-folder>',
-        'replace a lost machine: docs/operate/lost-machines.md',
+        'replace a lost machine: docs/operations/disaster-recovery.md',
         parsePath,
       )
       .option('--existing-seal <file>', 'for a key host: copy this seal in place of creating one'),

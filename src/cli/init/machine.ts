@@ -1,6 +1,6 @@
 /**
  * `lockholm init --as KIND` sets up a machine that works for a server, and `--restore` its replacement:
- * docs/operate/machines.md. Every kind has the user, the places and the unit of a server, so that commands
+ * docs/deployment/hosts.md. Every kind has the user, the places and the unit of a server, so that commands
  * find it without flags.
  *
  * The recovery folder gets the settings, and the seal only if the declaration says so. It never gets the

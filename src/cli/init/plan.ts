@@ -82,7 +82,7 @@ export function planServer(answers: Answers): Plan {
   const rows = passedSettings.filter(({ key }) => key in values);
   const document = new Document(Object.fromEntries(rows.map(({ key }) => [key, values[key]])));
   document.commentBefore =
-    ' See docs/operate/operating.md, "Settings". After a change: lockholm serve --check';
+    ' See docs/deployment/configuration.md, "Settings". After a change: lockholm serve --check';
   const file = new DeclarationsFile(layout.settings, document.toString({ lineWidth: 0 }));
   declareSetUp(file, answers, company);
   declareIssuer(file, answers);

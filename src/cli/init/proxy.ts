@@ -1,4 +1,7 @@
-/** Fills a server's proxy settings from the environment of `lockholm init`: docs/operate/proxies.md. */
+/**
+ * Fills a server's proxy settings from the environment of `lockholm init`:
+ * docs/deployment/proxies-and-private-cas.md.
+ */
 import { statSync } from 'node:fs';
 import {
   credentialsOf,

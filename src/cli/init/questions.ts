@@ -263,7 +263,7 @@ export const questions: readonly Question[] = [
     fallback: () => 'nothing',
   },
   ...setting('seal-command', {
-    text: 'a shell command that gets the seal’s key from that machine: docs/operate/seals.md',
+    text: 'a shell command that gets the seal’s key from that machine: docs/deployment/seal-and-auto-unseal.md',
     applies: (answers) => answers['seal-needs'] === 'machine' && !('seal-pkcs11' in answers),
   }),
   ...setting('backup', {

@@ -53,8 +53,8 @@ To replace a lost server
      If you set the server up with --folder, add it, and run as the same user.
   5. Follow the printed steps to start the server and resume its accounts.
 
-Guide: docs/operate/lost-machines.md
-After an intrusion, follow docs/operate/intrusion.md instead.
+Guide: docs/operations/disaster-recovery.md
+After an intrusion, follow docs/operations/incident-response.md instead.
 ${WITHOUT_LOCKHOLM}${FOOTER}`;
 
 function hostReadme({ title, seal, giveUp, unit }: MachineKind): string {

@@ -1,5 +1,5 @@
 /**
- * `lockholm init --restore` sets up the replacement of a lost machine: docs/operate/lost-machines.md.
+ * `lockholm init --restore` sets up the replacement of a lost machine: docs/operations/disaster-recovery.md.
  *
  * The data comes first. Restoring it proves that the seal and the backup belong together, and it appears
  * under its name only when it is complete, so bad input leaves nothing behind. Each later step can be
@@ -103,7 +103,7 @@ function reportUnusableCertificates({ layout, settings, readable }: RestorePlan)
   if (lines.length === 0) return;
   for (const line of lines) printNotice(`CERTIFICATE: ${line}`);
   printNotice(
-    'Do that after the restore and before you start the service (docs/operate/operating.md#certificates). Then run:\n' +
+    'Do that after the restore and before you start the service (docs/deployment/configuration.md#certificates). Then run:\n' +
       `  lockholm serve --check --config ${quoteForShell(layout.settings)}`,
   );
   process.exitCode = EXIT_INCOMPLETE;
@@ -225,5 +225,5 @@ async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<v
       : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
   );
   if (copy !== undefined)
-    print('After an intrusion, resume no account before it is secured: docs/operate/intrusion.md');
+    print('After an intrusion, resume no account before it is secured: docs/operations/incident-response.md');
 }

@@ -1,5 +1,5 @@
 /**
- * The units that check a server every week: docs/operate/production.md#the-weekly-checks.
+ * The units that check a server every week: docs/deployment/production-setup.md#the-weekly-checks.
  *
  * They do not read the backup, because the scrub does. Nor do they run a drill: it would use the server's own
  * seal, and only a drill with the copy in the safe proves anything about that copy. `doctor` says when one is

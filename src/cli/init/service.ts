@@ -142,7 +142,7 @@ export function unitText({ layout, settings }: Site): string {
   const run = (words: string) => unitCommand(layout, words);
   const capability = settings.listen.port < 1024 ? 'CAP_NET_BIND_SERVICE' : '';
   const values: Readonly<Record<string, string | null>> = {
-    Documentation: guideUrl('docs/operate/production.md'),
+    Documentation: guideUrl('docs/deployment/production-setup.md'),
     Wants: kind ? 'network-online.target' : `network-online.target ${CHECKS}.timer`,
     After: 'network-online.target remote-fs.target',
     // `systemctl start` returns when the next command can work. A sealed server must keep running, so a

@@ -1,5 +1,5 @@
 /**
- * The part of `lockholm init` that lets people sign in: docs/operate/production.md.
+ * The part of `lockholm init` that lets people sign in: docs/deployment/production-setup.md.
  *
  * It registers the provider and creates the first role through IAM's public API, with a key of the account.
  * An operation of the operator could do the same, but under custodians it would be a way into any account.

@@ -69,18 +69,18 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
         `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
       ]
     : [
-        '# Add a quorum to the seal, and remove its other slot: docs/operate/several-nodes.md#change-the-seal',
+        '# Add a quorum to the seal, and remove its other slot: docs/deployment/high-availability.md#change-the-seal',
       ];
 }
 
 const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
   nothing:
     'The seal opens unattended, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
-    'machine stops that, but the server then waits for them after every reboot: docs/operate/seals.md',
+    'machine stops that, but the server then waits for them after every reboot: docs/deployment/seal-and-auto-unseal.md',
   people: COST_OF_QUORUM,
   machine:
     'After every reboot, the server serves nothing until the other machine answers. That machine must refuse a stolen\n' +
-    'one. If it is lost, so is the data, unless you add a quorum: docs/operate/seals.md#a-quorum',
+    'one. If it is lost, so is the data, unless you add a quorum: docs/deployment/seal-and-auto-unseal.md#a-quorum',
 };
 
 const COST_OF_KEY_HOST =

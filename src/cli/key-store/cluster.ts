@@ -98,7 +98,7 @@ export async function selectHsms(
 ): Promise<Selection> {
   const { Hsms = [] } = await describeCluster(api, clusterId);
   if (Hsms.length === 0)
-    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/use/hsm.md.`);
+    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/kms/cloudhsm-clusters.md.`);
   const hsm = Hsms.map(({ EniIp = '' }) => ({
     ...parseAddress(EniIp),
     ...(host?.includes(',') === false && { host }),

@@ -1,4 +1,4 @@
-/** External key stores: docs/use/external-key-store.md. */
+/** External key stores: docs/kms/external-key-stores.md. */
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -108,7 +108,7 @@ export async function connectExternal(api: ApiClient, before: ExternalStore): Pr
   const store = await describe(api, before.CustomKeyStoreName);
   if (store.ConnectionState === 'CONNECTED') return store;
   throw new Failure(
-    `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See docs/use/external-key-store.md.`,
+    `The key store did not connect: ${store.ConnectionErrorCode ?? store.ConnectionState}. See docs/kms/external-key-stores.md.`,
   );
 }
 

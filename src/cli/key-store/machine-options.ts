@@ -37,7 +37,7 @@ export async function requireReachableHsms(
   if (listed?.UsesServerHsms)
     throw new Failure(
       `The HSMs of ${api.endpoint.hostname} can be reached only from that machine, so nothing was created.\n` +
-        'Ask its operator for an HSM host (docs/operate/machines.md), or keep the HSMs here. Run this, and try again:\n' +
+        'Ask its operator for an HSM host (docs/deployment/hosts.md), or keep the HSMs here. Run this, and try again:\n' +
         `  ${commandLine({ profile: api.target.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host')}\n` +
         'If this is the server’s machine, add --secrets-on server.',
     );

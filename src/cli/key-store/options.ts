@@ -30,7 +30,7 @@ export const addClusterOptions = optionGroup((command) =>
   )
     .option(
       '--device <name>',
-      'generate and use its keys inside this PKCS#11 device: docs/operate/devices.md',
+      'generate and use its keys inside this PKCS#11 device: docs/kms/hardware-hsms.md',
     )
     .option('--pin-file <file>', PIN_HELP)
     .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`),

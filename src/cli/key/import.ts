@@ -26,7 +26,7 @@ async function importKey(alias: string, file: string, options: TaskOptions & Acc
   const material = await readInput(file);
   if (material.length !== KEY_SIZE)
     throw new Failure(
-      `${file} has ${readableSize(material.length)}, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64. For a private key, see docs/use/byok.md#import-a-private-key.`,
+      `${file} has ${readableSize(material.length)}, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64. For a private key, see docs/kms/importing-key-material.md#import-a-private-key.`,
       EXIT_USAGE,
     );
   const api = await ApiClient.open(options);

@@ -42,7 +42,7 @@ const causes = {
   ],
   'key-needs-material': [
     true,
-    'These keys lack their original material here. Import it (docs/use/byok.md), and run again. Until then, only you can reach them.',
+    'These keys lack their original material here. Import it (docs/kms/importing-key-material.md), and run again. Until then, only you can reach them.',
   ],
   'key-becomes-ordinary': [
     false,
@@ -84,7 +84,7 @@ const causes = {
   ],
   'service-role': [
     false,
-    'These roles for services such as ECS, Lambda and EC2 are copied, but no service can assume them here. Give each application an access key or a web identity token that may assume its role: docs/use/migrate.md',
+    'These roles for services such as ECS, Lambda and EC2 are copied, but no service can assume them here. Give each application an access key or a web identity token that may assume its role: docs/deployment/migrating-an-account.md',
   ],
   'unknown-action': [false, 'These actions are left out, because they do not exist here.'],
   'not-selected': [false, 'These lose a policy or a group that --except leaves out.'],

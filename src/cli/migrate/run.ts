@@ -1,4 +1,4 @@
-/** Runs `lockholm migrate`: docs/use/migrate.md. */
+/** Runs `lockholm migrate`: docs/deployment/migrating-an-account.md. */
 
 import { appendFile, stat } from 'node:fs/promises';
 import { AWS_SOURCE } from '../../base/aws/migration.ts';

@@ -93,7 +93,7 @@ export function resultLines(
     '',
     'Do not delete these keys at the source yet. They may protect ciphertexts that this command has not seen, which would be lost:',
     ...keysToKeep.map((arn) => `  ${printable(arn)}`),
-    'To bring those, repeat it with --scan FOLDER for files, or --stdin for a database: docs/use/migrate.md',
+    'To bring those, repeat it with --scan FOLDER for files, or --stdin for a database: docs/deployment/migrating-an-account.md',
   ];
   return [
     '',

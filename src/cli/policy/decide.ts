@@ -21,7 +21,7 @@ export function registerDecide(policy: Command): void {
       `
 Prints one JSON line for each document: the decision and the statements behind it. Needs no server.
 Exit code: 0; 1 if a decision is not the one that the document expects ("expect"); 2 if a document is malformed.
-The form of a document: schemas/policy-decision-case.json and docs/use/policy-decide.md.`,
+The form of a document: schemas/policy-decision-case.json and docs/identity/policy-testing.md.`,
     )
     .action(async (files) => {
       await decideAll((files.length === 0 ? ['-'] : files).map(open), process.stdout);

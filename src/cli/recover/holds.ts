@@ -38,7 +38,7 @@ const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
 const FORWARD =
   'This rolls it forward to that point, which brings back every key, right and object up to then. Later calls, if there were any, are lost. ' +
-  'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operate/recover.md.\n' +
+  'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operations/rollback-recovery.md.\n' +
   'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
 /** Returns the hold of a server, or whether it is `serving` or `silent`. */
@@ -71,7 +71,7 @@ export async function findHoldStep(
     return { finding, remedy: KEEP, run: () => choose(data, 'keep').then(() => waitForServer(data)) };
   if (forward === undefined)
     throw new Failure(
-      `${finding}\nTo keep the database as it is instead: lockholm recover --keep\nSee docs/operate/recover.md.`,
+      `${finding}\nTo keep the database as it is instead: lockholm recover --keep\nSee docs/operations/rollback-recovery.md.`,
     );
   const prepare = () =>
     isNode ? choose(data, 'forward') : restoreBeside(data, hold, forward, command, settings);

@@ -1,6 +1,6 @@
 /**
  * `lockholm seal move`: makes a stopped server use a key host that has a copy of its seal, and erases the
- * seal here (docs/operate/key-host.md#move-an-existing-server).
+ * seal here (docs/deployment/key-host.md#move-an-existing-server).
  *
  * The settings change last. Otherwise an interruption would leave a seal that no setting names, and so no
  * check finds. A repetition finds no seal, and only changes the settings.

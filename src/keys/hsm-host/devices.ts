@@ -1,6 +1,6 @@
 /**
  * The file of the setting `devices`: the PKCS #11 tokens that clusters may keep their keys in
- * (docs/operate/devices.md).
+ * (docs/kms/hardware-hsms.md).
  */
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';

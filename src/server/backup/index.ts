@@ -1,4 +1,4 @@
-/** Backups and restores (docs/operate/backup.md). */
+/** Backups and restores (docs/operations/backup-and-restore.md). */
 
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { backedUpPoolTable } from '../services/ec2/index.ts';

@@ -114,7 +114,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       minutes: 30,
       summary: 'There is no backup of the last hour, or of the last 26 hours without a repository.',
       advice:
-        'Set up backups as docs/operate/backup.md describes. If they are set up, check that their target is mounted and has space. ' +
+        'Set up backups as docs/operations/backup-and-restore.md describes. If they are set up, check that their target is mounted and has space. ' +
         'If this disk fails, keys created since the last backup are lost, with all data under them.',
       detect: ({ settings, suspension, clock, path, handOver }, state) =>
         settings.dev || suspension.isDrill() || handOver.isPaused
@@ -147,7 +147,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       minutes: 30,
       summary: 'The server was restored and not promoted, so it writes no backup and runs no HSM or timer.',
       advice:
-        'If it replaces a lost server, promote it as docs/operate/backup.md describes. If this is a drill, stop it when you are done.',
+        'If it replaces a lost server, promote it as docs/operations/backup-and-restore.md describes. If this is a drill, stop it when you are done.',
       detect: ({ suspension, settings }) => (suspension.isDrill() ? settings.data : undefined),
     },
     AccountsSuspended: {
@@ -156,7 +156,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       minutes: 30,
       summary: 'Accounts are still suspended after a restore.',
       advice:
-        'The restore may have brought back access that was revoked. Review and resume each account as docs/operate/backup.md describes.',
+        'The restore may have brought back access that was revoked. Review and resume each account as docs/operations/backup-and-restore.md describes.',
       detect: ({ suspension }) => listed(suspension.accounts.map(({ id }) => id)),
     },
   },

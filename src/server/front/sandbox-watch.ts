@@ -16,7 +16,7 @@ export function watchSandbox(live: LiveSettings, log: Log, restart: () => void):
   if (ownConfinement === undefined) return () => undefined;
   const { abi, refused } = ownConfinement;
   if (abi === 0) {
-    log.warn('the front has no sandbox, because this system offers no Landlock: docs/operate/sandbox.md');
+    log.warn('the front has no sandbox, because this system offers no Landlock: docs/deployment/sandbox.md');
     return () => undefined;
   }
   let isWatching = true;

@@ -1,6 +1,6 @@
 /**
  * Makes the indexes and the ledger agree with their tables again, after rows were accepted:
- * docs/operate/recover.md.
+ * docs/operations/rollback-recovery.md.
  */
 
 import { isDeepStrictEqual } from 'node:util';

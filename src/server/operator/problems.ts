@@ -180,7 +180,7 @@ export const serverProblems = {
       summary:
         'PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo revocations.',
       advice:
-        'Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/operate/failover.md describes.',
+        'Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/deployment/postgresql-failover.md describes.',
       detect: ({ live }, state) => (live.current.backup === null ? state?.asynchronousDatabase : undefined),
     },
     LoneSynchronousStandby: {

@@ -1,4 +1,4 @@
-/** The state of the front's sandbox: docs/operate/sandbox.md. */
+/** The state of the front's sandbox: docs/deployment/sandbox.md. */
 
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { count, listOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';

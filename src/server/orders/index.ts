@@ -1,4 +1,4 @@
-/** Legal orders (docs/operate/legal-orders.md). */
+/** Legal orders (docs/audit/legal-orders.md). */
 
 import { messageOf } from '../../base/errors.ts';
 import { joinChanges } from '../platform/database/table.ts';

@@ -1,4 +1,4 @@
-/** The seal, and the domain keys that it protects (docs/operate/seals.md). */
+/** The seal, and the domain keys that it protects (docs/deployment/seal-and-auto-unseal.md). */
 
 import type { Clock } from '../../base/clock.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';

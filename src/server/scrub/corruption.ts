@@ -1,6 +1,7 @@
 /**
  * Checks the structure of the database, and tells the operator how to recover from corruption. The scrub
- * cannot repair pages and indexes, so the remedy is a restore: docs/operate/scrub.md, "A corrupt database".
+ * cannot repair pages and indexes, so the remedy is a restore: docs/operations/scrub-and-repair.md, "A
+ * corrupt database".
  */
 
 import { lstatSync } from 'node:fs';
@@ -59,7 +60,7 @@ export function describeCorruption({ store, settings, copies }: CorruptionParts)
   const command = restoreCommand(settings, at === undefined ? undefined : isoTime(at));
   return settings.backup === null
     ? `${cause}. This server has no backup repository, so keep its data folder, and read ` +
-        `docs/operate/scrub.md#a-corrupt-database. To restore an on-demand backup: ${command}`
+        `docs/operations/scrub-and-repair.md#a-corrupt-database. To restore an on-demand backup: ${command}`
     : `${cause}. Stop the server, keep its data folder, and run: ${command}`;
 }
 

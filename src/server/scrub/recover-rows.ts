@@ -1,6 +1,6 @@
 /**
  * The operations behind `lockholm recover --rows`, for what the scrub may not decide alone:
- * docs/operate/recover.md, "Refused rows".
+ * docs/operations/rollback-recovery.md, "Refused rows".
  *
  * A row that is authentic or absent, but contradicts the journal, is not repaired automatically, because the
  * journal may be the side that lost its end. The operator can have the backup's copy put back. That needs no

@@ -1,6 +1,7 @@
 /**
- * The setting `web-identity-keys` (docs/use/pods-and-ci.md). The content of its files becomes part of the
- * setting's value. So all nodes obey the same keys, and custodians approve the keys and not just a path.
+ * The setting `web-identity-keys` (docs/identity/workload-identity.md). The content of its files becomes part
+ * of the setting's value. So all nodes obey the same keys, and custodians approve the keys and not just a
+ * path.
  */
 
 import { createPublicKey, type webcrypto } from 'node:crypto';
@@ -62,7 +63,8 @@ export const issuerRows: readonly SettingRow[] = [
   }),
   row('webIdentityKeys', {
     takes: '<yaml>',
-    description: 'more such issuers, each with its keys in a file and its accounts: docs/use/pods-and-ci.md',
+    description:
+      'more such issuers, each with its keys in a file and its accounts: docs/identity/workload-identity.md',
     default: '[]',
     defaultText: 'none',
     parse: issuerFiles,

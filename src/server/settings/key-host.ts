@@ -1,4 +1,4 @@
-/** The settings of a key host and of its servers: docs/operate/key-host.md. */
+/** The settings of a key host and of its servers: docs/deployment/key-host.md. */
 import { join } from 'node:path';
 import { listenAddress, networks, path } from './parsers.ts';
 import { row, type SettingRow } from './row.ts';

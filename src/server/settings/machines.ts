@@ -1,6 +1,6 @@
 /**
  * The settings `as` and `machines`, which say what this machine is and which others it works with:
- * docs/operate/machines.md.
+ * docs/deployment/hosts.md.
  *
  * `machines` is only the written form, and is not a member of `Settings`. It is expanded into members such as
  * `volumeHost`, which earlier releases had as settings. Custodians approve and override those members, so
@@ -153,7 +153,7 @@ export const machinesRow: WrittenRow = {
   env: 'LOCKHOLM_MACHINES',
   takes: '<yaml>',
   description:
-    'the other machines, as `lockholm machine add` writes them; another volume host needs approval: docs/operate/machines.md',
+    'the other machines, as `lockholm machine add` writes them; another volume host needs approval: docs/deployment/hosts.md',
   default: '[]',
   defaultText: 'none',
   reloads: false,

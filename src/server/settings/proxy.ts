@@ -27,7 +27,8 @@ export const proxyRows: readonly SettingRow[] = [
   row('httpsProxy', {
     ...facts,
     takes: '<url>',
-    description: 'the proxy for outgoing HTTPS to buckets, issuers and witnesses: docs/operate/proxies.md',
+    description:
+      'the proxy for outgoing HTTPS to buckets, issuers and witnesses: docs/deployment/proxies-and-private-cas.md',
     parse: proxyUrl,
     isSecret: true,
   }),

@@ -1,4 +1,4 @@
-/** The settings of the seal: docs/operate/seals.md. */
+/** The settings of the seal: docs/deployment/seal-and-auto-unseal.md. */
 
 import { join } from 'node:path';
 import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';

@@ -1,4 +1,4 @@
-/** The settings that make a server one node of several: docs/operate/several-nodes.md. */
+/** The settings that make a server one node of several: docs/deployment/high-availability.md. */
 import { resolve } from 'node:path';
 import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
 import { integer, optionalPath, type Parser, size } from './parsers.ts';
@@ -84,7 +84,7 @@ export function nodesProblems({ nodes, store, adminListen }: Settings): readonly
   if (!(nodes > 1)) return [];
   return [
     store === null &&
-      'nodes needs store, because only one server can use SQLite: docs/operate/several-nodes.md',
+      'nodes needs store, because only one server can use SQLite: docs/deployment/high-availability.md',
     process.platform !== 'linux' && 'nodes needs Linux: elsewhere, start each node on a port of its own',
     (adminListen?.port ?? 0) + nodes > 65_536 &&
       'admin-listen needs one port for each node: choose a lower one',

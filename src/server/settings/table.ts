@@ -1,6 +1,7 @@
 /**
  * Every setting of the server, as rows of one table. The flags of `lockholm serve`, the environment variables
- * and the keys of the YAML file come from it. `npm run generate` writes docs/reference/settings.md from it.
+ * and the keys of the YAML file come from it. `npm run generate` writes docs/reference/configuration.md from
+ * it.
  */
 
 import { levels } from '../../base/log.ts';
@@ -162,7 +163,7 @@ export const settingRows: readonly SettingRow[] = [
   ...keyHostRows,
   row('sandbox', {
     takes: '<on|off>',
-    description: 'off: let the processes that serve clients read the seal: docs/operate/sandbox.md',
+    description: 'off: let the processes that serve clients read the seal: docs/deployment/sandbox.md',
     default: 'on',
     parse: oneOf(['on', 'off']),
     // The sandbox is entered before the custodians' rules can be read.
@@ -358,7 +359,7 @@ export const settingRows: readonly SettingRow[] = [
   ...hsmHostRows,
   row('devices', {
     takes: '<file>',
-    description: 'the PKCS#11 devices that HSM clusters may keep their keys in: docs/operate/devices.md',
+    description: 'the PKCS#11 devices that HSM clusters may keep their keys in: docs/kms/hardware-hsms.md',
     default: '',
     defaultText: 'none',
     parse: devices,

@@ -1,4 +1,4 @@
-/** The witnesses of a server without custodians: docs/use/verify.md. */
+/** The witnesses of a server without custodians: docs/audit/verifying-the-audit-log.md. */
 import { messageOf } from '../../base/errors.ts';
 import { checkWitnesses, type Witness } from '../../verify/log/witnesses.ts';
 import { hasMore, unsafeIf } from './outdated.ts';
@@ -25,7 +25,7 @@ const witnesses: Parser<readonly Witness[]> = (raw) => {
 
 export const witnessesRow = row('witnesses', {
   takes: '<list>',
-  description: 'witnesses that cosign checkpoints, each as `KEY URL`: docs/use/verify.md',
+  description: 'witnesses that cosign checkpoints, each as `KEY URL`: docs/audit/verifying-the-audit-log.md',
   default: '',
   defaultText: 'none',
   parse: witnesses,

@@ -1,4 +1,4 @@
-/** The file of the setting `xks-allow-list`: docs/use/external-key-store.md. */
+/** The file of the setting `xks-allow-list`: docs/kms/external-key-stores.md. */
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parse } from 'yaml';

@@ -18,7 +18,7 @@ const file = { ...none, takes: '<file>', parse: optionalPath };
 export const xksAllowListRow = row('xksAllowList', {
   takes: '<file>',
   description:
-    'the private addresses, ports and CAs that external key stores may use: docs/use/external-key-store.md',
+    'the private addresses, ports and CAs that external key stores may use: docs/kms/external-key-stores.md',
   default: '',
   defaultText: 'public addresses only',
   parse: xksAllowList,

@@ -53,7 +53,7 @@ export async function checkEveryStart(
 async function checkKeyHostFiles({ seal, keyHostKey }: Settings): Promise<void> {
   if (existsSync(seal))
     throw new Error(
-      `This server has a key host, but ${seal} is still here, where root can take it. Move it to the key host: docs/operate/key-host.md`,
+      `This server has a key host, but ${seal} is still here, where root can take it. Move it to the key host: docs/deployment/key-host.md`,
     );
   (await readPresharedKey(keyHostKey, KEY_HOST)).fill(0);
 }

@@ -1,4 +1,4 @@
-/** Runs a volume host, which keeps the volumes and snapshots of several nodes (docs/operate/machines.md). */
+/** Runs a volume host, which keeps the volumes and snapshots of several nodes (docs/deployment/hosts.md). */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';

@@ -1,5 +1,5 @@
 /**
- * The bridge as a service: docs/use/pkcs11.md. test/system/platforms/units.platform.test.ts runs its units.
+ * The bridge as a service: docs/kms/pkcs11.md. test/system/platforms/units.platform.test.ts runs its units.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile, spawn } from 'node:child_process';

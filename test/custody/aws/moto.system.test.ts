@@ -1,6 +1,6 @@
 /**
  * Examines moto's server, in which seed.py has created every kind of resource, and runs
- * docs/use/aws-accounts.md there.
+ * docs/audit/aws-account.md there.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -132,7 +132,7 @@ test('several roles give one report, in which their accounts do not count as out
 
 test('the commands of the guide to moving from AWS give its sample, and a page about the account', async () => {
   imitateClone(cwd);
-  const guide = 'docs/operate/move-from-aws.md';
+  const guide = 'docs/deployment/migrating-from-aws.md';
   const block = blockWith(guide, 'custody aws');
   const script = block.replace('--html', '--region us-east-1 --html');
   const { code, stdout, stderr } = await runShell(script, {
@@ -155,7 +155,7 @@ test('the commands of the page run, and exit as it says', async () => {
   const limited = `${lockholmFunction.replace('lockholm', 'whole')}
 lockholm() { case "$*" in *--demo*|*--from*|*--print*) whole "$@";; *) whole "$@" --region us-east-1;; esac && echo "exit 0" >&2 || echo "exit $?" >&2; }`;
   const { stdout, stderr } = await runShell(
-    [limited, ...shellBlocks('docs/use/aws-accounts.md')].join('\n'),
+    [limited, ...shellBlocks('docs/audit/aws-account.md')].join('\n'),
     { cwd, env },
   );
   assert.deepEqual(
@@ -165,7 +165,7 @@ lockholm() { case "$*" in *--demo*|*--from*|*--print*) whole "$@";; *) whole "$@
   );
   const [, sample = ''] =
     /^```\n(DEMO.*?)^```$/ms.exec(
-      readFileSync(join(import.meta.dirname, '../../../docs/use/aws-accounts.md'), 'utf8'),
+      readFileSync(join(import.meta.dirname, '../../../docs/audit/aws-account.md'), 'utf8'),
     ) ?? assert.fail();
   assert.equal(stdout.slice(0, sample.length), sample);
 });

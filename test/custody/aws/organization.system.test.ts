@@ -1,4 +1,7 @@
-/** Examines a stand-in for an organization through AWS's SDK, and runs docs/use/aws-organization.md. */
+/**
+ * Examines a stand-in for an organization through AWS's SDK, and runs
+ * docs/audit/aws-service-control-policies.md.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +18,7 @@ import { reportOf, reportWith } from './support.ts';
 
 await requirePrograms('bash', 'jq');
 
-const PAGE = 'docs/use/aws-organization.md';
+const PAGE = 'docs/audit/aws-service-control-policies.md';
 const [findImports = '', checkPlan = ''] = shellBlocks(PAGE);
 const MANAGEMENT = '100000000000';
 const SHOP = '200000000000';

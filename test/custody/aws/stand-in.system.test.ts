@@ -39,7 +39,7 @@ async function mustRun(script: string): Promise<string> {
 }
 
 test('the cheap way comes first, and names the key, the emptied cluster and the bucket', async () => {
-  await mustRun(`lockholm key-store create vault\n${shellScript('docs/use/hsm-to-kms.md')}
+  await mustRun(`lockholm key-store create vault\n${shellScript('docs/kms/exporting-from-cloudhsm.md')}
 aws s3 mb s3://payroll
 aws s3api put-bucket-encryption --bucket payroll --server-side-encryption-configuration \\
   '{"Rules":[{"ApplyServerSideEncryptionByDefault":{"SSEAlgorithm":"aws:kms","KMSMasterKeyID":"alias/archive"}}]}'

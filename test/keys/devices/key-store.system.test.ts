@@ -62,7 +62,7 @@ const statusShows = (text: RegExp) =>
 const brokers = () => processesOf(server.pid, 'broker/main');
 const brokerOf = (module: string): number =>
   brokers().find((pid) => readFileSync(`/proc/${pid}/maps`, 'utf8').includes(module)) ?? assert.fail(module);
-const [check = '', create = '', login = '', declaration = ''] = shellBlocks('docs/operate/devices.md');
+const [check = '', create = '', login = '', declaration = ''] = shellBlocks('docs/kms/hardware-hsms.md');
 
 test('the check tries a key and leaves none, and names what is wrong', async () => {
   assert.match(

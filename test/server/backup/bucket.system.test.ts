@@ -240,17 +240,19 @@ test('the custody report counts the provider, whatever was pruned', async () => 
   assert.match(stdout, /cannot tell .* deleted keys remain/);
 });
 
-test('the commands for a backup in docs/operate/buckets.md work, with the credentials in the environment', async () => {
+test('the commands for a backup in docs/deployment/external-object-storage.md work, with the credentials in the environment', async () => {
   await site.server().stop();
   await mkdir(path('page/seal'), { recursive: true, mode: 0o700 });
-  const [setUp, verify] = sectionBlocks('docs/operate/buckets.md', 'Back up to a bucket');
+  const [setUp, verify] = sectionBlocks('docs/deployment/external-object-storage.md', 'Back up to a bucket');
   const page = [
     setUp,
     'lockholm admin wait --data data',
     'lockholm backup prune --now --yes --data data',
     'lockholm backup verify $LOCKHOLM_BACKUP',
     verify,
-    shellBlocks('docs/operate/backup.md').find((block) => block.startsWith('lockholm backup restore')),
+    shellBlocks('docs/operations/backup-and-restore.md').find((block) =>
+      block.startsWith('lockholm backup restore'),
+    ),
   ]
     .join('\n')
     .replace('/mnt/backups/repository', '$LOCKHOLM_BACKUP')

@@ -1,6 +1,7 @@
 /**
- * A German company follows docs/operate/production.md on its own machine, with its own identity provider and
- * with custodians. The report must have nothing against it, and must notice a provider in the US.
+ * A German company follows docs/deployment/production-setup.md on its own machine, with its own identity
+ * provider and with custodians. The report must have nothing against it, and must notice a provider in the
+ * US.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';

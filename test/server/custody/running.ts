@@ -1,6 +1,6 @@
 /**
- * A running server for the worked cases: people declared as docs/reference/custody.md has them, keys made by
- * the stock SDK, answers read from `lockholm custody`. A case of HSMs is one more `arrange` of
+ * A running server for the worked cases: people declared as docs/audit/custody-report.md has them, keys made
+ * by the stock SDK, answers read from `lockholm custody`. A case of HSMs is one more `arrange` of
  * worked-cases-running.system.test.ts.
  */
 import assert from 'node:assert/strict';

@@ -1,4 +1,6 @@
-/** The worked cases of docs/reference/custody.md again, out of a running system: those whose parts exist. */
+/**
+ * The worked cases of docs/audit/custody-report.md again, out of a running system: those whose parts exist.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { copyFile, readFile } from 'node:fs/promises';

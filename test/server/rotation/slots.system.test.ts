@@ -1,6 +1,6 @@
 /**
- * The commands and settings of docs/operate/seals.md, with a TPM, another KMS, two PKCS#11 modules and a
- * quorum.
+ * The commands and settings of docs/deployment/seal-and-auto-unseal.md, with a TPM, another KMS, two PKCS#11
+ * modules and a quorum.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -37,7 +37,7 @@ import { keepers, sealWhen, sendShares, shareOf, twoOfThree } from './commands.t
 
 await requirePrograms('age', 'bash', 'python-clients', 'swtpm', 'tpm2_hmac', ...tokenPrograms);
 
-const page = readFileSync(join(root, 'docs/operate/seals.md'), 'utf8');
+const page = readFileSync(join(root, 'docs/deployment/seal-and-auto-unseal.md'), 'utf8');
 const sections = page.split(/^##+ /m);
 const blocks = (heading: string, kind: 'sh' | 'yaml'): string =>
   [

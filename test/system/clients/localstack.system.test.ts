@@ -1,5 +1,5 @@
 /**
- * The habits of LocalStack's users that docs/try/from-localstack.md promises, and their absence without
+ * The habits of LocalStack's users that docs/getting-started/testing.md promises, and their absence without
  * `--dev`.
  */
 import assert from 'node:assert/strict';
@@ -51,7 +51,7 @@ async function startWithTls() {
     void exited.then(() => reject(new Error(`the server ended: ${text}`)));
   });
   const [, bundle = ''] =
-    /AWS_CA_BUNDLE="\$PWD([^"]+)"/.exec(shellScript('docs/try/from-localstack.md')) ?? [];
+    /AWS_CA_BUNDLE="\$PWD([^"]+)"/.exec(shellScript('docs/getting-started/testing.md')) ?? [];
   return {
     endpoint: `https://localhost:${/ serves https:\/\/[\d.]+:(\d+) /.exec(output)?.[1]}`,
     requestHandler: { httpsAgent: new Agent({ ca: readFileSync(folder + bundle) }) },

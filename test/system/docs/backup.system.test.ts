@@ -1,4 +1,4 @@
-/** Runs the commands of docs/operate/backup.md, with `--tls auto`. */
+/** Runs the commands of docs/operations/backup-and-restore.md, with `--tls auto`. */
 import assert from 'node:assert/strict';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 // Subjects: src/server/backup/ src/server/drill/ src/cli/backup
 
-const PAGE = 'docs/operate/backup.md';
+const PAGE = 'docs/operations/backup-and-restore.md';
 
 test('set-up, drill, disaster, move and going back in time work, and keep the certificate authority', async (t) => {
   const { path: cwd, remove } = await temporaryFolder();

@@ -1,4 +1,4 @@
-/** Runs the section "Beside moto" of docs/try/from-localstack.md, with moto's own server. */
+/** Runs the section "Beside moto" of docs/getting-started/testing.md, with moto's own server. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runShell, shellBlocks } from '../../support/documents.ts';
@@ -17,7 +17,8 @@ test("moto's services accept our keys, with the traps that the guide names", asy
   t.after(() => moto.stop());
   const server = await startServer({ args: ['--dev'] });
   t.after(() => server.stop());
-  const block = shellBlocks('docs/try/from-localstack.md').find((each) => each.includes('_URL_KMS')) ?? '';
+  const block =
+    shellBlocks('docs/getting-started/testing.md').find((each) => each.includes('_URL_KMS')) ?? '';
   const variables = block
     .replace('http://localhost:5000', moto.endpoint)
     .replace('http://localhost:4566', server.endpoint);

@@ -1,4 +1,4 @@
-"""Lockholm's keys in moto's services, with the variables of docs/try/from-localstack.md."""
+"""Lockholm's keys in moto's services, with the variables of docs/getting-started/testing.md."""
 
 import os
 import unittest

@@ -1,4 +1,4 @@
-/** Runs the script that docs/use/byok.md links to. */
+/** Runs the script that docs/kms/importing-key-material.md links to. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/operate/custodians.md with stock `ssh-keygen` and `age`. */
+/** Runs the commands of docs/audit/multi-party-approval.md with stock `ssh-keygen` and `age`. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -25,7 +25,9 @@ async function shell(script: string) {
 }
 
 test('three people get from nothing to an approved and reviewed action', async () => {
-  const page = shellBlocks('docs/operate/custodians.md').join('').replaceAll(' --key ', ' --yes --key ');
+  const page = shellBlocks('docs/audit/multi-party-approval.md')
+    .join('')
+    .replaceAll(' --key ', ' --yes --key ');
   const { stdout, stderr } = await shell(page);
   assert.match(stderr, /cannot do this alone.*- Create account 111122223333, named "shop"/s);
   assert.match(

@@ -1,4 +1,7 @@
-/** Runs the shell blocks of docs/reference/custody.md and docs/use/rekey.md, as a reader would. */
+/**
+ * Runs the shell blocks of docs/audit/custody-report.md and docs/storage/re-encrypting-a-bucket.md, as a
+ * reader would.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -39,10 +42,10 @@ aws() { '${python}' -m awscli "$@"; }
 test('every command on the page works', async () => {
   const hadSettings = existsSync(join(root, 'lockholm.yaml'));
   // The bucket moves to its key after the first question.
-  const blocks = shellBlocks('docs/reference/custody.md').toSpliced(
+  const blocks = shellBlocks('docs/audit/custody-report.md').toSpliced(
     2,
     0,
-    ...shellBlocks('docs/use/rekey.md'),
+    ...shellBlocks('docs/storage/re-encrypting-a-bucket.md'),
   );
   const script = [lockholmFunction, setting, ...blocks].join('\n');
   const { code, stdout, stderr } = await runShell(script, {

@@ -1,6 +1,6 @@
 /**
- * Three administrators, an engineer and a keeper follow docs/use/hsm-quorum.md. Each has a home folder and a
- * password of their own. The tests run in their order.
+ * Three administrators, an engineer and a keeper follow docs/kms/hsm-quorum-authentication.md. Each has a
+ * home folder and a password of their own. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, hash, randomBytes } from 'node:crypto';
@@ -44,7 +44,7 @@ const [
   approveExport = '',
   receipts = '',
   replaceCode = '',
-] = shellBlocks('docs/use/hsm-quorum.md');
+] = shellBlocks('docs/kms/hsm-quorum-authentication.md');
 
 const envOf = (home: string) => ({
   ...programEnvironment,
@@ -183,7 +183,7 @@ test('with the policy, the engineer can neither rekey, copy nor import, but work
   assert.equal(await keyOfReport(), ordinary);
   await run(`${rekey('papers', inHsms)}\n${rekey('cheap', ordinary)}`);
 
-  const [, , writePolicy = ''] = shellBlocks('docs/use/keys.md');
+  const [, , writePolicy = ''] = shellBlocks('docs/kms/customer-managed-keys.md');
   const script = `${writePolicy.replace(/^aws .*/m, '')}${attachPolicy}`;
   const attached = await runShell(script, { cwd: folder.path, env: envOf('admin') });
   assert.equal(attached.code, 0, attached.stderr);

@@ -1,4 +1,4 @@
-/** Runs docs/use/hsm.md and the scripts of examples/hsm on one cluster. */
+/** Runs docs/kms/cloudhsm-clusters.md and the scripts of examples/hsm on one cluster. */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -56,7 +56,7 @@ before(async () => {
     example('renew-certificate'),
     // The page relies on the saved profile. A reader would type this password.
     '(export LOCKHOLM_HSM_PASSWORD="$(cat admin-password.txt)"',
-    ...shellBlocks('docs/use/hsm.md'),
+    ...shellBlocks('docs/kms/cloudhsm-clusters.md'),
     ')',
     example('wrap-keys'),
     example('add-hsm'),

@@ -1,5 +1,5 @@
 /**
- * A tenant joins a server with TLS, and follows docs/use/hsms-on-your-machine.md. The tests run in their
+ * A tenant joins a server with TLS, and follows docs/kms/on-premises-hsms.md. The tests run in their
  * order.
  */
 import assert from 'node:assert/strict';
@@ -59,7 +59,7 @@ async function shell(script: string): Promise<string> {
   return stdout;
 }
 const DATA = 'lockholm-hsms/data';
-const [setUp = '', commands = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
+const [setUp = '', commands = ''] = shellBlocks('docs/kms/on-premises-hsms.md');
 /** Runs the command of the unit that `init` has written. */
 function startHost(): Promise<HsmMachine> {
   const [, words = ''] =

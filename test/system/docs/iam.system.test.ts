@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/use/iam.md as one session, as a reader would. */
+/** Runs the shell blocks of docs/identity/iam.md as one session, as a reader would. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { runShell, shellBlocks } from '../../support/documents.ts';
@@ -15,8 +15,8 @@ before(async () => {
 });
 after(() => server.stop());
 
-test('the commands of docs/use/iam.md do what the page says', { timeout: 300_000 }, async () => {
-  const blocks = shellBlocks('docs/use/iam.md');
+test('the commands of docs/identity/iam.md do what the page says', { timeout: 300_000 }, async () => {
+  const blocks = shellBlocks('docs/identity/iam.md');
   assert.equal(blocks.length, 4);
   const lastUsed = 'aws iam get-access-key-last-used --access-key-id "$(cut -f1 web-shop.key)"';
   const options = { cwd: server.data, env: clientEnvironment(server) };

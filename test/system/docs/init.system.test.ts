@@ -13,7 +13,10 @@ const folder = mkdtempSync(join(tmpdir(), 'lockholm-init-page-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 test('the init file on the page is valid, and a server starts with it', async () => {
-  const page = readFileSync(join(import.meta.dirname, '../../../docs/use/init.md'), 'utf8');
+  const page = readFileSync(
+    join(import.meta.dirname, '../../../docs/integrations/declarative-resources.md'),
+    'utf8',
+  );
   const [, text = ''] = /^```yaml\n(.*?)^```$/ms.exec(page) ?? [];
   const file = join(folder, 'init.yaml');
   writeFileSync(file, text);

@@ -1,5 +1,6 @@
 /**
- * Runs docs/try/install.md as an ordinary user without a registry. It packs once, and without compression.
+ * Runs docs/getting-started/installation.md as an ordinary user without a registry. It packs once, and
+ * without compression.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
@@ -38,9 +39,9 @@ const tools = join(work, 'tools');
 const newNode = join(work, 'new-node');
 const noNode = join(work, 'no-node');
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
-const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBlocks('docs/try/install.md').map(
-  (block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`),
-);
+const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBlocks(
+  'docs/getting-started/installation.md',
+).map((block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`));
 const inRelease = (ending: string): string =>
   join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
 
@@ -184,7 +185,7 @@ for (const [install = '', serve = ''] of installs.map((block) => block.split('\n
 test('a project imports start() with its types, as from-localstack.md shows', (t) => {
   const { home, options } = createHome(t);
   execFileSync('sh', ['-c', 'npm install --save-dev ./*-without-node.tgz'], options(newNode));
-  const [, example = ''] = /```js\n([^`]+)```/.exec(read('docs/try/from-localstack.md')) ?? [];
+  const [, example = ''] = /```js\n([^`]+)```/.exec(read('docs/getting-started/testing.md')) ?? [];
   for (const name of ['example.mjs', 'example.mts']) writeFileSync(join(home, name), example);
   // The server would refuse to start with either of these settings.
   writeFileSync(join(home, 'lockholm.yaml'), 'unknown: true');

@@ -1,6 +1,6 @@
 /**
- * Runs every block of docs/operate/key-host.md, and replaces the key host as machines.md says. Each machine
- * is a folder, and this file takes the place of systemd. The tests of a suite run in their order.
+ * Runs every block of docs/deployment/key-host.md, and replaces the key host as machines.md says. Each
+ * machine is a folder, and this file takes the place of systemd. The tests of a suite run in their order.
  * test/system/platforms/life-cycle.platform.test.ts does the set-up and the loss on machines with systemd.
  */
 import assert from 'node:assert/strict';
@@ -28,7 +28,7 @@ import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 
 // Subjects: src/server/key-host/ src/keys/hosts/ src/keys/seal/ src/cli/machine src/cli/init src/cli/seal
-// Subjects: docs/operate/key-host.md docs/operate/machines.md
+// Subjects: docs/deployment/key-host.md docs/deployment/hosts.md
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-key-host-page-')));
 const apiPort = await reservePorts();
@@ -164,11 +164,11 @@ after(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-const blocks = shellBlocks('docs/operate/key-host.md');
+const blocks = shellBlocks('docs/deployment/key-host.md');
 const [setUpHost, setUpServer, moveToHost, moveServer, permit, rotate, renewCopy] = blocks;
 const [cutOff, newCode, addCode, showUses, secondHost, drillWithSecond, ...unused] = blocks.slice(7);
 const lostBlock = (page: string, machine: string) =>
-  shellBlocks(`docs/operate/${page}.md`).find((block) => block.startsWith(`# On the new ${machine}\n`));
+  shellBlocks(`docs/${page}.md`).find((block) => block.startsWith(`# On the new ${machine}\n`));
 
 /** Runs each block on the machine that its first line names. */
 async function follow(...all: readonly (string | undefined)[]): Promise<string> {
@@ -299,7 +299,9 @@ describe('a new server with a key host', () => {
   test('the data is read after the key host is lost, and the earlier key is not admitted', async () => {
     const earlier = readFileSync(server.path('mnt/seal/key-host-key'));
     await keyHost.replace('media/safe');
-    await keyHost.follow(lostBlock('machines', 'machine')?.replace('KIND', 'key-host') ?? assert.fail());
+    await keyHost.follow(
+      lostBlock('deployment/hosts', 'machine')?.replace('KIND', 'key-host') ?? assert.fail(),
+    );
     await follow(addCode);
     assert.notDeepEqual(readFileSync(server.path('mnt/seal/key-host-key')), earlier);
     await assertSecretIsRead();
@@ -312,7 +314,7 @@ describe('a new server with a key host', () => {
     await follow(
       cutOff,
       newCode,
-      lostBlock('lost-machines', 'server')?.replace(restore, 'echo CODE | $& --machine -'),
+      lostBlock('operations/disaster-recovery', 'server')?.replace(restore, 'echo CODE | $& --machine -'),
     );
     await server.follow('systemctl start lockholm\nlockholm backup promote --up-to-date');
     await assertSecretIsRead();

@@ -1,5 +1,5 @@
 /**
- * Runs the shell blocks of docs/operate/legal-orders.md in their order, with stock ssh-keygen, age and tar.
+ * Runs the shell blocks of docs/audit/legal-orders.md in their order, with stock ssh-keygen, age and tar.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -54,7 +54,7 @@ test('orders are produced, delayed, rejected and counted, as the page says', asy
   const day = (days: number) => new Date(Date.now() + days * DAY_MS).toISOString().slice(0, 10);
   const env = { ...programEnvironment, LOCKHOLM_DATA: server.data, in_30_days: day(30), in_60_days: day(60) };
   const member = (name: string, file: string) => `$(awk -F'"' '$2 == "${name}" {print $4}' ${file})`;
-  const page = shellBlocks('docs/operate/legal-orders.md')
+  const page = shellBlocks('docs/audit/legal-orders.md')
     .join('\n')
     .replaceAll(' --key ', ' --yes --key ')
     .replace('"$action"', () => member('id', 'request.json'))

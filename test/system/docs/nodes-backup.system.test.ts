@@ -1,5 +1,6 @@
 /**
- * Runs the commands for restoring and upgrading nodes, from docs/operate/several-nodes.md and upgrading.md.
+ * Runs the commands for restoring and upgrading nodes, from docs/deployment/high-availability.md and
+ * upgrading.md.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -23,9 +24,9 @@ import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../../support/server.ts';
 
-// Subjects: src/server/backup/ src/cli/backup src/cli/upgrade.ts docs/operate/several-nodes.md
+// Subjects: src/server/backup/ src/cli/backup src/cli/upgrade.ts docs/deployment/high-availability.md
 // Subjects: src/server/recovery/
-// Subjects: docs/operate/upgrading.md
+// Subjects: docs/operations/upgrading.md
 await requirePrograms('postgres', 'bash');
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-nodes-backup-'));
 const postgres = await startPostgres();
@@ -35,7 +36,7 @@ after(async () => {
 });
 const common = { ...programEnvironment, LOCKHOLM_LISTEN: '127.0.0.1:0', LOCKHOLM_CONSOLE_LISTEN: 'off' };
 const blockWith = (page: string, text: string): string =>
-  shellBlocks(`docs/operate/${page}.md`).find((block) => block.includes(text)) ?? 'false';
+  shellBlocks(`docs/${page}.md`).find((block) => block.includes(text)) ?? 'false';
 const kmsOf = (endpoint: string, credentials: Awaited<ReturnType<typeof createRootKey>>) =>
   new KMS({ endpoint, credentials, region: 'us-east-1', maxAttempts: 1 });
 
@@ -49,7 +50,7 @@ test('a database is restored, and one that was put back is held until it is kept
     return server;
   };
   const run = async (text: string, url: string) => {
-    const page = blockWith('several-nodes', text)
+    const page = blockWith('deployment/high-availability', text)
       .replace(/\/etc\/lockholm|\/mnt\/backups/g, cwd)
       .replace(/postgres:\S+/, url)
       .replace('account resume', '$& --yes')
@@ -149,7 +150,7 @@ test('a newer node waits for the upgrade, after which older nodes answer 503 and
   await once(pending, 'continue');
   const script = [
     lockholmFunction.replace(lockholmMain, main),
-    blockWith('upgrading', 'lockholm admin upgrade'),
+    blockWith('operations/upgrading', 'lockholm admin upgrade'),
   ];
   const upgraded = await runShell(script.join('\n'), { cwd, env });
   assert.match(upgraded.stdout, /now has schema/, upgraded.stderr);

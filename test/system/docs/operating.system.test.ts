@@ -1,6 +1,6 @@
 /**
- * Runs each shell block of docs/operate/operating.md in its order, as a reader would: `lockholm serve` in the
- * background.
+ * Runs each shell block of docs/deployment/configuration.md in its order, as a reader would: `lockholm serve`
+ * in the background.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -17,7 +17,7 @@ import { readCredentials, root } from '../clients/environment.ts';
 // Subjects: src/cli/ src/server/operator/ src/server/settings/
 await requirePrograms('bash');
 
-const page = 'docs/operate/operating.md';
+const page = 'docs/deployment/configuration.md';
 let folder: string;
 let running: ChildProcess | undefined;
 let endpoint = '';

@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/use/pkcs11.md with stock applications, on a cluster of two HSMs. */
+/** Runs the shell blocks of docs/kms/pkcs11.md with stock applications, on a cluster of two HSMs. */
 import assert from 'node:assert/strict';
 import {
   createCipheriv,
@@ -23,7 +23,8 @@ import { clientModule, reachCluster } from '../../support/p11-kit.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 
-// Subjects: src/cli/hsm-bridge/ src/keys/hsm/ examples/hsm/ docs/use/hsm.md docs/use/custom-key-store.md
+// Subjects: src/cli/hsm-bridge/ src/keys/hsm/ examples/hsm/ docs/kms/cloudhsm-clusters.md
+// docs/kms/custom-key-stores.md
 await requirePrograms(
   'bash',
   'curl',
@@ -81,7 +82,7 @@ openssl cms -decrypt -in mail.cms -recip mail.crt -engine pkcs11 -keyform engine
 let shown: string;
 before(
   async () => {
-    const page = shellBlocks('docs/use/pkcs11.md')
+    const page = shellBlocks('docs/kms/pkcs11.md')
       .filter((block) => !block.includes('systemctl'))
       .join('\n')
       .replace(' &\n', ' > bridge.log 2>&1 & echo $! > bridge.pid\n')
@@ -100,8 +101,8 @@ after(async () => {
 });
 
 test('the password of the guides fits into a PIN of OpenSSL’s engine, and never replaces a saved one', async () => {
-  for (const guide of ['hsm', 'hsm-to-kms']) {
-    const line = shellBlocks(`docs/use/${guide}.md`)[0]?.split('\n')[0];
+  for (const guide of ['cloudhsm-clusters', 'exporting-from-cloudhsm']) {
+    const line = shellBlocks(`docs/kms/${guide}.md`)[0]?.split('\n')[0];
     const create = () =>
       run(`mkdir -p guide-${guide}; cd guide-${guide}; ${line} || true; cat alice-password.txt`);
     const password = await create();

@@ -23,7 +23,7 @@ const run = (script: string) =>
   });
 
 test('the commands of the page print what the page shows', async () => {
-  const [commands = ''] = shellBlocks('docs/use/policy-decide.md');
+  const [commands = ''] = shellBlocks('docs/identity/policy-testing.md');
   const { code, stdout, stderr } = await run(commands);
   assert.equal(code, 0, stderr);
   assert.deepEqual(

@@ -1,6 +1,6 @@
 /**
- * Runs the README's quick start and feature table, and docs/try/first-steps.md, against `npm run up` in a
- * fresh clone. The tests run in order.
+ * Runs the README's quick start and feature table, and docs/getting-started/tutorial.md, against `npm run up`
+ * in a fresh clone. The tests run in order.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -68,7 +68,7 @@ test('each command of the quick start prints the output that the README shows', 
   }
 });
 
-const [firstSteps = '', inspection = ''] = shellBlocks('docs/try/first-steps.md');
+const [firstSteps = '', inspection = ''] = shellBlocks('docs/getting-started/tutorial.md');
 
 test('the first steps work with the stock aws command, across a kill -9', async () => {
   assert.match(await run(firstSteps), /attack at dawn$/);
@@ -90,11 +90,15 @@ const prerequisites = {
   '--admin': 'aws iam create-user --user-name ana; aws iam create-user --user-name billing',
   'key import': '(umask 077 && openssl rand -out my-key.bin 32)',
   $KEY_ID: 'KEY_ID=$(aws kms describe-key --key-id alias/byok --query KeyMetadata.KeyId --output text)',
-  'export-to-kms': blockWith('docs/use/hsm-to-kms.md', '--extractable'),
+  'export-to-kms': blockWith('docs/kms/exporting-from-cloudhsm.md', '--extractable'),
   zeroize: `export LOCKHOLM_HSM_PASSWORD=$(sed -n 's/^[a-z-]*password: *//p' ~/lockholm-secrets/*.txt)`,
 };
 /** These examples need a different server or more programs. The tests of their guides run them. */
-const testedInGuides = ['docs/use/pkcs11.md', 'docs/operate/devices.md', 'docs/operate/custodians.md'];
+const testedInGuides = [
+  'docs/kms/pkcs11.md',
+  'docs/kms/hardware-hsms.md',
+  'docs/audit/multi-party-approval.md',
+];
 
 for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
   const [, name, guide = ''] = /^\*\*\[([^\]]+)\]\(([^)#]+)/.exec(feature) ?? assert.fail(feature);

@@ -1,4 +1,7 @@
-/** Runs the shell blocks of docs/use/s3.md in their order, as a reader would, against a running server. */
+/**
+ * Runs the shell blocks of docs/storage/s3-encryption.md in their order, as a reader would, against a running
+ * server.
+ */
 import assert from 'node:assert/strict';
 import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -31,7 +34,10 @@ test('every command on the page and in its example works', { timeout: 240_000 },
   }
   const { PATH = '' } = clientEnvironment(server);
   const env = { PATH, HOME: folder, AWS_EC2_METADATA_DISABLED: 'true' };
-  const script = [...shellBlocks('docs/use/s3.md'), `'${join(root, 'examples/s3/features.sh')}'`];
+  const script = [
+    ...shellBlocks('docs/storage/s3-encryption.md'),
+    `'${join(root, 'examples/s3/features.sh')}'`,
+  ];
   const outcome = await runShell(script.join('\n'), { cwd: folder, env });
   assert.equal(outcome.code, 0, `${outcome.stdout}\n${outcome.stderr}`);
   for (const expected of [

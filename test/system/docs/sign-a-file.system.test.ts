@@ -1,4 +1,4 @@
-/** Runs the shell blocks of docs/use/sign-a-file.md in their order, in one shell, as a reader would. */
+/** Runs the shell blocks of docs/kms/signing.md in their order, in one shell, as a reader would. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ test('a file is signed by the server and verified without it, as the page says',
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-sign-'));
   const server = await startServer();
   try {
-    const blocks = shellBlocks('docs/use/sign-a-file.md');
+    const blocks = shellBlocks('docs/kms/signing.md');
     const { code, stdout, stderr } = await runShell(blocks.join('\n'), {
       cwd: folder,
       env: clientEnvironment(server),

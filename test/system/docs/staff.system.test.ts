@@ -1,6 +1,6 @@
 /**
- * Staff behind the shipped proxy (docs/operate/staff.md), and a tenant's view of what they did. The tests run
- * in order.
+ * Staff behind the shipped proxy (docs/audit/restricting-operators.md), and a tenant's view of what they did.
+ * The tests run in order.
  */
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
@@ -72,7 +72,7 @@ test('staff run commands under their own user, but get no credential, seal or ba
   chownSync(socket, 0, STAFF_GROUP);
   chmodSync(socket, settingOf('SocketMode'));
   const command = (line: string, gid = STAFF_GROUP) => runAs(gid, lockholmMain, ...line.split(' '));
-  const page = here(readFileSync(join(root, 'docs/operate/staff.md'), 'utf8'));
+  const page = here(readFileSync(join(root, 'docs/audit/restricting-operators.md'), 'utf8'));
   for (const [, line = ''] of page.matchAll(/^lockholm (.*)/gm)) assert.equal(command(line).status, 0, line);
   assert.match(command(`account list --data ${folder}`, NOBODY).stderr, /You may not use the server/);
   assert.match(

@@ -1,4 +1,7 @@
-/** Follows docs/use/vault-and-seaweedfs.md up to the configuration of a program, on a server from `init`. */
+/**
+ * Follows docs/integrations/vault-and-seaweedfs.md up to the configuration of a program, on a server from
+ * `init`.
+ */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,7 +15,7 @@ import { reservePorts } from '../../support/free-address.ts';
 import { sdkSettings, startProductionServer } from '../../support/production-server.ts';
 import { clientEnvironment } from '../clients/environment.ts';
 
-const PAGE = 'docs/use/vault-and-seaweedfs.md';
+const PAGE = 'docs/integrations/vault-and-seaweedfs.md';
 
 /** Creates the key and the user `name`. `language` is that of the block with the program's configuration. */
 export async function followPage(name: string, language: string) {

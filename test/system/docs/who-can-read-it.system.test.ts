@@ -1,6 +1,6 @@
 /**
- * Runs the commands of docs/try/who-can-read-it.md: the tour as a reader starts it, and the report of a
- * server.
+ * Runs the commands of docs/getting-started/government-access-demo.md: the tour as a reader starts it, and
+ * the report of a server.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ import { kmsClient, root } from '../clients/environment.ts';
 // Subjects: src/custody/ src/server/custody/ tools/tour/
 await requirePrograms('bash');
 
-const page = 'docs/try/who-can-read-it.md';
+const page = 'docs/getting-started/government-access-demo.md';
 const [tour = '', report = ''] = shellBlocks(page);
 
 let folder: string;

@@ -1,4 +1,4 @@
-/** docs/use/xks-proxy.md, run as a reader would. */
+/** docs/kms/xks-proxy.md, run as a reader would. */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -18,7 +18,7 @@ import { clientEnvironment, kmsClient, root } from '../clients/environment.ts';
 // Subjects: src/server/services/xks/ src/cli/xks
 await requirePrograms('python-clients', 'bash');
 
-const PAGE = 'docs/use/xks-proxy.md';
+const PAGE = 'docs/kms/xks-proxy.md';
 
 test('the commands of the page create, change and remove a proxy', async (t) => {
   const server = await startServer({ args: ['--xks-listen=127.0.0.1:0'] });

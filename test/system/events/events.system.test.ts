@@ -1,5 +1,5 @@
 /**
- * The table of docs/operate/monitoring.md. Each event happens under load, to one long-lived server and
+ * The table of docs/operations/monitoring.md. Each event happens under load, to one long-lived server and
  * to one long-lived pair of nodes. Afterwards nothing acknowledged may be lost, stale or missing in the log,
  * and every problem must end without an operator. `npm run soak -- events` repeats each event EVENT_ROUNDS
  * times. With EVENT_REPOSITORY=1 the nodes have a backup repository too.
@@ -49,7 +49,7 @@ const table: Readonly<Record<string, Row>> = {
 };
 
 test('the documented table has these events', () => {
-  const page = readFileSync(new URL('../../../docs/operate/monitoring.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../../docs/operations/monitoring.md', import.meta.url), 'utf8');
   const rows = page.split('\n').map((line) => line.split('|').map((cell) => cell.trim()));
   const testedOn = ({ server, nodes }: Row) => (server && nodes ? 'both' : server ? 'one server' : 'nodes');
   assert.deepEqual(

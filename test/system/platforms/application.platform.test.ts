@@ -55,7 +55,7 @@ await enterNamespaces();
 // These variables would override the profile that `init` writes.
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
 
-const GUIDE = 'docs/use/pods-and-ci.md';
+const GUIDE = 'docs/identity/workload-identity.md';
 const SETTINGS = '/etc/lockholm/lockholm.yaml';
 const ADDRESS = 'https://keys.example.com';
 const GITHUB = 'token.actions.githubusercontent.com';
@@ -166,11 +166,13 @@ startDns('127.0.0.1');
 const githubCa = await startGitHub();
 process.env.NODE_EXTRA_CA_CERTS = githubCa;
 
-/** Runs docs/operate/tenants.md, with the flags for a proxy. The disks of that page are below /var. */
+/**
+ * Runs docs/deployment/multi-tenancy.md, with the flags for a proxy. The disks of that page are below /var.
+ */
 async function setUpServer(): Promise<void> {
-  const [setUp = '', sign = '', finish = ''] = shellBlocks('docs/operate/tenants.md');
+  const [setUp = '', sign = '', finish = ''] = shellBlocks('docs/deployment/multi-tenancy.md');
   const forProxy = /`(--public-url [^`]+ --trusted-proxies [^`]+)`/.exec(
-    read('docs/operate/operating.md'),
+    read('docs/deployment/configuration.md'),
   )?.[1];
   const init = setUp
     .replace(/--public-url \S+/, `${forProxy} --folder /etc/lockholm --data /var/lib/lockholm/data`)
@@ -201,7 +203,7 @@ test("the custodians approve the fingerprint of the cluster's keys, which the cl
 });
 
 test('the chart gives its pods the same setting, and the same bytes in the file', async () => {
-  const page = 'docs/operate/kubernetes.md';
+  const page = 'docs/deployment/kubernetes.md';
   const values = { ...parse(block('image:', page)), ...parse(block('web-identity-keys:', page)) };
   writeFileSync(at('values.yaml'), JSON.stringify(values));
   symlinkSync(join(root, 'packaging'), at('packaging'));

@@ -47,15 +47,15 @@ async function assertHonestAboutAws(ask = askAsAna): Promise<void> {
 
 async function connectPuller(folder: string): Promise<void> {
   const serversKey = await root.type(
-    block('operate/pulled-copy', 'PUBLIC-KEY').replace('PUBLIC-KEY', pullersKey),
+    block('operations/off-site-backups', 'PUBLIC-KEY').replace('PUBLIC-KEY', pullersKey),
   );
-  const start = block('operate/pulled-copy', 'SERVER-KEY');
+  const start = block('operations/off-site-backups', 'SERVER-KEY');
   await puller.type(start.replace('SERVER-KEY', serversKey.trim()).replace('/mnt/copies/lockholm', folder));
 }
 
 part('it asks about its AWS account, and gets "Yes, for ever"', async () => {
   await new Shell(office).type(installScript());
-  const ask = block('use/aws-accounts', '--save').replace(
+  const ask = block('audit/aws-account', '--save').replace(
     /--profile .* staging/,
     `--profile old ${ONE_REGION}`,
   );
@@ -67,20 +67,20 @@ part('it sets up a server on its own machine, with its identity provider', async
   await root.type(installScript());
   await server.run('cat > provider.pem', { input: provider.ca });
   const summary = await root.type(
-    block('operate/production', '--public-url')
+    block('deployment/production-setup', '--public-url')
       .replace(/--provider .* US/, '--provider nobody --sign-in-ca provider.pem')
       .replace('111122223333', ACCOUNT),
   );
   assert.doesNotMatch(summary, /NOT FIT/);
   loginLine = printed(summary, /lockholm login https:.*/);
-  assert.match(await root.type(block('operate/production', 'backup drill')), /No problems\./);
+  assert.match(await root.type(block('deployment/production-setup', 'backup drill')), /No problems\./);
 });
 
 part('another machine pulls the backup, and the recovery folder goes into the safe', async () => {
   await puller.type(installScript());
-  pullersKey = (await puller.type(block('operate/pulled-copy', 'ssh-keygen'))).trim();
+  pullersKey = (await puller.type(block('operations/off-site-backups', 'ssh-keygen'))).trim();
   await connectPuller('/mnt/copies/lockholm');
-  await root.type(block('operate/pulled-copy', '--pulled-copy us'));
+  await root.type(block('operations/off-site-backups', '--pulled-copy us'));
   await root.type(printed(await root.type('lockholm doctor'), /install -m 600 .*/));
   assert.match(
     await root.check('lockholm doctor'),
@@ -100,9 +100,14 @@ part(
     const own = (commands: string) =>
       commands.replaceAll('--profile new', PROFILE).replaceAll('--from old', `$& ${ONE_REGION}`);
     await application.assertReadsAll();
-    await ana.confirm(own(block('use/migrate', '--plan')));
+    await ana.confirm(own(block('deployment/migrating-an-account', '--plan')));
     const key = keyIn(
-      await ana.type(own(inText('use/migrate', 'aws iam create-access-key')).replace('NAME', 'billing')),
+      await ana.type(
+        own(inText('deployment/migrating-an-account', 'aws iam create-access-key')).replace(
+          'NAME',
+          'billing',
+        ),
+      ),
     );
 
     await application.write('last-on-aws');
@@ -111,19 +116,24 @@ part(
       user: 'ana',
       input: application.file('settings'),
     });
-    const cutover = own(block('use/migrate', '--stdin')).replace('--stdin', '--cutover $&');
+    const cutover = own(block('deployment/migrating-an-account', '--stdin')).replace(
+      '--stdin',
+      '--cutover $&',
+    );
     assert.match(await ana.type(cutover), /Adopted ciphertexts: 3\..*The selection is cut over/s);
     await aws.switchOff();
     await assert.rejects(application.assertReadsAll(), /Could not connect/);
 
-    const caFile = await ana.type(own(inText('use/migrate', 'aws configure get ca_bundle')));
+    const caFile = await ana.type(
+      own(inText('deployment/migrating-an-account', 'aws configure get ca_bundle')),
+    );
     application.configure(SERVER, key, await ana.check(`cat ${caFile}`));
     await application.assertReadsAll();
   },
 );
 
 part('new data gets "No" for the US government, and migrated data does not', async () => {
-  await ana.type(block('operate/production', 'lockholm login').replace(/.*\n/, ''));
+  await ana.type(block('deployment/production-setup', 'lockholm login').replace(/.*\n/, ''));
   assert.match(
     await ana.type(`lockholm custody ask 'US government' s3://papers/plan.pdf ${PROFILE}`),
     /^No\./,
@@ -137,14 +147,14 @@ part('a colleague leaves, with his session, his token and an access key that he 
   ofLeaver = { ...(await secretsOf(ben)), key };
   assert.deepEqual(await findWorking(ofLeaver), ['session', 'token', 'key']);
   await provider.disable('ben');
-  await ana.confirm(block('operate/sign-in', 'remove-person').replace('ana@', 'ben@'));
+  await ana.confirm(block('identity/single-sign-on', 'remove-person').replace('ana@', 'ben@'));
   assert.deepEqual(await findWorking(ofLeaver), []);
   await application.assertReadsAll();
 });
 
 part('a disk flips a bit in a migrated object and in an adopted ciphertext', async () => {
   await company.flipBits(server);
-  const report = await root.type(inText('operate/scrub', 'lockholm admin scrub'));
+  const report = await root.type(inText('operations/scrub-and-repair', 'lockholm admin scrub'));
   assert.match(report, /adopted-ciphertext/);
   assert.match(report, /invoices\/scan/);
   await application.assertReadsAll();
@@ -159,8 +169,8 @@ part('a bucket is deleted, and comes back from the backup', async () => {
   await assert.rejects(application.assertReadsAll(), /NoSuchBucket/);
 
   await server.mount(safe, '/media/safe');
-  root.export(inText('operate/backup', 'export AWS_SHARED'));
-  const retrieve = inText('operate/backup', 'lockholm backup retrieve s3://ledger');
+  root.export(inText('operations/backup-and-restore', 'export AWS_SHARED'));
+  const retrieve = inText('operations/backup-and-restore', 'lockholm backup retrieve s3://ledger');
   const output = await root.type(retrieve.replace('ledger', 'invoices').replace(/2026-\S+/, before));
   await assert.rejects(application.assertReadsAll(), /AccessDenied/);
   await root.type(printed(output, /aws s3api put-bucket-policy .*/));
@@ -193,7 +203,7 @@ part('an intruder takes every secret, and wipes server and backup', async () => 
   await assert.rejects(application.assertReadsAll(), /Could not connect/);
 });
 
-const dayAfter = (words: string) => block('operate/intrusion', words);
+const dayAfter = (words: string) => block('operations/incident-response', words);
 
 part('the day after, a new machine gets the pulled copy, and new secrets', async () => {
   await server.destroy();
@@ -240,7 +250,7 @@ part('it finishes the list of what remains, signs in again, and pulls from the n
   );
 
   const fingerprint = printed(report, /(?<=Fingerprint=)\S+/);
-  await ana.confirm(block('operate/sign-in', 'lockholm login').replace('FINGERPRINT', fingerprint));
+  await ana.confirm(block('identity/single-sign-on', 'lockholm login').replace('FINGERPRINT', fingerprint));
   loginLine = loginLine.replace(/\w+$/, fingerprint);
   await puller.type(dayAfter('/mnt/copies/second'));
   await connectPuller('/mnt/copies/second');

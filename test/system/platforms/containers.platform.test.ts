@@ -91,7 +91,7 @@ test('the Compose file runs two nodes that share their keys, and keeps them when
   cpSync(join(root, 'packaging', 'compose.yaml'), join(folder, 'compose.yaml'));
   t.after(() => attempt('docker compose kill; docker compose down --volumes', folder));
   assert.match((await attempt('docker compose up --wait', folder)).stderr, /STORE_SIZE.*disk space/);
-  const guide = shellBlocks('docs/operate/kubernetes.md').find((block) =>
+  const guide = shellBlocks('docs/deployment/kubernetes.md').find((block) =>
     block.includes('docker compose up'),
   );
   const output = await shell(`${lockholmFunction}\n${guide}`, folder);

@@ -1,7 +1,7 @@
 /**
- * The table of docs/operate/failover.md: each fault under load, on PostgreSQL under Patroni, behind the
- * shipped HAProxy file. The pauses are reported, not asserted. `npm run soak -- pauses` repeats each fault
- * PAUSE_ROUNDS times, and adds an outage of two minutes.
+ * The table of docs/deployment/postgresql-failover.md: each fault under load, on PostgreSQL under Patroni,
+ * behind the shipped HAProxy file. The pauses are reported, not asserted. `npm run soak -- pauses` repeats
+ * each fault PAUSE_ROUNDS times, and adds an outage of two minutes.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -27,7 +27,10 @@ const site = await startSite(started).catch((error: unknown) =>
 const { calls, findLostUploads } = await prepareCalls(site, started);
 
 test('the documented table has these faults', () => {
-  const page = readFileSync(new URL('../../../docs/operate/failover.md', import.meta.url), 'utf8');
+  const page = readFileSync(
+    new URL('../../../docs/deployment/postgresql-failover.md', import.meta.url),
+    'utf8',
+  );
   for (const name of Object.keys(faults)) assert(page.includes(`\n| ${name} |`), name);
 });
 

@@ -1,4 +1,4 @@
-/** A machine of any kind, which is set up and replaced by the commands of docs/operate/machines.md. */
+/** A machine of any kind, which is set up and replaced by the commands of docs/deployment/hosts.md. */
 import assert from 'node:assert/strict';
 import { machineKinds } from '../../../src/server/platform/machines/kinds.ts';
 import type { KindName } from '../../../src/server/platform/machines/names.ts';
@@ -10,7 +10,7 @@ const TENANT = 'tina';
 
 /** Returns the guide's block that begins with this comment. */
 export const guideBlock = (comment: string): string =>
-  shellBlocks('docs/operate/machines.md').find((block) => block.startsWith(`# ${comment}\n`)) ??
+  shellBlocks('docs/deployment/hosts.md').find((block) => block.startsWith(`# ${comment}\n`)) ??
   assert.fail(`The guide has no block "${comment}".`);
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Runs docs/operate/pulled-copy.md and intrusion.md. Root on the server steals its secrets, forges and then
- * ruins its backup while another machine pulls, and erases everything. The tests run in their order.
+ * Runs docs/operations/off-site-backups.md and intrusion.md. Root on the server steals its secrets, forges
+ * and then ruins its backup while another machine pulls, and erases everything. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -15,10 +15,11 @@ const RUNS = '/mnt/copies/lockholm';
 const ACCOUNT = '000000000000';
 const AS_OWNER = { env: { AWS_SHARED_CREDENTIALS_FILE: '/media/safe/lockholm/credentials' } };
 const [createKey = '', admitKey = '', startPulls = '', declare = ''] = shellBlocks(
-  'docs/operate/pulled-copy.md',
+  'docs/operations/off-site-backups.md',
 );
-const [stopPulls = '', send = '', restore = '', replaceSecrets = '', ...later] =
-  shellBlocks('docs/operate/intrusion.md');
+const [stopPulls = '', send = '', restore = '', replaceSecrets = '', ...later] = shellBlocks(
+  'docs/operations/incident-response.md',
+);
 const [newKey = '', secure = '', finish = '', newFolder = ''] = later;
 
 async function startServer(): Promise<Machine> {

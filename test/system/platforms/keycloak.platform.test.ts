@@ -1,6 +1,6 @@
 /**
- * A colleague signs in at Keycloak, which has the settings of docs/operate/sign-in.md and a private CA. She
- * uses her profile with the SDK and Terraform, is disabled, and is refused.
+ * A colleague signs in at Keycloak, which has the settings of docs/identity/single-sign-on.md and a private
+ * CA. She uses her profile with the SDK and Terraform, is disabled, and is refused.
  */
 // Subjects: src/cli/login src/server/sign-in/ src/server/services/sts/
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 /**
- * Runs docs/operate/upgrading.md on the chart, from the real package of 0.5.0 and with that version's
+ * Runs docs/operations/upgrading.md on the chart, from the real package of 0.5.0 and with that version's
  * settings. A tenant's HSM machine runs beside the cluster, and stays on 0.5.0. All objects are under a key
  * in that machine's device. There is no key host, because the chart cannot use one. The tests run in their
  * order.
@@ -36,7 +36,7 @@ import { eventually, startDaemon } from './containers/shell.ts';
 const POD_NETWORK = `${MACHINE_ADDRESS.replace(/\d+$/, '0')}/24`;
 const EARLIER = 'earlier/bin/lockholm';
 const blockWith = (text: string): string =>
-  shellBlocks('docs/operate/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
+  shellBlocks('docs/operations/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
 
 async function installEarlier(): Promise<void> {
   await run(`mkdir earlier; tar -xzf '${await earlierPackage()}' --strip-components 1 -C earlier`);

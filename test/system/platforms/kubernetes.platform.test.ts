@@ -1,6 +1,6 @@
 /**
  * The Helm chart on a kubelet, with PostgreSQL, TLS and a bucket, by the commands of
- * docs/operate/kubernetes.md.
+ * docs/deployment/kubernetes.md.
  */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';

@@ -1,5 +1,5 @@
 /**
- * Every kind of machine has the life cycle of docs/operate/machines.md. It is set up, rebooted, checked, lost
+ * Every kind of machine has the life cycle of docs/deployment/hosts.md. It is set up, rebooted, checked, lost
  * and replaced by the same commands, and no key is copied by hand. After each event the tenant reads
  * everything that it has written.
  */

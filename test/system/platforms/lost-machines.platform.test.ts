@@ -1,7 +1,7 @@
 /**
- * The table of docs/operate/lost-machines.md. For each row a tenant writes and creates a key, a machine is
- * destroyed at once, and the commands of that row's section bring it back. The tenant then reads everything
- * that it has written so far. life-cycle.platform.test.ts does that for the hosts.
+ * The table of docs/operations/disaster-recovery.md. For each row a tenant writes and creates a key, a
+ * machine is destroyed at once, and the commands of that row's section bring it back. The tenant then reads
+ * everything that it has written so far. life-cycle.platform.test.ts does that for the hosts.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { Nodes, SingleServer, type Site } from './lost-machines.ts';
 await requireMachines();
 const network = await createNetwork();
 after(() => network[Symbol.asyncDispose]());
-const page = readFileSync(join(import.meta.dirname, '../../../docs/operate/lost-machines.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../../docs/operations/disaster-recovery.md'), 'utf8');
 const single = new SingleServer(network);
 const nodes = new Nodes(network);
 

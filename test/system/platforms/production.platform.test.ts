@@ -1,6 +1,6 @@
 /**
- * Runs docs/operate/tenants.md, and the checks of production.md, from the package, on a machine with systemd
- * and separate disks. The tenant has a second machine. The tests run in their order.
+ * Runs docs/deployment/multi-tenancy.md, and the checks of production.md, from the package, on a machine with
+ * systemd and separate disks. The tenant has a second machine. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -23,13 +23,14 @@ await server.run('cd /usr/local/bin; cat > timedatectl; chmod +x timedatectl', {
 });
 
 const [setUp = '', sign = '', finish = '', newKey = '', create = '', joinServer = ''] = shellBlocks(
-  'docs/operate/tenants.md',
+  'docs/deployment/multi-tenancy.md',
 ).map((block) =>
   block
     .replace('lockholm init', '$& --legal-orders yes --hsm-allow-list 10.0.0.0/8')
     .replaceAll(' --key ', ' --yes --key '),
 );
-const accept = shellBlocks('docs/operate/production.md').find((block) => block.includes('--accept')) ?? '';
+const accept =
+  shellBlocks('docs/deployment/production-setup.md').find((block) => block.includes('--accept')) ?? '';
 const init = setUp.slice(0, setUp.indexOf('\nsystemctl'));
 
 async function failure(code: number, script: string) {
@@ -96,8 +97,8 @@ test('in fifteen more, a tenant has a key in its own HSMs, an order is carried o
     commands += script.match(/\blockholm /g)?.length ?? 0;
     return script;
   };
-  const [host = '', useHsms = ''] = shellBlocks('docs/use/hsms-on-your-machine.md');
-  const [terms = '', order = '', unpack = ''] = shellBlocks('docs/operate/legal-orders.md');
+  const [host = '', useHsms = ''] = shellBlocks('docs/kms/on-premises-hsms.md');
+  const [terms = '', order = '', unpack = ''] = shellBlocks('docs/audit/legal-orders.md');
   const [open, approve, review] = order.replaceAll(' --key ', ' --yes --key ').split('\n');
 
   const recipient = await tenant.run(counted(`${newKey}\nprintf %s "$recipient"`));

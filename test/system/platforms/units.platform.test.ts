@@ -26,7 +26,7 @@ const blockWith = (page: string, text: string): string =>
   shellBlocks(page).find((block) => block.includes(text)) ?? assert.fail(`${page} has no block with ${text}`);
 
 test('the commands of the production guide give a service that creates keys', async () => {
-  const [setUp = ''] = shellBlocks('docs/operate/production.md');
+  const [setUp = ''] = shellBlocks('docs/deployment/production-setup.md');
   // These machines have no identity provider. test/cli/init-sign-in.system.test.ts runs that line.
   await server.run(setUp.replace(/--sign-in .*/, '--hsm-allow-list 10.0.0.0/8 \\'));
   await server.waitFor('lockholm key create first', asTenant);
@@ -35,10 +35,10 @@ test('the commands of the production guide give a service that creates keys', as
 test('the server and the socket for staff return after a reboot', async () => {
   await server.run(`
     useradd --create-home sam
-    ${blockWith('docs/operate/staff.md', 'systemctl').replace('NAME', 'sam')}`);
+    ${blockWith('docs/audit/restricting-operators.md', 'systemctl').replace('NAME', 'sam')}`);
   await server.reboot();
   await server.waitFor('aws kms encrypt --key-id alias/first --plaintext aGk=', asTenant);
-  const staffCommands = blockWith('docs/operate/staff.md', 'account list');
+  const staffCommands = blockWith('docs/audit/restricting-operators.md', 'account list');
   assert.match(await server.run(staffCommands, { user: 'sam' }), /000000000000/);
   await server.run('systemctl reload lockholm');
 });
@@ -68,7 +68,7 @@ test('the service can use a repository that root creates on a replacement disk',
 });
 
 test('the shipped unit and settings start a server, and reload it', async () => {
-  await hsms.run(blockWith('docs/operate/operating.md', 'useradd'));
+  await hsms.run(blockWith('docs/deployment/configuration.md', 'useradd'));
   await hsms.run(`
     systemctl start lockholm
     lockholm admin wait --config /etc/lockholm.yaml
@@ -91,7 +91,7 @@ test('a host of HSMs that has run by hand keeps its cluster as a service', async
     mkdir cluster; cd cluster
     AWS_PROFILE=shop bash /opt/lockholm/examples/hsm/create-cluster.sh
     systemctl stop host`);
-  const setUp = blockWith('docs/use/hsms-on-your-machine.md', '--provider');
+  const setUp = blockWith('docs/kms/on-premises-hsms.md', '--provider');
   await hsms.run(`${setUp.trim()} --data hsms`, await logIn(hsms, 'root'));
   await hsms.waitFor(UNLOCK);
 });
@@ -105,8 +105,8 @@ test('the PKCS#11 bridge serves only its group, and it and the HSMs return after
   await hsms.run(
     inCluster(`
     export LOCKHOLM_HSM_USER=admin LOCKHOLM_HSM_PASSWORD=$(cat admin-password.txt)
-    ${blockWith('docs/use/hsm.md', 'user create')}
-    ${blockWith('docs/use/pkcs11.md', 'systemctl').replace('NAME', 'app').replace('ADDRESSES', '$LOCKHOLM_HSM')}`),
+    ${blockWith('docs/kms/cloudhsm-clusters.md', 'user create')}
+    ${blockWith('docs/kms/pkcs11.md', 'systemctl').replace('NAME', 'app').replace('ADDRESSES', '$LOCKHOLM_HSM')}`),
   );
   const env = { PIN: `alice:${(await hsms.run('cat cluster/alice-password.txt')).trim()}` };
   await hsms.run(token('--keypairgen --key-type EC:prime256v1 --label web --id 02'), { user: 'app', env });

@@ -1,5 +1,5 @@
 /**
- * Runs docs/operate/upgrading.md under systemd, from the real package of 0.5.0. The server has a key host,
+ * Runs docs/operations/upgrading.md under systemd, from the real package of 0.5.0. The server has a key host,
  * and a key store in a device. A second key store is on the tenant's machine. The setup uses former names of
  * settings and commands, which 0.5.0 accepts. The tests run in their order.
  */
@@ -25,7 +25,7 @@ const [server, keyHost, tenant] = await Promise.all([
 ]);
 
 const blockWith = (text: string): string =>
-  shellBlocks('docs/operate/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
+  shellBlocks('docs/operations/upgrading.md').find((block) => block.includes(text)) ?? assert.fail(text);
 const unpack = (machine: Machine) => machine.attempt(`cd /srv/release\n${blockWith('tar -xzf')}`);
 const swap = (machine: Machine) => machine.run(blockWith('> /opt/lockholm/stopped-at'));
 

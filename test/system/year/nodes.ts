@@ -84,7 +84,7 @@ export class Nodes extends Site {
     for (const node of this.servers) await node.run('admin reload');
   }
 
-  /** Follows "Change the seal" in docs/operate/several-nodes.md. */
+  /** Follows "Change the seal" in docs/deployment/high-availability.md. */
   async rotateSeal(): Promise<void> {
     const install = (): void => {
       renameSync(nextSealOf(this.operator), join(this.recovery, 'seal'));
@@ -95,7 +95,7 @@ export class Nodes extends Site {
     await this.stopAll();
     await this.startAll();
     await eventually('the nodes write the next seal', install);
-    // See docs/operate/buckets.md, "Erase".
+    // See docs/deployment/external-object-storage.md, "Erase".
     this.backupsKeptFrom = Date.now();
     // A node reads its seal when it starts.
     for (const node of this.servers) {

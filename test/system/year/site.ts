@@ -43,7 +43,7 @@ export abstract class Site {
 
   abstract setUp(): Promise<void>;
   abstract rotateSeal(): Promise<void>;
-  /** Replaces a server's machine by the steps of docs/operate/lost-machines.md. */
+  /** Replaces a server's machine by the steps of docs/operations/disaster-recovery.md. */
   abstract replaceServer(): Promise<void>;
   /** Returns the time of the oldest point in the repository. */
   abstract findOldestBackup(): Promise<number>;
@@ -110,7 +110,7 @@ export abstract class Site {
       await runFile(dataOf(this.operator), signedBy({ statement, finding, signatures: [] }, 'cho'));
   }
 
-  /** Follows docs/operate/tenants.md. */
+  /** Follows docs/deployment/multi-tenancy.md. */
   protected async init(flags: string): Promise<void> {
     const { operator } = this;
     for (const name of CUSTODIANS) writeFileSync(operator.path(`${name}.pub`), person(name).sshKey);

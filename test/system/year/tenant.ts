@@ -21,7 +21,10 @@ export interface Holdings {
 
 export type Selection = <T>(all: readonly T[]) => readonly T[];
 
-/** What a tenant copies off its machine: docs/use/hsms-on-your-machine.md and docs/use/verify.md. */
+/**
+ * What a tenant copies off its machine: docs/kms/on-premises-hsms.md and
+ * docs/audit/verifying-the-audit-log.md.
+ */
 const KEPT = ['.aws', '.local', 'lockholm-secrets'];
 
 export class Tenant {
@@ -118,7 +121,10 @@ export class Tenant {
     return this.#retry(`${method} ${path}`, () => this.#callers.s3(method, path, this.#signed(options)));
   }
 
-  /** Runs the regular check of docs/use/verify.md, which must report each legal order in time. */
+  /**
+   * Runs the regular check of docs/audit/verifying-the-audit-log.md, which must report each legal order in
+   * time.
+   */
   async checkLog(): Promise<void> {
     const began = Date.now();
     const isNewLog = this.#checkedLog !== this.site.logBeganAt;

@@ -37,7 +37,7 @@ export const testedTools: readonly TestedTool[] = [
   {
     name: 'aws-encryption-provider',
     version: 'commit 6d4f71e, kube-apiserver 1.34.3',
-    ran: '[Secrets](../use/kubernetes-secrets.md) through a rotation and a kill of the server',
+    ran: '[Secrets](../integrations/kubernetes-secrets.md) through a rotation and a kill of the server',
   },
   {
     name: 'aws4fetch',
@@ -83,13 +83,13 @@ export const testedTools: readonly TestedTool[] = [
   {
     name: 'qemu-img, nbdcopy, nbdfuse, fio',
     version: 'those of Debian 12',
-    ran: 'copy, compare, verify and mount [a volume](../use/volumes.md)',
+    ran: 'copy, compare, verify and mount [a volume](../storage/ebs-volumes.md)',
     test: 'test/server/services/ec2/connect.system.test.ts',
   },
   {
     name: 'SeaweedFS',
     version: '4.18',
-    ran: '[objects under a KMS key](../use/vault-and-seaweedfs.md), also while it is disabled',
+    ran: '[objects under a KMS key](../integrations/vault-and-seaweedfs.md), also while it is disabled',
     test: 'test/system/docs/seaweedfs.system.test.ts',
   },
   {
@@ -111,7 +111,7 @@ export const testedTools: readonly TestedTool[] = [
   {
     name: 'Vault',
     version: '2.0.1',
-    ran: '[the seal `awskms`](../use/vault-and-seaweedfs.md): migration, restart, and a disabled key',
+    ran: '[the seal `awskms`](../integrations/vault-and-seaweedfs.md): migration, restart, and a disabled key',
     test: 'test/system/platforms/vault.platform.test.ts',
   },
 ];

@@ -1,4 +1,4 @@
-/** Imports key material into KMS (docs/use/byok.md). */
+/** Imports key material into KMS (docs/kms/importing-key-material.md). */
 import { constants, createPublicKey, publicEncrypt } from 'node:crypto';
 import { GetParametersForImportCommand, ImportKeyMaterialCommand, type KMSClient } from '@aws-sdk/client-kms';
 

@@ -34,7 +34,7 @@
   {{- else if has $name (list "https-proxy" "http-proxy") }}
     {{- fail (printf "settings.%s is set by the chart: use the value proxy" $name) }}
   {{- else if not (has $name $known.settings) }}
-    {{- fail (printf "settings.%s is not a setting of Lockholm: see docs/reference/settings.md" $name) }}
+    {{- fail (printf "settings.%s is not a setting of Lockholm: see docs/reference/configuration.md" $name) }}
   {{- end }}
   {{- $_ := set $paths (printf "settings.%s" $name) (toString $value) }}
 {{- end }}

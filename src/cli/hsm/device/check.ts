@@ -83,7 +83,10 @@ function explain({ code, message }: HsmError, { hint }: Target): string {
 function targetOfUri(uri: string): Target {
   const parsed = parseKeyUri(uri);
   if (parsed === undefined)
-    throw new Failure('A URI needs token, module-path and pin-source: docs/operate/seals.md.', EXIT_USAGE);
+    throw new Failure(
+      'A URI needs token, module-path and pin-source: docs/deployment/seal-and-auto-unseal.md.',
+      EXIT_USAGE,
+    );
   const { object, pinFile, ...settings } = parsed;
   const environment = Object.fromEntries(
     Object.entries(process.env).map(([name, text = '']) => [name, text]),

@@ -11,7 +11,7 @@ export function registerExportToKms(key: Command): void {
     .command('export-to-kms')
     .argument('<alias>', 'the name of the KMS key', parseAlias)
     .description(
-      'copy an extractable key into KMS, where the HSMs no longer protect it: docs/use/hsm-to-kms.md',
+      'copy an extractable key into KMS, where the HSMs no longer protect it: docs/kms/exporting-from-cloudhsm.md',
     );
   addExportOptions(command).action(async (alias, options) => {
     printNotice(exportWarning());

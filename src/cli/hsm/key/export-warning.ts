@@ -13,5 +13,5 @@ export const exportWarning =
 ${EXPORT_GIVES_UP}
 You save: the HSMs, if you then delete them. At AWS's list prices, two cost about ${dollars(2 * prices.hsm.usd * HOURS_PER_YEAR)} a year, and a KMS key
   ${dollars(12 * prices.key.usd)}. On your own machines, you save two processes, and unlocking them after a restart.
-To use KMS with a key that stays in HSMs, see docs/use/custom-key-store.md.
+To use KMS with a key that stays in HSMs, see docs/kms/custom-key-stores.md.
 `;

@@ -9,7 +9,7 @@ import { filterOption, findKeys } from './key-filter.ts';
 const lostRuleWarning = (references: readonly string[]): string =>
   `WARNING: An earlier version remembered how keys had been protected. Only templates apply now, so these keys, or keys
 that they unwrap or derive, may come back weaker: ${references.join(' ')}
-See "Rules of earlier versions" in docs/use/hsm.md.
+See "Rules of earlier versions" in docs/kms/cloudhsm-clusters.md.
 `;
 
 const EXPORT_HELP = `

@@ -19,7 +19,9 @@ const defineCommand = (hsm: Command) =>
       hsm
         .command('approve')
         .argument('[id]', 'the request to approve (default: list them)', parseId)
-        .description('list the requests that wait for the quorum, or approve one: docs/use/hsm-quorum.md')
+        .description(
+          'list the requests that wait for the quorum, or approve one: docs/kms/hsm-quorum-authentication.md',
+        )
         .option('--yes', 'do not ask'),
     ),
   );

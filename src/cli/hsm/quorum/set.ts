@@ -13,7 +13,7 @@ export function registerQuorum(hsm: Command): void {
     .command('quorum')
     .argument('[number]', 'how many administrators must agree; 1 turns it off (default: show it)', parseSize)
     .description(
-      'require several administrators for every export, and every change that leads to keys: docs/use/hsm-quorum.md',
+      'require several administrators for every export, and every change that leads to keys: docs/kms/hsm-quorum-authentication.md',
     )
     .option('--yes', 'do not ask');
   setAnswerAction(addLoginOptions(command), async (options, size) => {
@@ -93,7 +93,7 @@ function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuo
     ...withGivenPassword(quorum).map(
       (user) => `${user} cannot approve until: ${changePasswordCommand(user)}`,
     ),
-    'That protects keys, not the data under them. Attach the policy "Require keys in HSMs" too: docs/use/hsm-quorum.md',
+    'That protects keys, not the data under them. Attach the policy "Require keys in HSMs" too: docs/kms/hsm-quorum-authentication.md',
     ...(mode === 'unattended' ? [UNATTENDED] : []),
   ];
   return { data, text: `${lines.join('\n')}\n\n${keeperSteps(clusterId)}` };

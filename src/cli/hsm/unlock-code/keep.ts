@@ -2,4 +2,4 @@ export const KEEP_CODE =
   'Keep it in a safe place, away from this machine: no HSM shows it again. A stopped HSM of an attended\n' +
   'cluster cannot be decrypted without this code, and a lost code cannot be recovered.\n' +
   'The custody report assumes that only you have it. If you save it on the machine of the server or of the HSMs,\n' +
-  'tag the cluster: "Where the secrets are" in docs/use/custom-key-store.md.';
+  'tag the cluster: "Where the secrets are" in docs/kms/custom-key-stores.md.';

@@ -1,5 +1,5 @@
 /**
- * `lockholm init --as tenant-hsm-host`: docs/operate/machines.md.
+ * `lockholm init --as tenant-hsm-host`: docs/deployment/hosts.md.
  *
  * The machine first runs without settings, and these are written only once the server has connected to it. So
  * after a wrong address, the command can be repeated with another.

@@ -55,7 +55,7 @@ const allRemedies = (): readonly AwsRemedy[] => [
     price: 'The transfer of data, and a server of your own on which all that data depends',
     doesNotStop:
       'AWS has had the copied data and its data keys, so the answer for those is never "No". The applications must leave AWS too, and AWS\'s services cannot process the data.',
-    page: 'docs/use/migrate.md',
+    page: 'docs/deployment/migrating-an-account.md',
   },
   {
     title: 'Forbid imported keys',
@@ -82,7 +82,7 @@ const allRemedies = (): readonly AwsRemedy[] => [
     price: `${perKey}, and a server of your own on which all data under it depends`,
     doesNotStop:
       'AWS can use the key until you refuse, and its services still see the plaintext. It does not help volumes and databases, whose data keys AWS holds. If the proxy is down, so is your data.',
-    page: 'docs/use/xks-proxy.md',
+    page: 'docs/kms/xks-proxy.md',
   },
   {
     title: 'Put Lockholm in front of the bucket',
@@ -91,6 +91,6 @@ const allRemedies = (): readonly AwsRemedy[] => [
     price: 'The transfer of data, and a server of your own on which all these objects depend',
     doesNotStop:
       'It covers only S3, and only if Lockholm and its clients run outside AWS. AWS may have kept what it had before, and its services cannot process the data. An intruder on your machine can read it, and your government can order you.',
-    page: 'docs/operate/buckets.md',
+    page: 'docs/deployment/external-object-storage.md',
   },
 ];

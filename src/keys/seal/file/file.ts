@@ -225,7 +225,7 @@ const link = (path: string): SealError =>
   new SealError(
     'unavailable',
     `The seal ${path} is a symbolic link, which is not followed: pass its target to --seal. ` +
-      'For a mounted secret, use a command slot (docs/operate/seals.md).',
+      'For a mounted secret, use a command slot (docs/deployment/seal-and-auto-unseal.md).',
   );
 
 const unavailable = (path: string, cause: unknown): SealError =>

@@ -230,7 +230,7 @@ async function restorePoint(
       'older',
       `the recovery point of ${new Date(point.time).toISOString()} in ${path} is too old for this version. ` +
         `Restore it with ${PREVIOUS_RELEASE} first, and upgrade when that version serves requests: ` +
-        'docs/operate/upgrading.md#older-versions. Nothing was changed',
+        'docs/operations/upgrading.md#older-versions. Nothing was changed',
     );
   if (options.needsNewest && plan.damage.length > 0)
     throw new BackupError(

@@ -28,7 +28,7 @@ export async function requireNoLocalData(
   const refuse = (what: string, advice: string) =>
     new BackupError('target', `the backup has ${what}, and nodes keep nothing on disk. ${advice}`);
   const remove = (what: string) =>
-    `Restore it into a folder, or delete ${what} on the server first (docs/operate/several-nodes.md)`;
+    `Restore it into a folder, or delete ${what} on the server first (docs/deployment/high-availability.md)`;
   const [cluster] = [...clusters.filter(({ remote }) => remote === undefined), ...staleClusters];
   if (cluster)
     throw refuse(`HSMs of the server's own machine (${cluster.clusterId})`, remove('those clusters'));

@@ -1,5 +1,5 @@
 /**
- * Fills the host that replaces a lost one: docs/operate/lost-machines.md.
+ * Fills the host that replaces a lost one: docs/operations/disaster-recovery.md.
  *
  * Once the operator has given up the volume host, nodes refuse every host. To the rest of the server, that
  * looks like an outage. When a new host connects, the leader fills it from the repository. One commit then

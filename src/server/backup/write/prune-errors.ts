@@ -11,7 +11,7 @@ export const REFUSED = 'rows contradict the audit log';
 const CORRUPT = 'the database is corrupt';
 const ROWS_MISSING =
   'rows were missing from the database at the newest snapshot (unless that is resolved already, follow ' +
-  'docs/operate/scrub.md#missing-rows: lockholm backup restore gets lost rows back, but a wrong count ' +
+  'docs/operations/scrub-and-repair.md#missing-rows: lockholm backup restore gets lost rows back, but a wrong count ' +
   'from 0.5.0 needs only a recount)';
 
 interface PruningState {

@@ -19,9 +19,9 @@ const MOVE_SEAL = [
 ];
 
 const LEAVE_SERVER =
-  'Move the key host to a second machine of yours, whose address is KEY_HOST: docs/operate/key-host.md.';
+  'Move the key host to a second machine of yours, whose address is KEY_HOST: docs/deployment/key-host.md.';
 
-const ON_EVERY_NODE = 'On several nodes, every node needs these steps: docs/operate/key-host.md.';
+const ON_EVERY_NODE = 'On several nodes, every node needs these steps: docs/deployment/key-host.md.';
 
 const ROTATE = [
   'On the key host: lockholm seal rotate --permit',

@@ -11,10 +11,11 @@ import type { Machine } from '../collect/sources.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../words/seal-steps.ts';
 
 const ON_EVERY_NODE =
-  'On several nodes, each change of the seal is a new file for every node: docs/operate/several-nodes.md#change-the-seal.';
+  'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';
 const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
 const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
-const OR_ANOTHER_MACHINE = 'To need another machine instead: docs/operate/seals.md#another-kms.';
+const OR_ANOTHER_MACHINE =
+  'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#another-kms.';
 
 /** Returns the remedy that leaves nothing on any machine of the server that opens the seal. */
 export function closeSeal(machine: Machine, people: People, facts: readonly Fact[]) {

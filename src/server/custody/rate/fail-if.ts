@@ -1,5 +1,5 @@
 /**
- * The conditions of `--fail-if`: `PARTY LEVEL` (docs/reference/custody.md, "Checks"). A condition holds if
+ * The conditions of `--fail-if`: `PARTY LEVEL` (docs/audit/custody-report.md, "Checks"). A condition holds if
  * the party's answer is that level or a worse one, or is not known.
  */
 

@@ -109,7 +109,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ].map(assumption),
   ...(isLockedHere(collected)
     ? [
-        'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/use/hsms-on-your-machine.md.',
+        'Its HSMs are locked, but a locked software HSM has nothing that its machine lacks: whoever runs the machine can impersonate it at the next unlock, and has the keys from then on. To prevent that, run the HSMs on the tenant’s own machine: docs/kms/on-premises-hsms.md.',
       ]
     : []),
   ...(collected.holdings.some(({ cluster }) => cluster.isRemoteAtLocalAddress)
@@ -176,7 +176,7 @@ export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] 
   );
   return [...new Set(ids)].map(
     (id) =>
-      `${ASSUMES} the unlock code and passwords of ${id} are not saved on the machine of the server or of the HSMs, as by --unlock-code-file. If they ever were, record it with the cluster’s tag ${SECRETS_TAG}: docs/use/custom-key-store.md.`,
+      `${ASSUMES} the unlock code and passwords of ${id} are not saved on the machine of the server or of the HSMs, as by --unlock-code-file. If they ever were, record it with the cluster’s tag ${SECRETS_TAG}: docs/kms/custom-key-stores.md.`,
   );
 }
 

@@ -17,7 +17,7 @@ const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different pers
 
 const QUORUM_LIMITS =
   'The quorum protects only keys that the HSMs generated as unreadable: a user can read a session key and then store it. ' +
-  'It does not protect data, which its readers can download, or move to another key unless the policy "Require keys in HSMs" forbids that: docs/use/hsm-quorum.md';
+  'It does not protect data, which its readers can download, or move to another key unless the policy "Require keys in HSMs" forbids that: docs/kms/hsm-quorum-authentication.md';
 
 /** Returns what a quorum leaves open, for an answer that would be "Yes, for ever" without it. */
 export const quorumLimits = (collected: Collected): readonly string[] =>

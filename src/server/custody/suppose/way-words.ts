@@ -80,12 +80,12 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
       return words(
         'The server gets a copy',
         'aws kms create-key --origin EXTERNAL',
-        'Import your key material: docs/use/byok.md.',
+        'Import your key material: docs/kms/importing-key-material.md.',
       );
     case 'exported-key':
       return words(
         'The HSM no longer protects it',
-        'Run an HSM for a few hours, and import its key: docs/use/hsm-to-kms.md.',
+        'Run an HSM for a few hours, and import its key: docs/kms/exporting-from-cloudhsm.md.',
       );
     case 'key-store':
       if (audience.hardware !== undefined)
@@ -153,8 +153,8 @@ const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
   `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,
   ...(hasKeyHost
     ? [
-        'Set up a key host for it on a second machine of yours, and declare that too: docs/operate/key-host.md.',
+        'Set up a key host for it on a second machine of yours, and declare that too: docs/deployment/key-host.md.',
       ]
     : []),
-  'Start Lockholm in that folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/operate/buckets.md.',
+  'Start Lockholm in that folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/deployment/external-object-storage.md.',
 ];

@@ -1,10 +1,10 @@
 /**
- * The steps to a seal that a stolen machine cannot open: docs/operate/seals.md. A command starts in lower
- * case, work by hand is a sentence, and words in capitals are for the reader to fill in.
+ * The steps to a seal that a stolen machine cannot open: docs/deployment/seal-and-auto-unseal.md. A command
+ * starts in lower case, work by hand is a sentence, and words in capitals are for the reader to fill in.
  */
 
 export const ADD_QUORUM = [
-  'Have three people each run age-keygen -o KEY_FILE on their own machine, and send you the public key. If you are alone, create all three, each on its own USB drive. Never store a KEY_FILE on the server: attach its drive only to unseal, or unseal from its own machine (docs/operate/seals.md).',
+  'Have three people each run age-keygen -o KEY_FILE on their own machine, and send you the public key. If you are alone, create all three, each on its own USB drive. Never store a KEY_FILE on the server: attach its drive only to unseal, or unseal from its own machine (docs/deployment/seal-and-auto-unseal.md).',
   'lockholm seal add quorum --threshold 2 first=PUBLIC_KEY_1 second=PUBLIC_KEY_2 third=PUBLIC_KEY_3',
   'lockholm seal unseal --identity KEY_FILE_1',
   'lockholm seal unseal --identity KEY_FILE_2',

@@ -1,4 +1,6 @@
-/** The consequences of rows that contradict the journal: docs/operate/recover.md, "Refused rows". */
+/**
+ * The consequences of rows that contradict the journal: docs/operations/rollback-recovery.md, "Refused rows".
+ */
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
 import {

@@ -73,7 +73,7 @@ export const treeOperations = (
             `No checkpoint was signed: ${messageOf(error)}.`,
           );
         if (!(error instanceof TlogError || error instanceof StoreError)) throw error;
-        const message = `No checkpoint was signed: ${error.message}. See docs/use/verify.md.`;
+        const message = `No checkpoint was signed: ${error.message}. See docs/audit/verifying-the-audit-log.md.`;
         throw new ServiceError('CheckpointFailedException', message);
       }),
   }),

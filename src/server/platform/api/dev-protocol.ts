@@ -51,7 +51,9 @@ export class DevProtocol implements Protocol {
     if (RESETS.includes(path)) return method === 'POST' ? this.#reset : unknown(`Use POST ${path}`);
     // No bucket can have this name, so S3's answer would only confuse.
     return path.startsWith('/_localstack/') && head.get('authorization') === undefined
-      ? unknown('Lockholm lacks this endpoint of LocalStack. See docs/try/from-localstack.md#what-to-change')
+      ? unknown(
+          'Lockholm lacks this endpoint of LocalStack. See docs/getting-started/testing.md#what-to-change',
+        )
       : undefined;
   }
 

@@ -44,10 +44,13 @@ export function toServiceError(error: unknown, names: FaultNames): ServiceError 
     // The row may be another account's, so only the server's log names it.
     const [code, advice] =
       cause instanceof RefusedRowError
-        ? [names.unavailable, 'The operator of this server must act: see docs/operate/recover.md.']
+        ? [
+            names.unavailable,
+            'The operator of this server must act: see docs/operations/rollback-recovery.md.',
+          ]
         : [
             names.internal,
-            'Retry it. If it keeps failing, the operator must act: see docs/operate/scrub.md.',
+            'Retry it. If it keeps failing, the operator must act: see docs/operations/scrub-and-repair.md.',
           ];
     const message = `The request was rejected because stored data failed an integrity check. ${advice}`;
     return new ServiceError(code, message, 'server', error);
@@ -99,7 +102,8 @@ export const bodyTooLarge = (): ServiceError =>
   new ServiceError('RequestEntityTooLargeException', 'The request body is larger than any valid request.');
 
 /** The last sentence of an error for a call that may belong to a service that Lockholm lacks. */
-export const OTHER_SERVICES = 'To test with other AWS services, see docs/try/from-localstack.md#beside-moto';
+export const OTHER_SERVICES =
+  'To test with other AWS services, see docs/getting-started/testing.md#beside-moto';
 
 /**
  * Returns the error for an operation that no service has. `name` comes from the client, so it is shortened.

@@ -137,7 +137,7 @@ export class DeletionGuard {
     throw this.report({
       description:
         `a scan of the table ${name} found ${found} rows, but the database has counted ${counted}. ` +
-        'Keep the data folder, and follow "Garbage collection has stopped" in docs/operate/scrub.md',
+        'Keep the data folder, and follow "Garbage collection has stopped" in docs/operations/scrub-and-repair.md',
       exists: async () => (await lastRecount(store)) === recount,
     });
   }

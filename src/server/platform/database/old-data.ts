@@ -9,5 +9,5 @@ export const oldDataError = (what: string): StoreError =>
   new StoreError(
     'earlier-schema',
     `${what} is too old for this version. Run ${PREVIOUS_RELEASE} on it first, and upgrade when that version ` +
-      'serves requests: docs/operate/upgrading.md#older-versions. Nothing was changed',
+      'serves requests: docs/operations/upgrading.md#older-versions. Nothing was changed',
   );

@@ -84,7 +84,7 @@ const commonChecks: readonly MachineCheck[] = [
   'swap',
 ];
 
-const GUIDE = 'docs/operate/machines.md';
+const GUIDE = 'docs/deployment/hosts.md';
 const NO_RELOAD: Not = { not: 'It reads its settings only at its start. Restart its service.' };
 const STOP_HSMS: Not = {
   not: 'Stop its service instead. That ends all connections, and also locks its attended HSMs.',

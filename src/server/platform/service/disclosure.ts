@@ -1,4 +1,4 @@
-/** How a resource type produces its content under a legal order (docs/operate/legal-orders.md). */
+/** How a resource type produces its content under a legal order (docs/audit/legal-orders.md). */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type { Stored } from '../database/rows-contract.ts';

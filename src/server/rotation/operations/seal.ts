@@ -1,4 +1,4 @@
-/** The operator's operations on the seal: docs/operate/seals.md. */
+/** The operator's operations on the seal: docs/deployment/seal-and-auto-unseal.md. */
 
 import { flag, structure } from '../../../base/aws/operator-shapes.ts';
 import { isAgeRecipient } from '../../../base/crypto/age.ts';

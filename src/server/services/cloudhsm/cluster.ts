@@ -115,7 +115,10 @@ export interface ClusterRecord extends AccountRegion {
   readonly deleted?: number;
   readonly hsmType: string;
   readonly mode: ClusterMode;
-  /** How its HSMs start (docs/use/hsm.md). Once it has HSMs, this follows the mode that they report. */
+  /**
+   * How its HSMs start (docs/kms/cloudhsm-clusters.md). Once it has HSMs, this follows the mode that they
+   * report.
+   */
   readonly start: Mode;
   /** Set for good when it leaves unattended mode, because a thief from that time has its keys. */
   readonly wasUnattended?: true;

@@ -10,7 +10,7 @@ import { putBackup, type StoredBackup } from './backup.ts';
 import { putCluster, type StoredCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
 
-/** `attended` or `unattended`, given to CreateCluster: docs/use/hsm.md. */
+/** `attended` or `unattended`, given to CreateCluster: docs/kms/cloudhsm-clusters.md. */
 export const MODE_TAG = 'lockholm:mode';
 /**
  * The networks from which clients may connect to a cluster's HSMs, separated by spaces. It replaces a

@@ -19,7 +19,7 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       minutes: 5,
       summary: 'A custom key store has failed to connect, so its keys cannot be used.',
       advice:
-        '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/use/custom-key-store.md ' +
+        '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/kms/custom-key-stores.md ' +
         'or external-key-store.md for that code, and connects it again.',
       detect: (_, stores) => idsWhere(stores, ({ state }) => state === 'FAILED'),
     },

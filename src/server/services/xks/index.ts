@@ -1,5 +1,5 @@
 /**
- * Proxies for AWS's external key stores: docs/use/xks-proxy.md. Tenants manage them with this service, on the
+ * Proxies for AWS's external key stores: docs/kms/xks-proxy.md. Tenants manage them with this service, on the
  * main port. `calls/` has the calls of AWS KMS, which only the listener of `--xks-listen` serves.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Causes faults on one running server, and waits for their alerts in a Prometheus set up as in
- * docs/operate/monitoring.md.
+ * docs/operations/monitoring.md.
  */
 
 import assert from 'node:assert/strict';
@@ -31,9 +31,9 @@ import { rawCaller } from '../../../system/clients/raw.ts';
 await requirePrograms('prometheus', 'promtool', 'rsyslogd', 'bash');
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const page = read('docs/operate/monitoring.md');
+const page = read('docs/operations/monitoring.md');
 const blockOf = (language: string): string => page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
-const [checkCommand = '', shipCommand = ''] = shellBlocks('docs/operate/monitoring.md');
+const [checkCommand = '', shipCommand = ''] = shellBlocks('docs/operations/monitoring.md');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-'));
 const disk = join(folder, 'disk');
@@ -166,7 +166,7 @@ async function events(name: string, account: string) {
 test('a server without a backup needs attention, and none once it has one', async () => {
   const { code, stdout } = await check();
   assert.equal(code, 1);
-  assert.match(stdout, /BackupStale \(warning\).*docs\/operate\/backup\.md/s);
+  assert.match(stdout, /BackupStale \(warning\).*docs\/operations\/backup-and-restore\.md/s);
   await fires('BackupStale');
   const made = await lockholm(['backup', 'create', join(folder, 'backup'), '--data', server.data]);
   assert.equal(made.code, 0, made.stderr);

@@ -120,7 +120,7 @@ describe('the listener', () => {
       return server.send(method, path, { Authorization, 'Content-Type': type }, method === 'GET' ? '' : 'a');
     };
     const form = 'application/x-www-form-urlencoded; charset=utf-8';
-    const advice = 'To test with other AWS services, see docs/try/from-localstack.md#beside-moto';
+    const advice = 'To test with other AWS services, see docs/getting-started/testing.md#beside-moto';
     const told = (service: string) =>
       `<Code>UnknownOperationException</Code><Message>No such operation of the service ${service} is served here. ${advice}</Message>`;
     const ec2 = await ask('ec2', 'POST', '/', form);

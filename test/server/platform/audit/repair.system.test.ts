@@ -1,4 +1,4 @@
-/** docs/operate/recover.md, "A damaged audit log" */
+/** docs/operations/rollback-recovery.md, "A damaged audit log" */
 
 import assert from 'node:assert/strict';
 import {
@@ -74,7 +74,7 @@ function damage(index: number): readonly number[] {
 }
 
 async function runBlock(block: number) {
-  const script = [lockholmFunction, shellBlocks('docs/operate/recover.md')[block]].join('\n');
+  const script = [lockholmFunction, shellBlocks('docs/operations/rollback-recovery.md')[block]].join('\n');
   return runShell(script, { cwd: folder, env: { PATH: process.env.PATH ?? '', LOCKHOLM_DATA: data } });
 }
 

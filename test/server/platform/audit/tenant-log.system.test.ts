@@ -88,8 +88,8 @@ for (const [method, path] of [
   succeeded(await s3Caller(server)(method, path, { credentials: acme }));
 const guest = await createUser(acme, 'guest');
 
-test('the commands of docs/use/log.md work without the data folder', async () => {
-  const page = await readFile(join(import.meta.dirname, '../../../../docs/use/log.md'), 'utf8');
+test('the commands of docs/audit/audit-log.md work without the data folder', async () => {
+  const page = await readFile(join(import.meta.dirname, '../../../../docs/audit/audit-log.md'), 'utf8');
   const outputs: string[] = [];
   for (const line of page.match(/^(?:aws|lockholm) .*/gm) ?? []) {
     const [program, ...args] = line.replace('$KEY_ID', acme.accessKeyId).split(' ');

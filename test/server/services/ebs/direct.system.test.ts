@@ -22,7 +22,7 @@ const start = (input = {}) => ebs.json('StartSnapshot', { VolumeSize: 1, ...inpu
 
 test('the commands of the guide work with the AWS CLI', async () => {
   const script =
-    readFileSync(join(root, 'docs/use/snapshot-blocks.md'), 'utf8').split('```')[1]?.slice(2) ?? 'false';
+    readFileSync(join(root, 'docs/storage/ebs-direct-apis.md'), 'utf8').split('```')[1]?.slice(2) ?? 'false';
   await promisify(execFile)('sh', ['-ec', script], {
     cwd: site.path(''),
     env: clientEnvironment(site.server()),

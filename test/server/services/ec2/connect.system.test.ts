@@ -282,7 +282,9 @@ test('a mounted ext4 is clean and complete after kills of the host', {
 });
 
 test('the commands of the guide work, and leave no plaintext in the data folder', async () => {
-  const blocks = shellBlocks('docs/use/volumes.md').filter((block) => canMount || !block.includes('mount '));
+  const blocks = shellBlocks('docs/storage/ebs-volumes.md').filter(
+    (block) => canMount || !block.includes('mount '),
+  );
   const other = await lockholm(['account', 'create', '--json', '--data', site.server().data]);
   const cwd = site.path('guide');
   mkdirSync(cwd);

@@ -1,6 +1,6 @@
 /**
  * A cluster for the Helm chart, with PostgreSQL, TLS and a bucket, and the folder of a reader of
- * docs/operate/kubernetes.md. Importing this file starts all that, in namespaces of the test's own.
+ * docs/deployment/kubernetes.md. Importing this file starts all that, in namespaces of the test's own.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -42,7 +42,7 @@ const images = await builtImages();
 const earlier = await earlierImage(images.lockholm);
 await enterNamespaces();
 
-export const GUIDE = 'docs/operate/kubernetes.md';
+export const GUIDE = 'docs/deployment/kubernetes.md';
 export const [INSTALL = '', UPGRADE = '', RENEW = '', SIGN_IN = ''] = shellBlocks(GUIDE);
 export const HELM_INSTALL = /^helm install .*/m.exec(INSTALL)?.[0] ?? '';
 /** Kubernetes would try to pull an image with the tag `latest`. */

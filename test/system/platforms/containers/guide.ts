@@ -1,4 +1,4 @@
-/** The commands of docs/try/containers.md, which must work on every container engine. */
+/** The commands of docs/getting-started/docker.md, which must work on every container engine. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ import { eventually, shell } from './shell.ts';
 
 export const ENDPOINT = 'http://127.0.0.1:4566';
 export const examples = join(root, 'examples', 'ci');
-const [, , FOR_TESTS = '', FOR_REAL_DATA = ''] = shellBlocks('docs/try/containers.md');
+const [, , FOR_TESTS = '', FOR_REAL_DATA = ''] = shellBlocks('docs/getting-started/docker.md');
 export const newFolder = () => mkdtempSync(join(tmpdir(), 'reader-'));
 
 export async function assertServesInitFile(): Promise<void> {

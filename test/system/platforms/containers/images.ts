@@ -29,7 +29,9 @@ micromamba create --yes --quiet --prefix "$PWD/postgres" --relocate-prefix /usr/
  * `localhost/pause:1`. Call it before `enterNamespaces`, because a build fetches packages.
  */
 export async function builtImages(): Promise<Record<'lockholm' | 'postgres' | 'pause', string>> {
-  const command = shellBlocks('docs/try/containers.md').find((block) => block.startsWith('podman build'));
+  const command = shellBlocks('docs/getting-started/docker.md').find((block) =>
+    block.startsWith('podman build'),
+  );
   assert.ok(command !== undefined);
   // The second run of a test file must use the same images, even if a source has been edited since.
   process.env.TEST_IMAGES ??= join(cache, digestOf(command));

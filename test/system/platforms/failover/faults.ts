@@ -1,5 +1,6 @@
 /**
- * The faults of the table in docs/operate/failover.md. Each resolves when the site is whole again.
+ * The faults of the table in docs/deployment/postgresql-failover.md. Each resolves when the site is whole
+ * again.
  *
  * All parts run on loopback, so a machine falls silent by having its processes stopped. Its peers then get
  * no answer and no error, as when its cable is pulled. That is the harder case of the two: its kernel still

@@ -10,7 +10,10 @@ import { reservePorts } from '../../../support/free-address.ts';
 import { POSTGRES_PASSWORD, sql, unprivileged } from '../../../support/postgres.ts';
 import { postgresFolder } from '../../../support/programs.ts';
 
-const guide = readFileSync(new URL('../../../../docs/operate/failover.md', import.meta.url), 'utf8');
+const guide = readFileSync(
+  new URL('../../../../docs/deployment/postgresql-failover.md', import.meta.url),
+  'utf8',
+);
 const recommended = parse(guide.split('```yaml\n')[1]?.split('```')[0] ?? '');
 const HEALTH_CHECK_MS = 2000;
 const own = (path: string) => chownSync(path, unprivileged.uid ?? -1, unprivileged.gid ?? -1);

@@ -1,4 +1,7 @@
-/** The set-up of docs/operate/failover.md on one machine: two nodes, Patroni and HAProxy, all with TLS. */
+/**
+ * The set-up of docs/deployment/postgresql-failover.md on one machine: two nodes, Patroni and HAProxy, all
+ * with TLS.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** The effect of custodians on who can read: docs/reference/custody.md, "Custodians". */
+/** The effect of custodians on who can read: docs/audit/custody-report.md, "Custodians". */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import {

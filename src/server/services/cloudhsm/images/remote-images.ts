@@ -43,7 +43,7 @@ const POLL_MS = 20;
 const RETRY_MS = 1000;
 const TOO_MANY = 'the account has sent too many images, and must wait';
 
-const NO_REPOSITORY = 'The server has no backup: docs/operate/backup.md';
+const NO_REPOSITORY = 'The server has no backup: docs/operations/backup-and-restore.md';
 const FAILING = "The server's backup is failing. Its operator can find the reason with: lockholm status";
 const SAME_DISK = "The server's backup is on the same disk as its data.";
 const NO_IMAGE =

@@ -153,7 +153,7 @@ const shownExternalStore = ({
   ConnectionState: state,
   Usable: state === 'CONNECTED',
   ...(state === 'FAILED' && {
-    Problem: `Its keys cannot be used: ${error}. Follow docs/use/external-key-store.md for that error code.`,
+    Problem: `Its keys cannot be used: ${error}. Follow docs/kms/external-key-stores.md for that error code.`,
   }),
 });
 
@@ -172,7 +172,7 @@ function storeAdvice(
     };
   if (state === 'FAILED')
     return {
-      Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/use/custom-key-store.md for that error code, and connect it.`,
+      Problem: `Its keys cannot be used: ${error}. Disconnect it, follow docs/kms/custom-key-stores.md for that error code, and connect it.`,
       Command: `aws kms disconnect-custom-key-store --custom-key-store-id ${id} --region ${region}`,
     };
   if (isServed || state === 'DISCONNECTED') return {};

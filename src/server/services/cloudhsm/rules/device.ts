@@ -1,4 +1,4 @@
-/** Clusters whose keys are in a device: docs/operate/devices.md. */
+/** Clusters whose keys are in a device: docs/kms/hardware-hsms.md. */
 import { DEVICE_NAME, DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import type { Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import { deviceDigest } from '../../../../keys/hsm-host/devices.ts';
@@ -28,7 +28,7 @@ export function chosenDevice(
   if (!DEVICE_NAME.test(name)) throw tagError(`The value of ${DEVICE_TAG} must be the name of a device.`);
   if (parts.host.usableBy(account).length === 0 && findDevice(name, account, parts) === undefined)
     throw invalidRequest(
-      `This account has no device ${name}. The operator adds devices to the setting devices: docs/operate/devices.md.`,
+      `This account has no device ${name}. The operator adds devices to the setting devices: docs/kms/hardware-hsms.md.`,
     );
   return name;
 }

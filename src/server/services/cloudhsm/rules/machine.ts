@@ -12,7 +12,7 @@ import { isTenantMachine, tenantMachineTable } from '../machines/machine.ts';
 
 const NO_HOST =
   'This server has no machine for HSMs. Its operator adds one with lockholm init --as hsm-host: ' +
-  'docs/operate/machines.md. Or add your own: docs/use/hsms-on-your-machine.md.';
+  'docs/deployment/hosts.md. Or add your own: docs/kms/on-premises-hsms.md.';
 /** A host states its own id, so a hostile one could make the list grow without end. */
 const MAX_MACHINES = 64;
 

@@ -71,7 +71,7 @@ after(async () => {
 });
 
 test('the commands of the page work once the operator has allowed the address', async () => {
-  const script = shellBlocks('docs/use/external-key-store.md')
+  const script = shellBlocks('docs/kms/external-key-stores.md')
     .join('\n')
     .replace('xks.example.com', 'localhost');
   assert.match((await shell(script)).stderr, /needs an entry in the server's xks-allow-list/);

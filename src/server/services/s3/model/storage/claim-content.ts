@@ -18,7 +18,7 @@ import { partTable } from '../multipart/upload-rows.ts';
 import { dropParts, findMissingUploads } from '../multipart/uploads.ts';
 import { contentTables } from '../versions/version-rows.ts';
 
-const HOW_TO_MOVE = 'To move objects, back up and restore: docs/operate/buckets.md.';
+const HOW_TO_MOVE = 'To move objects, back up and restore: docs/deployment/external-object-storage.md.';
 
 /** Deletes only the rows of parts, because a restore has not copied their content. */
 const KEEP_CONTENT = { release: () => ({}), remove: () => undefined, leaveToSweep: () => undefined };

@@ -61,7 +61,7 @@ export function foreignContent(folder: Folder, path: string): Inconsistency {
   return {
     description:
       'the objects folder had files before the database had a bucket, so they may not belong to it. ' +
-      'Keep the folder, and follow "Garbage collection has stopped" in docs/operate/scrub.md',
+      'Keep the folder, and follow "Garbage collection has stopped" in docs/operations/scrub-and-repair.md',
     async exists() {
       // The first upload may arrive while the folder is listed.
       if (!isFound && (await isUnused()) && (await hasContent(folder)) && (await isUnused())) isFound = true;
