@@ -1,4 +1,4 @@
-# Two nodes and their PostgreSQL on one machine: docs/deployment/kubernetes.md, "Compose".
+# Two nodes and their PostgreSQL on one machine: docs/deployment/kubernetes.md, "Run with Docker Compose".
 name: lockholm
 
 x-node: &node

@@ -243,7 +243,10 @@ test('the custody report counts the provider, whatever was pruned', async () => 
 test('the commands for a backup in docs/deployment/external-object-storage.md work, with the credentials in the environment', async () => {
   await site.server().stop();
   await mkdir(path('page/seal'), { recursive: true, mode: 0o700 });
-  const [setUp, verify] = sectionBlocks('docs/deployment/external-object-storage.md', 'Back up to a bucket');
+  const [setUp, verify] = sectionBlocks(
+    'docs/deployment/external-object-storage.md',
+    'Store the backup in a bucket',
+  );
   const page = [
     setUp,
     'lockholm admin wait --data data',

@@ -116,7 +116,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   for (const { Name, identity } of keepers)
     writeFileSync(join(folder, `${Name}.key`), `# a comment\n${identity}\n`);
   assert.match(
-    await site.shell(blocks('A quorum', 'sh')),
+    await site.shell(blocks('Manual unseal with Shamir shares', 'sh')),
     /not proved to open.*proved to open.*removed slot file/s,
   );
   for (const [mistake, advice] of [
@@ -126,7 +126,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   ] as const)
     assert.match(await site.shell(`${mistake} 2>&1 || true`), advice);
   const old = await shareOf('cho', await sealWhen(data, () => true));
-  await site.shell(blocks('Rotate', 'sh'));
+  await site.shell(blocks('Rotate the seal and the root key', 'sh'));
   const isOpenOnDisk = async () => /A thief +Yes, for ever/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
@@ -186,7 +186,7 @@ for (const kind of ['softhsm-cbc', 'nss'] as const)
     const site = await startSealed(t, environment);
     const { data } = site;
     site.configure(
-      blocks('A PKCS#11 device', 'yaml')
+      blocks('Auto-unseal with a hardware HSM (PKCS#11)', 'yaml')
         .replace('token=seal', `token=${token.settings.token}`)
         .replace('/usr/lib/softhsm/libsofthsm2.so', module)
         .replace(
@@ -194,7 +194,7 @@ for (const kind of ['softhsm-cbc', 'nss'] as const)
           `${token.pinFile}${parameters ? `&x-parameters=${encodeURIComponent(parameters)}` : ''}`,
         ),
     );
-    await site.shell(blocks('A PKCS#11 device', 'sh'));
+    await site.shell(blocks('Auto-unseal with a hardware HSM (PKCS#11)', 'sh'));
     assert.match(
       token.tool('--list-objects'),
       /label: +lockholm-seal.*Usage: +encrypt, decrypt\n.*never extractable/s,
@@ -265,9 +265,11 @@ test('a TPM seals the data, and a copy of the folder stays sealed without it', a
   });
   await until(async () => existsSync(socket) && existsSync(`${socket}.ctrl`));
   const site = await startSealed(t, { TPM2TOOLS_TCTI: `swtpm:path=${socket}` });
-  await site.shell(blocks('A TPM', 'sh'));
-  site.configure(blocks('A TPM', 'yaml'));
-  await site.shell(`${blocks('A program', 'sh')}lockholm seal remove file\nlockholm seal rotate --yes`);
+  await site.shell(blocks('Auto-unseal with a TPM', 'sh'));
+  site.configure(blocks('Auto-unseal with a TPM', 'yaml'));
+  await site.shell(
+    `${blocks('Auto-unseal with a command', 'sh')}lockholm seal remove file\nlockholm seal rotate --yes`,
+  );
   assert.equal((await sealWhen(site.data, () => true)).Slots[0]?.Fixed, false);
 
   const copy = join(site.folder, 'copy');
@@ -285,9 +287,11 @@ test('another KMS seals the data, and the server opens when its key is enabled a
     AWS_SHARED_CREDENTIALS_FILE: other.credentialsFile,
     AWS_CONFIG_FILE: other.configFile,
   });
-  const KeyId = (await site.shell(`${blocks('Another KMS', 'sh')}echo "$key"`)).trim();
-  site.configure(blocks('Another KMS', 'yaml'));
-  await site.shell(`${blocks('A program', 'sh')}lockholm seal remove file`);
+  const KeyId = (
+    await site.shell(`${blocks('Auto-unseal with AWS KMS or another KMS', 'sh')}echo "$key"`)
+  ).trim();
+  site.configure(blocks('Auto-unseal with AWS KMS or another KMS', 'yaml'));
+  await site.shell(`${blocks('Auto-unseal with a command', 'sh')}lockholm seal remove file`);
   await anyCaller(other)('kms:DisableKey', { KeyId });
   const failing = await site.shell('lockholm seal show --check || lockholm status --check || true');
   assert.match(failing, /command does not open.*SealSlotFailing/s);
@@ -306,7 +310,7 @@ test('a new folder on a mounted secret never has a file slot, and its seal may b
   const site = await startSealed(
     t,
     {},
-    blocks('A mounted secret', 'yaml').replace('/run/secrets/lockholm', mount),
+    blocks('Auto-unseal with a Kubernetes Secret', 'yaml').replace('/run/secrets/lockholm', mount),
   );
   const { Slots, RemovedSlots } = await sealWhen(site.data, () => true);
   assert.deepEqual([Slots.map(({ Id, Fixed }) => [Id, Fixed]), RemovedSlots], [[['command', true]], []]);

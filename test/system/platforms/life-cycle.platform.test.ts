@@ -95,7 +95,7 @@ function testLifeCycle(row: Row): void {
     const { machine, flag } = ownerOf(row);
     await site.write();
     await host.machine.destroy();
-    const command = `${host.block('On the server, to give it up').trim()}${flag}`;
+    const command = `${host.block('On the server, to mark it as lost').trim()}${flag}`;
     if (giveUp === 'yes') {
       await awaitStates(row, 'not-connected');
       await machine.run(command);

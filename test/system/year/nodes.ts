@@ -95,7 +95,7 @@ export class Nodes extends Site {
     await this.stopAll();
     await this.startAll();
     await eventually('the nodes write the next seal', install);
-    // See docs/deployment/external-object-storage.md, "Erase".
+    // See docs/deployment/external-object-storage.md, "Make deleted backups unreadable".
     this.backupsKeptFrom = Date.now();
     // A node reads its seal when it starts.
     for (const node of this.servers) {

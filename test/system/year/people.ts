@@ -34,7 +34,7 @@ export class People implements Holdings {
     this.#random = random;
   }
 
-  /** Follows "Add sign-in later" in docs/deployment/production-setup.md. */
+  /** Follows "Add SSO to an existing server" in docs/deployment/production-setup.md. */
   async create(): Promise<void> {
     const { site, account } = this.#tenant;
     this.#provider = await IdentityProvider.start(resolve('provider'));
