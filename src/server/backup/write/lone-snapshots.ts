@@ -3,9 +3,10 @@
 import { existsSync } from 'node:fs';
 import { lstat, realpath, rename, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
+import { isWithin } from '../../../base/files/disks.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -228,9 +229,9 @@ async function backupTarget(
   const parent = await realpath(dirname(target)).catch((error: NodeJS.ErrnoException) => {
     throw refuse(`${dirname(target)} cannot be used (${error.code}): make that folder first`);
   });
-  if (isWithin(await realpath(data), parent))
+  if (isWithin(parent, await realpath(data)))
     throw refuse(`${target} is in the data folder: choose a place outside, best on another disk`);
-  if (!isWithin(await realpath(allowed).catch(() => allowed), parent))
+  if (!isWithin(parent, await realpath(allowed).catch(() => allowed)))
     throw refuse(`${target} is not below ${allowed}, which the setting lone-snapshots names`);
   if (await isRefusedBySandbox(parent))
     throw refuse(
@@ -247,10 +248,5 @@ async function backupTarget(
 
 const isFolder = async (path: string): Promise<boolean> =>
   (await lstat(path).catch(ignoreMissing))?.isDirectory() === true;
-
-function isWithin(folder: string, path: string): boolean {
-  const steps = relative(folder, path);
-  return steps.split(sep)[0] !== '..' && !isAbsolute(steps);
-}
 
 const refuse = (message: string): BackupError => new BackupError('target', message);

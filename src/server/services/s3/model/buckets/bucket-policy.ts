@@ -49,7 +49,7 @@ function checkStatement(
   if (action.values.length === 0) throw malformedPolicy('Missing required field Action');
   if (resource?.values.length === 0) throw malformedPolicy('Missing required field Resource');
   if (!action.values.every((name) => ACTION.test(name))) throw malformedPolicy('Policy has invalid action');
-  if (!resource?.values.every((name) => isWithin(name, bucket, budget)))
+  if (!resource?.values.every((name) => isResourceOfBucket(name, bucket, budget)))
     throw malformedPolicy('Policy has invalid resource');
   if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
   // No caller here has a canonical user id or the token of an identity provider.
@@ -58,7 +58,7 @@ function checkStatement(
 }
 
 /** Whether the pattern can match the bucket or an object in it. */
-function isWithin(resource: string, bucket: string, budget: StepBudget): boolean {
+function isResourceOfBucket(resource: string, bucket: string, budget: StepBudget): boolean {
   const [, name] = /^arn:aws:s3:::([^/]*)/.exec(resource) ?? [];
   return resource === '*' || (name !== undefined && matches(compileWildcards(name), bucket, budget));
 }
