@@ -24,10 +24,10 @@ for (const { name, entries, opens } of processes) {
 }
 
 for (const [{ name, entries }, limit] of [
-  [supervisor, 13_000],
-  [keyHost, 15_000],
+  [supervisor, 11_500],
+  [keyHost, 12_500],
 ] as const)
-  test(`${name}, which has the root key, can load at most ${limit} lines`, () => {
+  test(`${name}, which has the root key, can load at most ${limit} lines without comments`, () => {
     const lines = loadedFrom(entries)
       .files.values()
       .reduce((sum, count) => sum + count, 0);

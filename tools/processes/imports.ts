@@ -5,6 +5,7 @@ import { join, posix } from 'node:path';
 import { parseSync } from 'rolldown/utils';
 
 interface ParsedFile {
+  /** The number of lines, without those that have only a comment. */
   readonly lines: number;
   /** Paths in src/, and names of packages. */
   readonly always: readonly string[];
@@ -13,7 +14,7 @@ interface ParsedFile {
 }
 
 export interface Loaded {
-  /** The number of lines of each TypeScript file, by its path in src/. */
+  /** The number of lines of each TypeScript file, without comments, by its path in src/. */
   readonly files: ReadonlyMap<string, number>;
   readonly packages: readonly string[];
 }
@@ -24,7 +25,15 @@ const parsed = new Map<string, ParsedFile>();
 export const parseFile = (path: string): ParsedFile =>
   parsed.getOrInsertComputed(path, () => parseSource(path, readFileSync(join(SOURCE, path), 'utf8')));
 
-/** Throws if the name in an `import()` is computed, because the map would miss that file. */
+/** Counts the lines of a source file, except those that have only a comment. */
+export const countLinesWithoutComments = (text: string): number =>
+  text.split('\n').filter((line) => !/^(?:\/\/|\/\*|\*(?:$|[ /]))/.test(line.trimStart())).length - 1;
+
+/**
+ * Returns the size and the imports of a source file.
+ *
+ * @throws If the name in an `import()` is computed, because the result would miss that file.
+ */
 export function parseSource(path: string, text: string): ParsedFile {
   const { staticImports, staticExports, dynamicImports } = parseSync(path, text).module;
   // `import { type A }` still loads the module. Only `import type { A }` is erased.
@@ -45,7 +54,7 @@ export function parseSource(path: string, text: string): ParsedFile {
     names
       .filter((name) => !isBuiltin(name))
       .map((name) => (name.startsWith('.') ? posix.join(posix.dirname(path), name) : packageOf(name)));
-  return { lines: text.split('\n').length - 1, always: resolve(always), onDemand: resolve(onDemand) };
+  return { lines: countLinesWithoutComments(text), always: resolve(always), onDemand: resolve(onDemand) };
 }
 
 const packageOf = (name: string): string => name.split('/', name.startsWith('@') ? 2 : 1).join('/');
