@@ -22,7 +22,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
   t.after(remove);
   for (const name of ['seal', 'backups']) await mkdir(join(cwd, name), { mode: 0o700 });
   // The page ends with the set-up, which most readers have from `init`.
-  const setUp = sectionBlocks(PAGE, 'Set up without init');
+  const setUp = sectionBlocks(PAGE, 'Set up backups without init');
   const page = [...setUp, ...shellBlocks(PAGE).filter((block) => !setUp.includes(block))]
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)
