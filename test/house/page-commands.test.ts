@@ -28,7 +28,8 @@ function optionsOf(command: string): string[] {
   // A command's notes may name the options of other commands, so only the lists count.
   const lists = findAll([own, ...common].join('\n'), /^((?:Arguments|Options): .*|- `[^`]+`)/gm);
   const listed = findAll(lists.join('\n'), /(--[\w-]+)/g);
-  return ['--help', ...listed, ...(/^lockholm (?:serve|init)$/.test(command) ? settings : [])];
+  const builtIn = command === 'lockholm' ? ['--help', '--version'] : ['--help'];
+  return [...builtIn, ...listed, ...(/^lockholm (?:serve|init)$/.test(command) ? settings : [])];
 }
 
 /** Whether a heading begins with these words. A group such as `hsm key` has no heading of its own. */

@@ -1,4 +1,4 @@
-/** `lockholm backup retrieve` (docs/operations/backup-and-restore.md, "Get objects back"). */
+/** `lockholm backup retrieve` (docs/operations/backup-and-restore.md, "Recover deleted objects"). */
 
 import type { Command } from 'commander';
 import type { Flags } from '../program.ts';

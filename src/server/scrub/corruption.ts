@@ -1,7 +1,7 @@
 /**
  * Checks the structure of the database, and tells the operator how to recover from corruption. The scrub
- * cannot repair pages and indexes, so the remedy is a restore: docs/operations/scrub-and-repair.md, "A
- * corrupt database".
+ * cannot repair pages and indexes, so the remedy is a restore: docs/operations/scrub-and-repair.md,
+ * "Recover from database corruption".
  */
 
 import { lstatSync } from 'node:fs';

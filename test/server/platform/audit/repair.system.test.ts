@@ -1,4 +1,4 @@
-/** docs/operations/rollback-recovery.md, "A damaged audit log" */
+/** docs/operations/rollback-recovery.md, "Repair a damaged audit log" */
 
 import assert from 'node:assert/strict';
 import {
