@@ -5,6 +5,7 @@ import * as model from '../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../src/cli/api-client.ts';
 import type { CallLockholm, CopyJob, Endpoint, Problem } from '../../src/cli/migrate/contract.ts';
 import type { Credentials } from '../system/clients/environment.ts';
+import type { Random } from './random.ts';
 
 /** One side of a migration. */
 export interface Store {
@@ -103,4 +104,49 @@ function decoded(listing: ListObjectVersionsOutput): ListObjectVersionsOutput {
   for (const entry of [...(listing.Versions ?? []), ...(listing.DeleteMarkers ?? [])])
     entry.Key = decodeURIComponent(entry.Key?.replaceAll('+', ' ') ?? '');
   return listing;
+}
+
+/** The keys of the objects that `objectChanges` changes. */
+export const CHANGED_KEYS = ['a', 'b', 'c'];
+
+/**
+ * Returns functions that each make one random change in the buckets: a write, a deletion of an object or of a
+ * version, or new tags. Writes occur three times in the list. With `KeyId`, half of them use SSE-KMS.
+ */
+export function objectChanges(
+  s3: S3,
+  { below, pick }: Random,
+  buckets: readonly string[],
+  KeyId?: string,
+): readonly (() => Promise<unknown>)[] {
+  const object = () => ({ Bucket: pick(buckets), Key: pick(CHANGED_KEYS) });
+  const pickVersion = async (withMarkers: boolean) => {
+    const Bucket = pick(buckets);
+    const { Versions = [], DeleteMarkers = [] } = await s3.listObjectVersions({ Bucket });
+    const all = [...Versions, ...(withMarkers ? DeleteMarkers : [])].filter(({ Key = '' }) =>
+      CHANGED_KEYS.includes(Key),
+    );
+    const version = all.length === 0 ? undefined : pick(all);
+    return version && { Bucket, Key: version.Key, VersionId: version.VersionId };
+  };
+  const write = () => {
+    const usesKms = KeyId !== undefined && below(2) === 0;
+    const encryption = usesKms && ({ ServerSideEncryption: 'aws:kms', SSEKMSKeyId: KeyId } as const);
+    return s3.putObject({ ...object(), Body: `content ${below(1e6)}`, ...encryption });
+  };
+  return [
+    write,
+    write,
+    write,
+    () => s3.deleteObject(object()),
+    async () => {
+      const version = await pickVersion(true);
+      if (version) await s3.deleteObject(version);
+    },
+    async () => {
+      const version = await pickVersion(false);
+      const TagSet = [{ Key: 'scan', Value: pick(['clean', 'infected']) }];
+      if (version) await s3.putObjectTagging({ ...version, Tagging: { TagSet } });
+    },
+  ];
 }

@@ -87,6 +87,12 @@ export interface CopyJob {
   readonly details?: { readonly tags: boolean; readonly locks: boolean; readonly acls: boolean };
   /** Whether the destination's bucket existed before the migration, and so may have objects of its own. */
   readonly isSharedBucket?: boolean;
+  /**
+   * Whether the destination's bucket is cut over. Differences in details are then reported, and not updated.
+   */
+  readonly isCutOver?: boolean;
+  /** It is called after the tags, the legal hold or the retention period of an earlier copy are updated. */
+  onUpdated?(): void;
   /** It is awaited before a version is written under this customer managed key of the destination. */
   onKeyUsed?(keyArn: string): Promise<unknown>;
   readonly lockholm: CallLockholm;

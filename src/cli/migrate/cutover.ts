@@ -10,7 +10,7 @@ import type { Identity } from './sides.ts';
 import { closingOf } from './steps.ts';
 
 /** Returns the selected keys and buckets that are not cut over yet. */
-const findMirrored = ({ steps, phases }: Plan) =>
+export const findMirrored = ({ steps, phases }: Plan) =>
   steps.flatMap(({ item }) =>
     kinds[item.kind].isContainer && item.value !== undefined && !phases.cutOver.has(item.arn) ? item : [],
   );
@@ -22,9 +22,10 @@ export function checkCutover(plan: Plan, isComparing: boolean, note: Note): void
   const opening = new Set(mirrored.map(({ arn }) => arn));
   for (const { arn } of mirrored.filter(({ kind }) => kind === 'bucket')) {
     if (!isComparing) note('details-compared', `${arn}: ${records.getText(comparisonOf(arn)) ?? 'never'}`);
-    // The keys of other accounts have no record here.
+    // The keys of other accounts have no record here. A key that the source has deleted can never be
+    // selected, and stays closed: its objects are unreadable on both sides.
     for (const key of records.namesAfter(keyUsesOf(arn)))
-      if (records.has(key) && !opening.has(key) && !phases.cutOver.has(key))
+      if (records.has(key) && !opening.has(key) && !phases.cutOver.has(key) && !plan.isKeyDeleted(key))
         note('key-not-selected', `${arn}: ${key}`);
   }
 }

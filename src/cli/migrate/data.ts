@@ -58,6 +58,8 @@ export class DataMover {
   /** The numbers of versions and delete markers that the plan deletes, by the ARN of their bucket. */
   readonly toDelete = new Map<string, number>();
   deleted = 0;
+  /** The number of updates to the tags and locks of earlier copies. */
+  updated = 0;
   readonly copied = noTotals();
   /** The decisions that the survey has found. */
   readonly decisions: Decision[] = [];
@@ -175,6 +177,7 @@ export class DataMover {
       ...this.#job(bucket),
       maxDeletions: this.#maxDeletions(bucket),
       details: this.#detailsOf(bucket),
+      onUpdated: () => this.updated++,
       report: (problem) => {
         isComplete &&= !problem.isIncomplete;
         this.#report(problem);
@@ -201,10 +204,11 @@ export class DataMover {
 
   /**
    * Compares the buckets' versions, and writes their old and new ids to the file of `--version-ids`. The
-   * problems of the buckets that are already cut over go to `reportLater`.
+   * buckets that are already cut over are compared only with `--cutover` or `--compare-details`, because they
+   * are expected to diverge once they are in use. Their problems go to `reportLater`.
    */
   async compare(buckets: readonly Item[], reportLater: Report): Promise<void> {
-    const file = this.#options.versionIds;
+    const { versionIds: file, cutover, compareDetails } = this.#options;
     const table = file === undefined ? undefined : openSync(file, 'w', 0o600);
     const progress = progressLine();
     const addRow = (...cells: readonly string[]) => {
@@ -220,7 +224,10 @@ export class DataMover {
         const job = this.#job(bucket);
         const onPair = file === undefined ? undefined : (...ids: readonly string[]) => addRow(name, ...ids);
         if (buckets.includes(bucket)) await compareBucket(job, onPair);
-        else await checkAfterCutover({ ...job, report: reportLater }, onPair);
+        else {
+          const comparison = (cutover || compareDetails) && { details: this.#detailsOf(bucket) };
+          await checkAfterCutover({ ...job, ...comparison, report: reportLater }, onPair);
+        }
       }
     } finally {
       progress.end();

@@ -13,6 +13,7 @@ export interface Decision {
 
 const ID_LENGTH = 16;
 
+/** The id covers `text`, and the server stores accepted ids. Rewording a text discards the stored answers. */
 export const newDecision = (subject: string, text: string, about: unknown, isStop = true): Decision => ({
   id: digestOf({ subject, text, about }).slice(0, ID_LENGTH),
   subject,

@@ -43,6 +43,8 @@ export interface Plan {
   readonly unread: ReadonlySet<string>;
   /** The ARNs of the resources and identities that existed here, and may lack a restriction of the source. */
   readonly lacksRestriction: ReadonlySet<string>;
+  /** Returns whether a complete listing of the source lacks the key that has this ARN here. */
+  isKeyDeleted(arn: string): boolean;
   /** Reads the source again, and returns its names of the items that have changed since the plan. */
   findChanges(): Promise<ReadonlySet<string>>;
 }
@@ -145,6 +147,7 @@ export async function makePlan(
     scope,
   );
   noteServiceRoles(copied, note);
+  for (const { item } of copied) if (item.kind === 'user' && item.value) note('credentials', item.arn);
   const outside = [...unselected].filter((arn) => arn.includes(':s3:::') && !phases.cutOver.has(arn));
   noteKeyPolicies(copied, outside, scope);
   await noteLeftOut(sides, scope);
@@ -169,6 +172,7 @@ export async function makePlan(
     phases,
     unread,
     lacksRestriction: new Set([...lacking, ...unchecked]),
+    isKeyDeleted: (arn) => listings.has(keysIn(arn.split(':')[3] ?? '')) && !atSource.has(arn),
     async findChanges() {
       const { inventory: now } = await readAccount(from, { ...sourceScope, keyRegions });
       const all = [...source.items.values(), ...now.items.values()].filter(

@@ -22,7 +22,7 @@ const causes = {
   'changed-meanwhile': [true, 'These changed during the run, or another run is copying them. Run again.'],
   'deny-left-out': [
     true,
-    'These did not come, because --except leaves out their boundary, or a Deny of theirs.',
+    'These identities were not copied, because --except leaves out their permissions boundary, or a policy with a Deny.',
   ],
   'needs-policy': [
     true,
@@ -46,32 +46,38 @@ const causes = {
   ],
   'key-becomes-ordinary': [
     false,
-    'These imported and key-store keys get ordinary material here, which never expires. For HSMs, add --key-store before the first run.',
+    'These keys are imported or in a custom key store at the source. Here, KMS generates their key material, which never expires. To create them in a custom key store, add --key-store before the first run.',
   ],
   'key-outside-store': [
     false,
-    'These are multi-Region keys, which no key store can hold. They get ordinary material.',
+    'These are multi-Region keys, which a custom key store cannot hold. KMS generates their key material.',
   ],
-  'key-not-rotated': [false, 'These keys are rotated at the source, but a key in a key store cannot be.'],
+  'key-not-rotated': [
+    false,
+    'These keys are rotated at the source, but a key in a custom key store cannot be rotated.',
+  ],
   'key-pending-deletion': [
     false,
-    'These keys are about to be deleted at the source. They come disabled, and are not deleted here.',
+    'These keys are pending deletion at the source. They are copied as disabled keys, and are not deleted here.',
   ],
-  'removed-here': [false, 'These were deleted here after a cutover, and are not brought back.'],
+  'removed-here': [false, 'These were deleted here after a cutover, and are not copied again.'],
   'bucket-deleted': [
     false,
     'These buckets were deleted at the source. Delete them here if you do not need them.',
   ],
-  'kept-here': [false, 'These existed here before, and keep their own settings.'],
-  'only-here': [false, 'These exist only here. Their policies also apply to the keys and buckets that come.'],
-  provider: [false, 'These identity providers come. Their tokens can assume the roles that trust them.'],
+  'kept-here': [false, 'These already existed in Lockholm, and keep their own settings.'],
+  'only-here': [false, 'These exist only here. Their policies also apply to the migrated keys and buckets.'],
+  provider: [
+    false,
+    'These identity providers are copied. Their tokens can assume the roles that trust them.',
+  ],
   'own-actions': [
     false,
     'These policies also allow the actions of lockholm:, which the source does not have. Add a Deny if that is too much.',
   ],
   'store-key': [
     false,
-    'These keys of the store do not come. Their objects get the key aws/s3, which every reader of the bucket may use.',
+    'These keys of the S3 store are not copied. Their objects get the key aws/s3, which every reader of the bucket may use.',
   ],
   'other-account': [
     false,
@@ -88,18 +94,18 @@ const causes = {
   ],
   'unknown-action': [false, 'These actions are left out, because they do not exist here.'],
   'not-selected': [false, 'These lose a policy or a group that --except leaves out.'],
-  'aws-role': [false, 'These roles belong to services of AWS or to Identity Center, and do not come.'],
+  'aws-role': [false, 'These roles belong to AWS services or to IAM Identity Center, and are not copied.'],
   'policy-copied': [
     false,
-    'These AWS managed policies do not exist here, or are less restrictive here, and come as copies under the path /from-aws/.',
+    'These AWS managed policies do not exist here, or are less restrictive here, and are copied under the path /from-aws/.',
   ],
   credentials: [
     false,
-    'Access keys, passwords and MFA devices do not come. Create a new key for each user, with your profile for Lockholm: aws iam create-access-key --profile PROFILE --user-name NAME',
+    'Access keys, passwords and MFA devices are not copied. Create an access key for each user, with your profile for Lockholm: aws iam create-access-key --profile PROFILE --user-name NAME',
   ],
   'setting-left-out': [
     false,
-    'These settings do not come. Replace them if you need them (docs/reference/compatibility.md).',
+    'These settings are not copied. Replace them if you need them (docs/reference/compatibility.md).',
   ],
   'blocks-adoption': [
     false,
@@ -111,21 +117,24 @@ const causes = {
   ],
   'key-not-selected': [
     true,
-    'These buckets have objects under a key that is neither selected nor cut over. Select the key too, or cut over its account first.',
+    'Objects were copied into these buckets under a key that is neither selected nor cut over. Select the key too, or cut over its account first.',
   ],
   'key-deleted-here': [
     true,
     'These keys are pending deletion here. Cancel the deletion, or leave them out with --except.',
   ],
-  'cut-over': [false, 'These were cut over earlier, and are no longer mirrored or compared.'],
+  'cut-over': [
+    false,
+    'These were cut over earlier, and are no longer mirrored. Their objects are compared only with --cutover or --compare-details.',
+  ],
   'not-applied': [false, 'These differ at the source, but are in use here and stay as they are.'],
   'details-compared': [
     false,
-    'This is when the tags, ACLs and locks of these buckets were last compared in full. To compare them now, add --compare-details.',
+    'The tags, ACLs and locks of these buckets were last compared in full at the time shown. Later changes to tags may not be copied. To compare them now, add --compare-details.',
   ],
   'buckets-only': [
     false,
-    'This store has no STS, so only its buckets come. Create users and policies yourself.',
+    'This store has no STS, so only its buckets are copied. Create users and policies yourself.',
   ],
 } as const satisfies Readonly<Record<string, readonly [isIncomplete: boolean, advice: string]>>;
 

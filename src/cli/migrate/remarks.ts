@@ -15,15 +15,11 @@ import type { Sides } from './sides.ts';
 import type { Step } from './steps.ts';
 import { admitsMigrator, type Wanted, type WantedScope } from './wanted.ts';
 
-export async function noteLeftOut(
-  { from }: Sides,
-  { source, chosen, copies, note }: WantedScope,
-): Promise<void> {
+export async function noteLeftOut({ from }: Sides, { source, copies, note }: WantedScope): Promise<void> {
   if (from.identity === undefined) note('buckets-only', from.name);
   for (const [name, error] of source.unread)
     note(name.startsWith(keysIn('')) ? 'region-unreadable' : 'unreadable', `${name} (${error})`);
   for (const arn of copies.keys()) note('policy-copied', arn);
-  for (const { arn } of ofKind(source.items.values(), 'user')) if (chosen.has(arn)) note('credentials', arn);
   await forEachInLanes(ofKind(source.items.values(), 'bucket'), async ({ arn, region }) => {
     for (const name of await findSettingsLeftOut(from, lastPartOf(arn), region))
       note('setting-left-out', `${arn}: ${name}`);

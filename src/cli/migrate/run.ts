@@ -9,7 +9,7 @@ import { print, printJson, printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { Applier } from './apply.ts';
 import type { Totals } from './contract.ts';
-import { checkCutover, openResources, settleCutovers } from './cutover.ts';
+import { checkCutover, findMirrored, openResources, settleCutovers } from './cutover.ts';
 import { DataMover } from './data.ts';
 import { acceptanceOf, type Decision } from './decisions.ts';
 import { estimateFees } from './fees.ts';
@@ -62,6 +62,7 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
     ...summarise(sides, plan, planned),
     deletions: Object.fromEntries(data.toDelete),
     isCutover: options.cutover === true,
+    mirrored: findMirrored(plan).length,
   };
   const shown = new Map(problems.groups.map(({ cause, count }) => [cause, count]));
   const heading = planLines(placeOf(sides.from), placeOf(sides.to), summary);
@@ -74,6 +75,7 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
     plan: summary,
     decisions: open,
     deleted: data.deleted,
+    updated: data.updated,
     opened,
     copied: data.copied,
     adopted: Object.fromEntries(data.adopted),
@@ -126,7 +128,7 @@ function summarise(
   { from }: Sides,
   { steps }: Plan,
   planned: Totals,
-): Omit<PlanSummary, 'deletions' | 'isCutover'> {
+): Omit<PlanSummary, 'deletions' | 'isCutover' | 'mirrored'> {
   const writes = steps.filter(({ verdict, stage }) => verdict === 'write' && stage !== 'cutover');
   const written = writes.filter(({ item }) => item.value !== undefined);
   const groups = Map.groupBy(written, ({ item }) => kinds[item.kind].plural ?? 'settings');

@@ -14,6 +14,8 @@ export interface PlanSummary {
   /** The names of the identities and settings that this run removes, and of the keys that it disables. */
   readonly removals: readonly string[];
   readonly isCutover: boolean;
+  /** The number of selected keys and buckets that were not cut over before this run. */
+  readonly mirrored: number;
   readonly bytes: number;
   /** It is 0 unless the source is AWS. */
   readonly feesUsd: number;
@@ -27,6 +29,8 @@ export interface Outcome {
   readonly copied: Totals;
   /** The number of versions and delete markers that were deleted. */
   readonly deleted: number;
+  /** The number of updates to the tags and locks of versions that earlier runs copied. */
+  readonly updated: number;
   /** The ARNs of the keys and buckets that this run has cut over. */
   readonly opened: readonly string[];
   readonly adopted: Readonly<Record<string, number>>;
@@ -39,7 +43,7 @@ const SHOWN_SUBJECTS = 5;
 export function planLines(
   from: string,
   to: string,
-  { comes, deletions, removals, isCutover, bytes, feesUsd }: PlanSummary,
+  { comes, deletions, removals, isCutover, mirrored, bytes, feesUsd }: PlanSummary,
 ): readonly string[] {
   const counts = Object.entries(comes).map(([plural, count]) => `${plural}: ${count}`);
   return [
@@ -48,13 +52,13 @@ export function planLines(
       ? 'Nothing new is to be copied.'
       : `To copy: ${counts.join(', ')}; ${readableSize(bytes)}.`,
     ...Object.entries(deletions).map(([arn, count]) =>
-      printable(`To delete from ${arn}: ${count} versions and delete markers.`),
+      printable(`Versions and delete markers to delete from ${arn}: ${count}.`),
     ),
     ...removals.map((name) =>
       printable(`To ${name.includes(':key/') && !name.includes('#') ? 'disable' : 'remove'}: ${name}`),
     ),
-    ...(isCutover
-      ? ['If both sides then match, the keys and buckets open, and mirroring them ends for good.']
+    ...(isCutover && mirrored > 0
+      ? ['If both sides then match, the keys and buckets are opened, and mirroring ends permanently.']
       : []),
     ...(comes.versions === undefined ? [] : [backupLine(backupBytesOf(bytes, comes.versions))]),
     ...(feesUsd > 0
@@ -71,7 +75,7 @@ const backupLine = (bytes: number): string =>
 export const problemLines = (groups: readonly ProblemGroup[]): readonly string[] =>
   groups.flatMap(({ advice, count, subjects, commands, isIncomplete }) => [
     '',
-    `${isIncomplete ? 'Incomplete' : 'Note'} (${count}): ${printable(advice)}`,
+    `${isIncomplete ? 'Incomplete' : 'Note'}: ${printable(advice)}`,
     ...subjects
       .slice(0, SHOWN_SUBJECTS)
       .flatMap((subject, i) => [`  ${unpadded(subject)}`, ...(commands ? [`    ${commands[i]}`] : [])]),
@@ -85,7 +89,7 @@ export const decisionLines = ({ id, subject, text }: Decision): readonly string[
 ];
 
 export function resultLines(
-  { plan, copied, deleted, opened, adopted, problems, keysToKeep }: Outcome,
+  { plan, copied, deleted, updated, opened, adopted, problems, keysToKeep }: Outcome,
   newProblems: readonly ProblemGroup[],
 ): readonly string[] {
   const blobs = Object.values(adopted).reduce((sum, count) => sum + count, 0);
@@ -93,20 +97,28 @@ export function resultLines(
     '',
     'Do not delete these keys at the source yet. They may protect ciphertexts that this command has not seen, which would be lost:',
     ...keysToKeep.map((arn) => `  ${printable(arn)}`),
-    'To bring those, repeat it with --scan FOLDER for files, or --stdin for a database: docs/deployment/migrating-an-account.md',
+    'To adopt those ciphertexts, add --scan FOLDER for files, or --stdin for a database: docs/deployment/migrating-an-account.md',
   ];
   return [
     '',
     `Copied versions: ${copied.versions}, delete markers: ${copied.markers}; ${readableSize(copied.bytes)}. Deleted: ${deleted}. Adopted ciphertexts: ${blobs}.`,
+    ...(updated > 0 ? [`Updated tags and locks: ${updated}.`] : []),
     ...problemLines(newProblems),
     ...(keysToKeep.length > 0 ? keep : []),
     '',
-    conclusion(plan.isCutover, !problems.some(({ isIncomplete }) => isIncomplete), opened.length),
+    conclusion(plan, problems, opened.length),
   ];
 }
 
-function conclusion(isCutover: boolean, isComplete: boolean, opened: number): string {
+function conclusion(
+  { isCutover, mirrored }: PlanSummary,
+  problems: readonly ProblemGroup[],
+  opened: number,
+): string {
+  const isComplete = !problems.some(({ isIncomplete }) => isIncomplete);
   const again = 'Follow the advice above, and run the command again.';
+  if (!isCutover && mirrored === 0 && problems.some(({ cause }) => cause === 'cut-over'))
+    return `The selected keys and buckets are already cut over, so nothing is left to mirror.${isComplete ? '' : ` ${again}`}`;
   if (!isCutover)
     return isComplete
       ? 'The mirror is up to date. It stays closed until you stop the applications, and run the command with --cutover.'

@@ -8,13 +8,12 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
-import { describeBucket, lockholmOf } from '../../support/migration.ts';
+import { describeBucket, CHANGED_KEYS as KEYS, lockholmOf, objectChanges } from '../../support/migration.ts';
 import { rounds, seeded } from '../../support/random.ts';
 import { accepting, allow, env, newAccount, policy, servers, signIn } from './two-accounts.ts';
 
 const ROUNDS = rounds(3);
 const BUCKETS = ['live-plain', 'live-versioned'];
-const KEYS = ['a', 'b', 'c'];
 const USERS = ['ann', 'bob'];
 
 /** Runs the command, and kills it at the first request for which `isLast` holds. That request fails. */
@@ -36,7 +35,8 @@ async function runKilled(
 }
 
 test('after random changes and killed runs, both sides have the same data and decisions', async () => {
-  const { below, pick } = seeded('mirror');
+  const random = seeded('mirror');
+  const { below, pick } = random;
   const id = '300000000001';
   const { from, to, migrate, cutOver, arn } = await newAccount(id);
   const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
@@ -47,32 +47,8 @@ test('after random changes and killed runs, both sides have the same data and de
     VersioningConfiguration: { Status: 'Enabled' },
   });
 
-  const object = () => ({ Bucket: pick(BUCKETS), Key: pick(KEYS) });
-  const pickVersion = async (withMarkers: boolean) => {
-    const Bucket = pick(BUCKETS);
-    const { Versions = [], DeleteMarkers = [] } = await from.s3.listObjectVersions({ Bucket });
-    const all = [...Versions, ...(withMarkers ? DeleteMarkers : [])];
-    const version = all.length === 0 ? undefined : pick(all);
-    return version && { Bucket, Key: version.Key, VersionId: version.VersionId };
-  };
-  const write = () => {
-    const encryption = below(2) === 0 && ({ ServerSideEncryption: 'aws:kms', SSEKMSKeyId: KeyId } as const);
-    return from.s3.putObject({ ...object(), Body: `content ${below(1e6)}`, ...encryption });
-  };
   const changes: readonly (() => Promise<unknown>)[] = [
-    write,
-    write,
-    write,
-    () => from.s3.deleteObject(object()),
-    async () => {
-      const version = await pickVersion(true);
-      if (version) await from.s3.deleteObject(version);
-    },
-    async () => {
-      const version = await pickVersion(false);
-      const TagSet = [{ Key: 'scan', Value: pick(['clean', 'infected']) }];
-      if (version) await from.s3.putObjectTagging({ ...version, Tagging: { TagSet } });
-    },
+    ...objectChanges(from.s3, random, BUCKETS, KeyId),
     () => {
       const statement = allow(pick(['s3:*', 'kms:*', '*']), { Effect: pick(['Allow', 'Allow', 'Deny']) });
       return from.iam.putUserPolicy({
@@ -180,7 +156,9 @@ test('a large loss needs a decision, and so does any loss of what 0.5.0 copied i
   assert.deepEqual([undecided.decisions.length, undecided.opened], [2, []]);
   assert.deepEqual(undecided.subjects('cut-over'), ['arn:aws:s3:::old-open']);
   assert.deepEqual(await counts(), [3, 3, 3]);
-  await cutOver(0, accepting(undecided));
+  const accepted = await cutOver(3, accepting(undecided));
+  assert.deepEqual(accepted.subjects('differs-after-cutover'), ['s3://old-open/a']);
+  assert.equal(accepted.opened.length, 2);
   assert.deepEqual(await counts(), [1, 2, 3]);
 });
 
@@ -230,7 +208,70 @@ test('a cutover resumes if it was killed just after it set a policy that denies 
     return false;
   });
   await assert.rejects(to.s3.getBucketPolicy({ Bucket }), { name: 'AccessDenied' });
-  assert.deepEqual((await cutOver(0, flags)).subjects('cut-over'), [`arn:aws:s3:::${Bucket}`]);
+  const { subjects } = await cutOver(3, flags);
+  assert.deepEqual(subjects('cut-over'), [`arn:aws:s3:::${Bucket}`]);
+  assert.deepEqual(subjects('unchecked-after-cutover'), [`s3://${Bucket}`]);
+  await cutOver(0, [...flags, '--except', `arn:aws:s3:::${Bucket}`]);
+});
+
+test('a resumed cutover reports every difference in an open bucket, and does not write to it', async () => {
+  const id = '300000000007';
+  const { from, to, cutOver } = await newAccount(id);
+  const Bucket = 'opened-first';
+  await from.s3.createBucket({ Bucket, ObjectLockEnabledForBucket: true });
+  await from.s3.createBucket({ Bucket: 'opened-second' });
+  const Filter = { Tag: { Key: 'expires', Value: 'yes' } };
+  const Rules = [{ ID: 'tagged', Status: 'Enabled' as const, Filter, Expiration: { Days: 9 } }];
+  await from.s3.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules } });
+  const changed = ['erased', 'held', 'hidden', 'tagged'];
+  for (const Key of [...changed, 'same']) await from.s3.putObject({ Bucket, Key, Body: Key });
+  await runKilled(
+    id,
+    ['--cutover'],
+    (method, url) => method === 'DELETE' && /opened-second.*policy/.test(url),
+  );
+  const before = await describeBucket(to.s3, Bucket);
+
+  const { VersionId } = await from.s3.headObject({ Bucket, Key: 'erased' });
+  await from.s3.deleteObject({ Bucket, Key: 'erased', VersionId });
+  await from.s3.putObjectLegalHold({ Bucket, Key: 'held', LegalHold: { Status: 'ON' } });
+  await from.s3.deleteObject({ Bucket, Key: 'hidden' });
+  await from.s3.putObjectTagging({ Bucket, Key: 'tagged', Tagging: { TagSet: [Filter.Tag] } });
+  const { opened, subjects } = await cutOver(3);
+  assert.deepEqual(opened, ['arn:aws:s3:::opened-second']);
+  assert.deepEqual(
+    subjects('differs-after-cutover')?.toSorted(),
+    changed.map((key) => `s3://${Bucket}/${key}`),
+  );
+  assert.deepEqual(await describeBucket(to.s3, Bucket), before);
+});
+
+test('a bucket waits for a key that is not selected, but not for one that the source has deleted', async () => {
+  const id = '300000000008';
+  const { from, to, migrate, cutOver } = await newAccount(id);
+  const object = { Bucket: 'changed-keys', Key: 'a' };
+  const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn ?? '';
+  await from.s3.createBucket({ Bucket: object.Bucket });
+  await from.s3.putObject({ ...object, Body: 'a', ServerSideEncryption: 'aws:kms', SSEKMSKeyId: KeyId });
+  assert.equal((await migrate(0)).subjects('credentials'), undefined);
+
+  // A deletion takes seven days, so a key that exists only here gets the records of the copied key.
+  const deleted = (await to.kms.createKey({})).KeyMetadata?.Arn ?? '';
+  const lockholm = lockholmOf({
+    endpoint: servers[1].endpoint,
+    credentials: await to.s3.config.credentials(),
+  });
+  const Source = new URL(servers[0].endpoint).host;
+  for (const { Name, Value } of (await lockholm('ListMigrationRecords', { Source })).Records)
+    if (Name.endsWith(KeyId))
+      await lockholm('PutMigrationRecord', { Source, Name: Name.replace(KeyId, deleted), Value });
+  await from.s3.putObjectTagging({ ...object, Tagging: { TagSet: [{ Key: 'paid', Value: 'yes' }] } });
+
+  const waiting = await cutOver(3, ['--except', KeyId, '--compare-details']);
+  assert.deepEqual(waiting.subjects('key-not-selected'), [`arn:aws:s3:::${object.Bucket}: ${KeyId}`]);
+  assert.equal(waiting.updated, 1);
+  assert.deepEqual((await cutOver(0)).opened, [`arn:aws:s3:::${object.Bucket}`, KeyId]);
+  assert.equal((await to.kms.describeKey({ KeyId: deleted })).KeyMetadata?.KeyState, 'Disabled');
 });
 
 test('a bucket or key that cannot be closed again receives no objects', async () => {

@@ -65,6 +65,7 @@ interface Result {
   readonly plan: { deletions: Record<string, number> };
   readonly copied: { versions: number };
   readonly deleted: number;
+  readonly updated: number;
   readonly opened: readonly string[];
   readonly keysToKeep: readonly string[];
 }

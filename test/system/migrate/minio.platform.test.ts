@@ -8,7 +8,7 @@ import { startMinio } from '../../support/minio.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../clients/environment.ts';
-import { createHome, createMigrator, MIGRATE, s3Of } from './sides.ts';
+import { createHome, createLiveBuckets, createMigrator, LIVE_BUCKETS, MIGRATE, s3Of } from './sides.ts';
 
 await requirePrograms('minio');
 
@@ -23,7 +23,7 @@ test("MinIO's buckets arrive with their versions, tags and locks, and the cutove
     const { code, stdout, stderr } = await lockholm([...MIGRATE, ...flags], home);
     assert.equal(code, 0, stdout + stderr);
     const { versions, markers } = JSON.parse(stdout).copied;
-    return [versions, markers];
+    return versions + markers;
   };
 
   const old = s3Of(minio);
@@ -44,11 +44,25 @@ test("MinIO's buckets arrive with their versions, tags and locks, and the cutove
   const { VersionId } = await old.deleteObject(ledger);
   await old.putObject({ ...ledger, Body: 'second', ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate });
 
-  assert.deepEqual(await migrate(), [7, 1]);
+  const change = await createLiveBuckets(old);
+  const buckets = ['plain', 'locked', ...LIVE_BUCKETS];
+  /** Returns a name for each version and delete marker of the source. An overwrite changes the date. */
+  const listSource = async () => {
+    const listings = await Promise.all(buckets.map((Bucket) => old.listObjectVersions({ Bucket })));
+    const names = listings.flatMap(({ Name, Versions = [], DeleteMarkers = [] }) =>
+      [...Versions, ...DeleteMarkers].map((each) => [Name, each.Key, each.VersionId, each.LastModified]),
+    );
+    return new Set(names.map((name) => JSON.stringify(name)));
+  };
+
+  const first = await listSource();
+  assert.equal(await migrate(), first.size);
+  await change();
   await old.putObject({ Bucket: 'plain', Key: 'a/b', Body: 'overwritten' });
   await old.deleteObject({ Bucket: 'plain', Key: 'a-b' });
   await old.deleteObject({ ...ledger, VersionId });
-  assert.deepEqual(await migrate('--cutover'), [1, 0]);
-  for (const bucket of ['plain', 'locked'])
+  const added = (await listSource()).difference(first);
+  assert.equal(await migrate('--cutover', '--compare-details'), added.size);
+  for (const bucket of buckets)
     assert.deepEqual(await describeBucket(s3Of(root), bucket), await describeBucket(old, bucket));
 });

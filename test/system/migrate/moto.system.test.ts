@@ -4,10 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { lockholm } from '../../support/command-line.ts';
+import { describeBucket } from '../../support/migration.ts';
 import { startMoto } from '../../support/moto.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
-import { createAccount, createHome, MIGRATE, s3Of } from './sides.ts';
+import { createAccount, createHome, createLiveBuckets, LIVE_BUCKETS, MIGRATE, s3Of } from './sides.ts';
 import { ACCOUNT, runStory } from './story.ts';
 
 // Subjects: src/cli/migrate src/server/services/kms/migration/ src/server/services/s3/model/migration/
@@ -21,7 +22,7 @@ test('unchanged clients read an account that came from moto, after moto is gone'
   await runStory({ endpoint: moto.endpoint, credentials }, () => moto.stop());
 });
 
-test('a deleted object stays deleted, and the exports that init and serve print do not hide the source', async (t) => {
+test('random changes and deletions are mirrored, and the exports that init and serve print do not hide the source', async (t) => {
   const [moto, server] = await Promise.all([startMoto(), startServer()]);
   t.after(() => Promise.all([moto.stop(), server.stop()]));
   const source = { endpoint: moto.endpoint, credentials };
@@ -36,9 +37,10 @@ test('a deleted object stays deleted, and the exports that init and serve print 
   const undeleted = { ...object, Key: 'undeleted' };
   await old.putObject({ ...undeleted, Body: 'x' });
   const { VersionId } = await old.deleteObject(undeleted);
-  const migrate = async (expected: number, env = {}) => {
+  const change = await createLiveBuckets(old);
+  const migrate = async (expected: number, env = {}, flags: readonly string[] = []) => {
     const { code, stdout, stderr } = await lockholm(
-      MIGRATE.filter((word) => word !== '--json'),
+      [...MIGRATE.filter((word) => word !== '--json'), ...flags],
       { env: { ...home.env, ...env } },
     );
     assert.equal(code, expected, stdout + stderr);
@@ -51,6 +53,7 @@ test('a deleted object stays deleted, and the exports that init and serve print 
   const { DeleteMarkers = [] } = await here.listObjectVersions({ Bucket: 'papers' });
   await here.deleteObject({ ...object, VersionId: DeleteMarkers[0]?.VersionId });
   await old.deleteObject({ ...undeleted, VersionId });
+  await change();
   await migrate(0);
   await assert.rejects(here.headObject(object), { name: 'NotFound' });
   await here.headObject(undeleted);
@@ -68,10 +71,14 @@ test('a deleted object stays deleted, and the exports that init and serve print 
   assert.match(await migrate(1, env), /profile old has no credentials in .*recovery/);
   mkdirSync(join(home.folder, '.aws'));
   writeFileSync(join(home.folder, '.aws', 'credentials'), section('old'));
+  await change();
   await migrate(0, env);
 
   // The exports of a trial server hide the source's endpoint too, without which its calls would go to AWS.
   writeFileSync(home.env.AWS_CONFIG_FILE, profile('new', server.endpoint));
   writeFileSync(join(home.folder, '.aws', 'config'), profile('old', moto.endpoint));
-  await migrate(0, { ...env, HTTPS_PROXY: 'http://127.0.0.1:1' });
+  await change();
+  await migrate(0, { ...env, HTTPS_PROXY: 'http://127.0.0.1:1' }, ['--cutover', '--compare-details']);
+  for (const bucket of LIVE_BUCKETS)
+    assert.deepEqual(await describeBucket(here, bucket), await describeBucket(old, bucket));
 });

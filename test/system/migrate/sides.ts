@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { IAM } from '@aws-sdk/client-iam';
 import { S3 } from '@aws-sdk/client-s3';
 import { lockholm } from '../../support/command-line.ts';
-import type { Store } from '../../support/migration.ts';
+import { objectChanges, type Store } from '../../support/migration.ts';
+import { seeded } from '../../support/random.ts';
 import type { TestServer } from '../../support/server.ts';
 
 const region = 'us-east-1';
@@ -79,3 +80,25 @@ export const applicationEnvironment = ({ endpoint, credentials }: Store) => ({
   AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
   AWS_EC2_METADATA_DISABLED: 'true',
 });
+
+/** The buckets of `createLiveBuckets`. */
+export const LIVE_BUCKETS = ['live-plain', 'live-versioned'];
+
+/**
+ * Creates an unversioned and a versioned bucket with random objects. Returns a function that makes further
+ * random changes, which are the same in every run of the test.
+ */
+export async function createLiveBuckets(s3: S3): Promise<() => Promise<void>> {
+  for (const Bucket of LIVE_BUCKETS) await s3.createBucket({ Bucket });
+  await s3.putBucketVersioning({ Bucket: 'live-versioned', VersioningConfiguration: { Status: 'Enabled' } });
+  // These objects never change, so that no run deletes most of a bucket, which would need a decision.
+  for (const Bucket of LIVE_BUCKETS)
+    await Promise.all(['x', 'y', 'z'].map((Key) => s3.putObject({ Bucket, Key, Body: Key })));
+  const random = seeded('live buckets');
+  const changes = objectChanges(s3, random, LIVE_BUCKETS);
+  const change = async () => {
+    for (let i = 0; i < 12; i++) await random.pick(changes)();
+  };
+  await change();
+  return change;
+}

@@ -288,6 +288,22 @@ test('no write omits its source unless the operator has recorded a retrieval for
   assert.equal((await rowOf('second/denied'))?.stated?.version, 'v1');
 });
 
+test('the token of a retrieval cannot delete an object that it covers', async () => {
+  const { Token } = await callOperator(data, 'RetrieveObjects', wholeBucket);
+  const retriever = stating({
+    [statedHeaders.retrieval]: Token,
+    [statedHeaders.history]: contextOf({ earlier: [] }),
+    [statedHeaders.version]: 'v1',
+    [statedHeaders.date]: at,
+  });
+  const object = { Bucket: 'plain', Key: 'retrieved' };
+  await retriever.putObject({ ...object, Body: 'x' });
+  for (const version of [{ VersionId: 'null' }, {}])
+    await assert.rejects(retriever.deleteObject({ ...object, ...version }), { name: 'InvalidArgument' });
+  await s3.headObject(object);
+  await s3.deleteObject(object);
+});
+
 test('the log links a copy to the bucket that it was in, also if that is deleted', async () => {
   const recorded = { ...wholeBucket, Bucket: 'gone', ToBucket: 'second' };
   const { Token } = await callOperator(data, 'RetrieveObjects', recorded);

@@ -9,7 +9,7 @@ const incomplete = (cause: string, advice: string): Outcome => ({ cause, advice,
 
 export const otherKey = listed(
   'blob-of-other-key',
-  'These have a ciphertext under a key that did not come over. It still needs that key.',
+  'These have a ciphertext under a key that was not migrated. It still needs that key.',
 );
 export const serviceContext = listed(
   'blob-of-service',
@@ -50,7 +50,7 @@ export const notDecrypted = (code: string): Outcome =>
     code === 'InvalidCiphertextException'
       ? 'These have a ciphertext that the source finds invalid. If its encryption context is not in the file, name it ' +
           'with --context. If the file is damaged, delete it here.'
-      : `The source refused to decrypt a ciphertext in these (${code}). Check the key's state and your rights there. ${AGAIN}`,
+      : `The source refused to decrypt a ciphertext in these (${code}). Check the key's state and your permissions there. ${AGAIN}`,
   );
 
 export const notAdopted = (code: string): Outcome =>

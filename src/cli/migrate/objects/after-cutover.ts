@@ -1,32 +1,49 @@
 /** Checks a bucket that is cut over. Its objects belong to the applications, so nothing is written to it. */
 import type { CopyMark } from '../../../base/aws/shapes/lockholm.ts';
 import type { CopyJob } from '../contract.ts';
-import { type OnPair, pairsOf } from './compare.ts';
+import { compareKey, type OnPair, pairsOf } from './compare.ts';
 import { type OpenJob, withConnections } from './connection.ts';
+import { VersionDetails } from './details.ts';
 import { reportCause, reportError } from './errors.ts';
 import { forEachKey } from './for-each-key.ts';
 import { type KeyHistory, listSource } from './listing.ts';
 import { isMarker, NULL_VERSION, nameOf } from './page.ts';
-import { readMarks } from './plan.ts';
+import { type KeyPlan, readMarks } from './plan.ts';
+import { Review } from './review.ts';
 import { Scanning } from './scanning.ts';
 
 const BATCH_KEYS = 100;
 
 /**
  * Reports the keys that were written at the source after their last copy, and retries the adoptions that
- * earlier runs left open. Rejects as `copyBucket` does.
+ * earlier runs left open. If the job has `details`, it also compares both sides, including those details.
+ * Rejects as `copyBucket` does.
  */
-export const checkAfterCutover = (job: CopyJob, onPair: OnPair | undefined): Promise<void> =>
-  withConnections(job, async (open) => {
-    await findLateWrites(open).catch((error: unknown) => reportError(job, error));
+export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): Promise<void> {
+  const job = { ...given, isCutOver: true };
+  return withConnections(job, async (open) => {
+    const report = (error: unknown) => void reportError(job, error);
+    await findLateWrites(open).catch(report);
     const scanning = job.scanner && (await Scanning.open(open, job.scanner));
+    const compare = job.details && (await openComparison(open).catch(report));
     // The bucket's own policy may deny the listing, so it is requested only if something needs it.
-    if (onPair === undefined && !scanning?.hasOpenRecords) return;
+    if (compare === undefined && onPair === undefined && !scanning?.hasOpenRecords) return;
     await forEachKey(open, async (plan) => {
       for (const { version, copy } of pairsOf(plan)) onPair?.(plan.key, version.id, copy.id);
       await scanning?.rescan(plan);
+      await compare?.(plan);
     });
   });
+}
+
+async function openComparison(job: OpenJob): Promise<(plan: KeyPlan) => Promise<void>> {
+  const details = await VersionDetails.open(job.origin);
+  const review = await Review.open(job);
+  return async (plan) => {
+    await compareKey(job, plan);
+    await review.updateCopies(plan, details);
+  };
+}
 
 async function findLateWrites(job: OpenJob): Promise<void> {
   const batch: KeyHistory[] = [];

@@ -2,7 +2,7 @@
 import type { CopyJob } from '../contract.ts';
 import { type OpenJob, withConnections } from './connection.ts';
 import { head } from './details.ts';
-import { RequestError, reportCause } from './errors.ts';
+import { type Cause, RequestError, reportCause } from './errors.ts';
 import { forEachKey } from './for-each-key.ts';
 import { mayMisorder } from './listing.ts';
 import { isMarker, nameOf } from './page.ts';
@@ -15,7 +15,7 @@ export type OnPair = (key: string, sourceVersion: string, version: string) => vo
  * Reports each key whose versions, sizes or delete markers differ between the two listings. Rejects as
  * `copyBucket` does.
  */
-export const compareBucket = (job: CopyJob, onPair: OnPair = () => {}): Promise<void> =>
+export const compareBucket = (job: CopyJob, onPair?: OnPair): Promise<void> =>
   withConnections(job, (open) => forEachKey(open, (plan) => compareKey(open, plan, onPair)));
 
 /** Returns each version of the source that has a copy, together with that copy. */
@@ -27,18 +27,20 @@ export function pairsOf({ there, copies }: KeyPlan) {
   });
 }
 
-async function compareKey(job: OpenJob, plan: KeyPlan, onPair: OnPair): Promise<void> {
+/** Reports the differences of one key. */
+export async function compareKey(job: OpenJob, plan: KeyPlan, onPair: OnPair = () => {}): Promise<void> {
   const { key, there, pending, obsolete } = plan;
+  // The advice for a mirror, such as to delete versions here, would destroy data in a bucket that is in use.
+  const report = (cause: Cause) => reportCause(job, job.isCutOver ? 'differs-after-cutover' : cause, key);
   const pairs = pairsOf(plan);
   for (const { version, copy } of pairs) onPair(key, version.id, copy.id);
-  if (plan.isChangedHere && !(job.isSharedBucket && there.length === 0))
-    reportCause(job, 'changed-here', key);
-  if (pending.length > 0) reportCause(job, 'not-copied', key);
-  if (obsolete.length > 0) reportCause(job, 'not-deleted', key);
-  if (plan.isOutOfOrder) reportCause(job, 'out-of-order', key);
+  if (plan.isChangedHere && !(job.isSharedBucket && there.length === 0)) report('changed-here');
+  if (pending.length > 0) report('not-copied');
+  if (obsolete.length > 0) report('not-deleted');
+  if (plan.isOutOfOrder) report('out-of-order');
   if (plan.hasSkipped) reportCause(job, 'archived-skipped', key);
-  if (pairs.some(({ version, copy }) => version.size !== copy.size)) reportCause(job, 'size-differs', key);
-  if (await isReadableOnlyHere(job, plan)) reportCause(job, 'readable-here', key);
+  if (pairs.some(({ version, copy }) => version.size !== copy.size)) report('size-differs');
+  if (await isReadableOnlyHere(job, plan)) report('readable-here');
 }
 
 /**

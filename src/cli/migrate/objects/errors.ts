@@ -37,13 +37,15 @@ const AGAIN = 'Then run the command again.';
 
 const UNTIL_DELETED = 'They are listed until you delete those versions at the source.';
 
+const LEAVE_OUT = 'To continue without such a bucket, add --except arn:aws:s3:::BUCKET.';
+
 const incomplete = {
   archived:
     'These objects have archived versions, and their newer versions wait. Restore those with aws s3api restore-object, ' +
     `or accept the plan's decision to skip them, if it has one. ${AGAIN}`,
   'customer-key': `These objects have versions under a key that their client supplies (SSE-C). Copy them with that client. ${UNTIL_DELETED}`,
   'event-hold': `These objects have versions under an event hold, which Lockholm lacks. Release it at the source. ${AGAIN}`,
-  'key-missing': `These objects have versions under a KMS key that did not come over. Select that key too. If it belongs to another account, migrate that account first, and add --keep-account NUMBER to both migrations. ${AGAIN}`,
+  'key-missing': `These objects have versions under a KMS key that was not migrated. Select that key too. If it belongs to another account, migrate that account first, and add --keep-account NUMBER to both migrations. ${AGAIN}`,
   'not-versioned': `These objects have versions, but their bucket here would keep only one. Enable its versioning. ${AGAIN}`,
   'changed-here': `These objects have versions here that this migration did not copy, and are left as they are. Save what you need, and delete those versions here. ${AGAIN}`,
   'out-of-order':
@@ -62,14 +64,21 @@ const incomplete = {
     "These objects have versions that the source still has, but that its listing omits. They were not deleted here. Run the command again. If this remains, repair the source's listing.",
   'locked-here': `These objects have versions that were deleted at the source, but are locked here. Remove the lock here, or wait until it ends. ${AGAIN}`,
   'written-after-cutover': `These objects were written at the source, but their bucket is cut over and is no longer mirrored. Stop the writer, and copy what you need by hand. ${UNTIL_DELETED}`,
+  'differs-after-cutover':
+    'These objects differ between the source and Lockholm. Their bucket is already cut over, so the command does not ' +
+    'change them. Check which side has changed, and repeat any change of the source here that you need. ' +
+    LEAVE_OUT,
+  'unchecked-after-cutover':
+    'These buckets or objects are already cut over, and Lockholm denies you access, so they could not be checked. ' +
+    `Allow yourself to read them, or check them in another way. ${LEAVE_OUT}`,
   'changed-at-source': 'These objects changed at the source while they were read. Run the command again.',
   'not-copied':
     'These objects have versions that are not here yet. If no other line gives a cause, they were written during ' +
     'the run: run the command again.',
   'bad-listing': 'The listing of these buckets is malformed, out of order or endless. Copy them with rclone.',
   corrupt: `These objects have versions whose content does not match the source's size or checksum. Check them there. ${AGAIN}`,
-  refused: `The source refuses to show these objects, or their tags or locks. Check the rights of its profile. ${AGAIN}`,
-  'refused-here': `Lockholm refuses access to these objects. Check your rights, and the policies of bucket and key. ${AGAIN}`,
+  refused: `The source refuses to show these objects, or their tags or locks. Check the permissions of its profile. ${AGAIN}`,
+  'refused-here': `Lockholm refuses access to these objects. Check your permissions, the bucket policy and the key policy. ${AGAIN}`,
 };
 
 const listed = {
@@ -81,13 +90,13 @@ const listed = {
     'These objects have a version with a legal hold here, but not at the source. The hold stays. ' +
     'If it is no longer needed, remove it with aws s3api put-object-legal-hold.',
   'acl-grants':
-    'These objects have ACL grants for others than their owner, which do not come. If you need them, write a bucket policy.',
+    'These objects have ACL grants for principals other than their owner, which are not copied. If you need them, write a bucket policy.',
   'acl-unread':
-    'These objects may have ACL grants, which do not come. To find out, allow s3:GetObjectAcl and s3:GetObjectVersionAcl ' +
+    'These objects may have ACL grants, which are not copied. To find out, allow s3:GetObjectAcl and s3:GetObjectVersionAcl ' +
     'at the source.',
   'storage-class': 'These objects have a storage class that Lockholm lacks, and are STANDARD here.',
   'metadata-dropped':
-    'These objects came without their website redirect, or without metadata that HTTP cannot carry.',
+    'These objects were copied without their website redirect, or without metadata that HTTP cannot carry.',
 };
 
 export type Cause = keyof typeof incomplete | keyof typeof listed;
@@ -111,7 +120,11 @@ export function reportError(job: CopyJob, error: unknown, key?: string): void {
   else if (!(failed instanceof Obstacle)) throw error;
   if (key === undefined && failed instanceof RequestError && isTransient(failed)) throw unavailable(failed);
   const problem = failed instanceof Obstacle ? problemOfCause(failed.cause) : problemOfRequest(failed);
-  job.report({ ...problem, subject: subjectOf(job, key) });
+  const isUnchecked = job.isCutOver && problem.cause === 'refused-here';
+  job.report({
+    ...(isUnchecked ? problemOfCause('unchecked-after-cutover') : problem),
+    subject: subjectOf(job, key),
+  });
 }
 
 const LOGIN_CODES = [

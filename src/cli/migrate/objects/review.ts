@@ -1,7 +1,7 @@
 /**
  * Compares the details of a version that no listing shows, and that can change after its copy: its tags, its
  * lock and its ACL. Tags and locks are updated here. A retention period is never shortened, and a legal hold
- * is never removed.
+ * is never removed. In a bucket that is cut over, a difference is reported instead.
  */
 import { hash } from 'node:crypto';
 import {
@@ -96,6 +96,7 @@ export class Review {
   }
 
   async #put({ key, query }: VersionAddress, subresource: string, root: string, content: XmlElement) {
+    if (this.#job.isCutOver) return reportCause(this.#job, 'differs-after-cutover', key);
     // The following request cannot state its source. This one fails unless the key still mirrors that source.
     await rewindMark(this.#job, key);
     const body = Buffer.from(writeXml(root, content));
@@ -107,6 +108,7 @@ export class Review {
       headers,
       body,
     });
+    this.#job.onUpdated?.();
   }
 
   /** Lists a version whose ACL grants something to anybody but its owner. Lockholm has no such grants. */

@@ -52,7 +52,7 @@ async function originOf(
     .flatMap((page) => page.CustomKeyStores ?? [])
     .find((each) => each.CustomKeyStoreName === keyStore || each.CustomKeyStoreId === keyStore);
   if (store?.CloudHsmClusterId === undefined)
-    throw new Error(`its Region has no key store ${keyStore} with HSMs`);
+    throw new Error(`its Region has no custom key store ${keyStore} with HSMs`);
   return { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store.CustomKeyStoreId };
 }
 
@@ -119,7 +119,7 @@ export const keyWriters: Writers<KeyKind> = {
 
   async 'key-policy'({ arn: KeyId, region, value }, _, { to, isSupplied }) {
     if (value === undefined)
-      throw new Error('no statement of the policy can come, so the key needs a new one');
+      throw new Error('no statement of the key policy can be copied, so the key needs a new policy');
     const Policy = policyText(value);
     // A mistake in an edited policy must not make the key unmanageable.
     await to

@@ -13,6 +13,7 @@ import {
   succeeded,
 } from '../../../support/any-service.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
+import { eventsOf } from '../../operator/custodians/tenant.ts';
 import { type S3Call, type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
 
 let server: TestServer;
@@ -248,6 +249,13 @@ test('kms:*, s3:* and resource policies grant none of the three actions', async 
     'lockholm:StateObjectDate',
   );
   for (const reply of await attempt()) succeeded(reply);
+});
+
+test('the audit log shows the state to which a cutover record was set', async () => {
+  const record = { Source: 'logged', Name: 'cutover arn:aws:s3:::logged', Value: 'opening' };
+  succeeded(await call('lockholm:PutMigrationRecord', record));
+  const event = (await eventsOf(server.data)).find((each) => JSON.stringify(each).includes(record.Name));
+  assert.match(JSON.stringify(event), /"value":"opening"/);
 });
 
 test('a migration record changes only from the value that its writer has read', async () => {

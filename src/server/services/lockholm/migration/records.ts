@@ -18,7 +18,7 @@ export const putMigrationRecord = operation('PutMigrationRecord', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
-  audit: ['Source', 'Name'],
+  audit: ['Source', 'Name', 'Value'],
   async run({ Source, Name, Value, Expected }, call, _, { rows }) {
     const id = migrationRecordId(call.account, Source, Name);
     const stored = await rows.get(migrationRecordTable, id);
