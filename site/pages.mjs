@@ -85,16 +85,13 @@ export function collectPages(folder) {
   if (dead.length > 0) throw new Failure(`These links lead to no file:\n${dead.join('\n')}`);
 }
 
-/** The first headings are the paths of the three readers, which stay open. */
-const PATHS = 3;
-
 /** Returns a group for each heading of docs/README.md, with the links in its list. */
 export function readSidebar() {
   const [, ...sections] = read('docs/README.md').split(/^## /m);
   return sections.map((section, index) => ({
     text: section.split('\n')[0],
-    collapsed: index >= PATHS,
-    items: [...section.matchAll(/\[([^\]]+)\]\(([^)]+)\)/g)].map(([, text, link]) => ({
+    collapsed: index > 0,
+    items: [...section.matchAll(/\[([^\]]+)\]\(([^)#]+)[^)]*\)/g)].map(([, text, link]) => ({
       text,
       link: pageOf(join('docs', link)).replace(/(?:index)?\.md$/, ''),
     })),

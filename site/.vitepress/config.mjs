@@ -20,7 +20,7 @@ export default defineConfig({
   themeConfig: {
     logo: '/icon.svg',
     nav: [
-      { text: 'Ideas', link: '/docs/ideas' },
+      { text: 'Concepts', link: '/docs/concepts/encryption-options' },
       { text: 'All guides', link: '/docs/' },
       { text: 'Security', link: '/SECURITY' },
     ],
