@@ -1,6 +1,6 @@
 /**
- * Takes the README's screenshots of the console: the list of keys, and the comparison on the home page. The
- * server is declared to be that of a German company at a US provider.
+ * Takes the screenshots of the console's main tasks, for the README and the console's guide. The server is
+ * declared to be that of a German company at a US hosting provider.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -62,7 +62,7 @@ await writeFile(join(folder, 'key.bin'), randomBytes(32), { mode: 0o600 });
 lockholm('key', 'import', 'contracts', 'key.bin');
 lockholm('key-store', 'create', 'vault');
 lockholm('key', 'create', 'payroll', '--key-store', 'vault');
-const { json } = apiOf(server, rootCredentials(server));
+const { json, request } = apiOf(server, rootCredentials(server));
 const keys = {
   backups: {},
   invoices: {},
@@ -70,11 +70,11 @@ const keys = {
   releases: { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' },
   webhooks: { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' },
 };
-for (const [name, request] of Object.entries(keys)) {
+for (const [name, input] of Object.entries(keys)) {
   const { KeyMetadata } = await json<{ KeyMetadata: { KeyId: string } }>(
     'kms',
     'TrentService.CreateKey',
-    request,
+    input,
   );
   await json('kms', 'TrentService.CreateAlias', {
     AliasName: `alias/${name}`,
@@ -90,5 +90,38 @@ await page
   .getByText(/^(?:Enabled|Disabled)$/)
   .nth(Object.keys(keys).length + 1)
   .waitFor();
-await page.screenshot({ path: join(images, 'console.png') });
+await saveScreenshot('console');
+
+await page.setViewportSize({ width: 1420, height: 800 });
+await page.getByRole('link', { name: 'invoices' }).click();
+await page.getByRole('tab').first().waitFor();
+await saveScreenshot('console-key');
+
+await goTo(page, '/keys/create');
+await page.getByRole('button', { name: 'Next' }).waitFor();
+await saveScreenshot('console-create-key');
+
+await request('s3', '/accounting', { method: 'PUT' });
+const headers = {
+  'x-amz-server-side-encryption': 'aws:kms',
+  'x-amz-server-side-encryption-aws-kms-key-id': 'alias/invoices',
+};
+for (const [name, size] of Object.entries({ 'budget.xlsx': 48_000, 'invoice-0001.pdf': 120_000 }))
+  await request('s3', `/accounting/${name}`, { method: 'PUT', headers, body: randomBytes(size) });
+await goTo(page, '/buckets/accounting');
+await page.getByText('invoice-0001.pdf').waitFor();
+await saveScreenshot('console-bucket');
+
+await goTo(page, '/activity');
+await page.getByRole('row').nth(5).waitFor();
+await saveScreenshot('console-audit-log');
 console.log(`Wrote the screenshots in ${images}`);
+
+/** Saves the visible part of the page as docs/images/NAME.png, once the page has loaded its data. */
+async function saveScreenshot(name: string): Promise<void> {
+  await page
+    .getByText(/^Loading/)
+    .first()
+    .waitFor({ state: 'detached' });
+  await page.screenshot({ path: join(images, `${name}.png`) });
+}
