@@ -3,11 +3,12 @@
  *
  * A service encrypts data under data keys, and the KMS key only encrypts those. An object has a data key of
  * its own, which the service needs for one request. If the KMS key is out of the provider's reach, the
- * provider reads only what is used until you cut it off: "Yes, for now".
+ * provider reads only what is used until you cut it off: "Yes, until revoked".
  *
  * A volume has one data key for all its content, which stays in memory while it is attached. The provider can
  * copy that key at any time, and then reads the volume and its snapshots without the KMS key. So a held data
- * key counts as key material of everything that shares it, and the answer is "Yes, for ever" under any key.
+ * key counts as key material of everything that shares it, and the answer is "Yes, permanently" under any
+ * key.
  */
 import type { FactWithoutBasis } from './facts.ts';
 

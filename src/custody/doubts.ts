@@ -11,7 +11,8 @@ import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
  */
 export type Doubt = Pick<FactOf<'unproven'>, 'because' | 'settle'>;
 
-export const NEW_DATA = 'Use a new key and bucket for new data, because what was read stays read.';
+export const NEW_DATA =
+  'Use a new key and bucket for new data, because data that was read cannot be taken back.';
 export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.';
 
 /**
@@ -48,23 +49,23 @@ export function doubtOf(
 const KEPT_MATERIAL: Doubt = {
   because: 'could once copy the key material, and may have kept it',
   settle:
-    'Encrypt the data again under a new key. Deleting the key or replacing a machine does not erase a copy.',
+    'Re-encrypt the data under a new key. Deleting the key or replacing a machine does not erase a copy.',
 };
 const KEPT_COPY: Doubt = {
   because: 'may have kept an encrypted copy of the key material, which the seal decrypts',
-  settle: 'Rotate the seal, and encrypt the data again under a new key.',
+  settle: 'Rotate the seal, and re-encrypt the data under a new key.',
 };
 const KEPT_HSM_FILES: Doubt = {
   because: 'may have kept the files of the HSMs or their backups, which the unlock code decrypts',
-  settle: 'Encrypt the data again under a key in a new cluster.',
+  settle: 'Re-encrypt the data under a key in a new cluster.',
 };
 const KEPT_KEYS: Doubt = {
   because: 'once had access to the server, and may have kept keys',
-  settle: 'Rotate the seal, replace the access keys, and encrypt the data again under a new key.',
+  settle: 'Rotate the seal, replace the access keys, and re-encrypt the data under a new key.',
 };
 const keptDoubts: Readonly<Record<string, Doubt>> = {
   [OBJECT_KEY]: {
-    because: 'may have kept the keys of single objects, which a change of KMS key does not replace',
+    because: 'may have kept the keys of individual objects, which a change of KMS key does not replace',
     settle: 'Upload the objects again, so that they get new keys, and erase the earlier copies.',
   },
   [VOLUME_KEY]: {
@@ -74,7 +75,7 @@ const keptDoubts: Readonly<Record<string, Doubt>> = {
   },
   [UNENCRYPTED]: {
     because: 'could once read this content, which was stored unencrypted',
-    settle: 'Use a new encrypted volume for new data, because what was read stays read.',
+    settle: 'Use a new encrypted volume for new data, because data that was read cannot be taken back.',
   },
 };
 

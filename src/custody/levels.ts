@@ -20,30 +20,31 @@ export interface LevelStyle {
 
 export const levelStyles: Readonly<Record<Level, LevelStyle>> = {
   'for-ever': {
-    words: 'Yes, for ever',
-    meaning: 'They can take the key, and read every copy of the data from then on.',
+    words: 'Yes, permanently',
+    meaning: 'They can obtain the key, and then read every copy of the data. You cannot revoke that access.',
     colour: 'red',
     exitCode: 3,
   },
   'for-now': {
-    words: 'Yes, for now',
-    meaning: 'They cannot take the key, but can use it or see the data pass, until that is cut off.',
+    words: 'Yes, until revoked',
+    meaning:
+      'They cannot obtain the key, but can use it or see the unencrypted data until their access is revoked. They keep what they have read.',
     colour: 'amber',
     exitCode: 3,
   },
   'not-known': {
     words: 'Not known',
-    meaning: 'The records cannot exclude it. Count it as yes.',
+    meaning: 'The records cannot rule out access. Treat this answer as "Yes".',
     colour: 'grey',
     exitCode: 4,
   },
   'only-through': {
     words: 'Only through',
-    meaning: 'They need others, who can refuse.',
+    meaning: 'They need the cooperation of those whom the answer names.',
     colour: 'blue',
     exitCode: 0,
   },
-  no: { words: 'No', meaning: 'They have nothing that would help.', colour: 'green', exitCode: 0 },
+  no: { words: 'No', meaning: 'They have no known means of reading the data.', colour: 'green', exitCode: 0 },
 };
 
 /**
@@ -92,13 +93,15 @@ export const levelOf = ({ M, U, P }: Verdicts): Level =>
   worstLevel([levelOfVerdict('M', M), levelOfVerdict('U', U), levelOfVerdict('P', P)]);
 
 /**
- * Parses a level, given as `for-now` or as its words, such as `Yes, for now`. Returns undefined for other
- * text.
+ * Parses a level, given as `for-now` or as its words, such as `Yes, until revoked`. Scripts may still use the
+ * words of version 0.5.0, which were "Yes, " and the name of the level. Returns undefined for other text.
  */
 export function parseLevel(text: string): Level | undefined {
   const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
   return levels.find((level) =>
-    [level, levelStyles[level].words, levelWords(level)].map(simplify).includes(simplify(text)),
+    [level, levelStyles[level].words, levelWords(level), ...(isYes(level) ? [`Yes, ${level}`] : [])]
+      .map(simplify)
+      .includes(simplify(text)),
   );
 }
 
@@ -111,15 +114,15 @@ export const failsLimit = (level: Level, limit: Level): boolean =>
 
 /** Every answer rests on these assumptions. They are shown once, and not with each answer. */
 export const assumptions: readonly string[] = [
-  'The releases that you install are honest, and the declared set-up is true.',
-  'What was read stays read. No answer covers copies that a client made, or that you handed out.',
-  'A government that breaks in counts as an intruder.',
-  'The answers say what is possible, not what is lawful.',
+  'The answers assume that the software you install is not malicious, and that the declared facts are true.',
+  'Data that has been read cannot be taken back. No answer covers copies that a client made, or that you gave to others.',
+  'The answers about a government cover legal orders. A government that breaks in counts as an attacker with root.',
+  'The answers say what is technically possible, not what is lawful.',
 ];
 
 /** Explains why HSMs on the server get the same answer as an exported key, unlike in the usual teaching. */
 export const WHY_HSMS_DO_NOT_HELP =
-  'AWS states that it cannot take keys out of CloudHSM’s hardware, which makes a key store better than an exported key there. Lockholm’s HSMs are software, so the administrator of their machine can take the keys, and that of the server can use any connected key store. If the keys are in a device that is declared to be hardware, they can only use them.';
+  'AWS states that it cannot extract keys from CloudHSM’s hardware, so on AWS a custom key store is safer than an exported key. Lockholm’s HSMs are software: the administrator of their machine can extract the keys, and the administrator of the server can use any connected key store. If the keys are in a declared hardware HSM, these administrators can use the keys, but cannot extract them.';
 
 /**
  * Returns the column of a comparison whose next step is shown first. It is a party that may read data under
@@ -142,6 +145,29 @@ export function answerParagraphs(
   const step = `${leadIn} ${next.charAt(0).toLowerCase()}${next.slice(1)} The answer then becomes "${after}".`;
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
+
+/** Defines the terms of a report for a reader who does not know Lockholm. */
+export const terms: readonly (readonly [term: string, meaning: string])[] = [
+  [
+    'Provider',
+    'The company that operates the server for you, if there is one, and the suppliers of the server, such as its hosting provider.',
+  ],
+  [
+    'Government',
+    'An authority that can give legal orders to everyone in its jurisdiction. Anyone with no declared jurisdiction counts as subject to every jurisdiction.',
+  ],
+  ['Attacker with root', 'Someone who gains full administrative control of the running server.'],
+  ['Stolen server', 'Someone who takes the server while it is switched off, with its disks and backups.'],
+  ['External principals', 'Other accounts, anonymous callers, and everyone else outside your organization.'],
+  [
+    'HSM',
+    'A hardware security module, which stores keys and uses them on request. Lockholm’s own HSMs are software.',
+  ],
+  [
+    'Seal',
+    'The mechanism that protects the server’s root key, under which the server encrypts the keys that it stores.',
+  ],
+];
 
 /** A heading in the comparison, which groups the encryption options by where the key is. */
 export interface WayGroup {

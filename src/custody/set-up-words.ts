@@ -9,7 +9,7 @@ const lawWords = (law: Law): string => {
 };
 
 export const lawsWords = (all: readonly string[]): string =>
-  all.map((law) => lawWords(law as Law)).join(' and ') || 'any law (not declared)';
+  all.map((law) => lawWords(law as Law)).join(' and ') || 'any jurisdiction (not declared)';
 
 /** Returns the laws of all companies that take part, or none if those of one are not declared. */
 export function providerLaws({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
@@ -34,15 +34,17 @@ export const isOnYourMachine = ({ RunBy, Machine }: SetUp): boolean => RunBy ===
 export function setUpWords(setUp: SetUp): string {
   const { RunBy, Machine, Host, YourLaws } = setUp;
   const under = (who: string, laws: readonly string[]) =>
-    laws.length > 0 ? `${who} under ${lawsWords(laws)}.` : `${who} assumed to be under every country’s law.`;
+    laws.length > 0
+      ? `${who} under ${lawsWords(laws)}.`
+      : `${who} assumed to be subject to every jurisdiction.`;
   const runner = RunBy === 'you' ? 'You run this server' : 'A provider runs this server';
   const machine = {
     own: RunBy === 'you' ? ' on your own machine' : ' on its own machine',
-    rented: Host ? ` on a machine of ${Host}` : ' on a rented machine',
+    rented: Host ? ` on a machine rented from ${Host}` : ' on a rented machine',
     undeclared: ', on a machine that is assumed to be rented',
   }[Machine];
   if (isUndeclared(setUp))
-    return `A provider under every country’s law is assumed to run this server. ${under('You are', YourLaws)}`;
+    return `This server is assumed to be run by a provider that is subject to every jurisdiction. ${under('You are', YourLaws)}`;
   const provider = hasProvider(setUp) ? [under('The provider is', providerLaws(setUp))] : [];
   return [`${runner}${machine}.`, ...provider, under('You are', YourLaws)].join(' ');
 }
@@ -53,8 +55,8 @@ export function setUpWords(setUp: SetUp): string {
  */
 export function setUpAssumption(setUp: SetUp): string | undefined {
   if (isUndeclared(setUp))
-    return 'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.';
+    return 'This assumes that a provider runs the server. If you run it yourself, declare that with lockholm custody declare.';
   return setUp.RunBy === 'you' && setUp.Machine === 'undeclared'
-    ? 'This assumes that the machine is rented. If it is yours, say so with lockholm custody declare.'
+    ? 'This assumes that the machine is rented. If you own it, declare that with lockholm custody declare.'
     : undefined;
 }

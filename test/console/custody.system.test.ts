@@ -78,7 +78,7 @@ async function checkVerdictsOnPhone(page: Page): Promise<void> {
 test('the first screen says what to choose and why, and marks a "what if"', async (t) => {
   const page = await open(t, '/');
   const blocks = (level: string) => page.locator(`.ways td.${level}`);
-  await answer(page, /^Yes, for ever\. The US government can order Example Cloud to copy the key/);
+  await answer(page, /^Yes, permanently\. The US government can order Example Cloud to copy the key/);
   await page.getByText('without you, choose “Lockholm on your own machine”').waitFor();
   await answer(page, /^Run Lockholm on your own machine.*becomes No\./);
   await page.getByRole('definition').getByText('until that is cut off').waitFor();
@@ -90,9 +90,9 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm custody declare --self-hosted').waitFor();
   await blocks('for-now').getByRole('button').nth(1).click();
-  await answer(page, /^Yes, for now\. The key stays in your HSMs, but Example Cloud can use it/);
+  await answer(page, /^Yes, until revoked\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();
-  await page.getByRole('img', { name: /^Yes, for now: Example Cloud/ }).waitFor();
+  await page.getByRole('img', { name: /^Yes, until revoked: Example Cloud/ }).waitFor();
   await checkPage(page, 'home-path');
 
   await choose(page, 'On whose machine?', 'Our own');
@@ -153,8 +153,8 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
 test('an officer asks about parties and countries, tries changes, and prints the report', async (t) => {
   const page = await open(t, '/custody');
   await page.getByRole('table').getByRole('link', { name: 'alias/payroll' }).click();
-  await answer(page, /^Yes, for ever\. Example Cloud can copy the key/);
-  await page.getByRole('img', { name: /^Yes, for ever: Example Cloud.*Control the machine/ }).waitFor();
+  await answer(page, /^Yes, permanently\. Example Cloud can copy the key/);
+  await page.getByRole('img', { name: /^Yes, permanently: Example Cloud.*Control the machine/ }).waitFor();
   assert.equal(await page.locator('.readers button').count(), 6);
   await checkLayout(page);
   await checkPage(page, 'custody');
@@ -166,12 +166,12 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await checkLayout(page);
 
   await party(page, 'US government').press('Enter');
-  await answer(page, /^Yes, for ever\. The US government/);
+  await answer(page, /^Yes, permanently\. The US government/);
   await page.getByLabel('HSMs on another machine of mine').click();
-  await answer(page, /^Yes, for now\. The key stays in your HSMs/);
+  await answer(page, /^Yes, until revoked\. The key stays in your HSMs/);
   await page.getByLabel('Key store disconnected').click();
   await answer(page, /^Only through you\. Once you reconnect/);
-  await party(page, 'US government').getByText('Today: Yes, for ever').waitFor();
+  await party(page, 'US government').getByText('Today: Yes, permanently').waitFor();
   await page.getByText('Nobody kept an earlier copy').waitFor();
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
@@ -181,7 +181,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await checkLayout(page);
   await checkPage(page, 'custody-all-parties');
   await page.getByLabel('Key exported to KMS').click();
-  await answer(page, /^Yes, for ever\. A thief of the machine/);
+  await answer(page, /^Yes, permanently\. A thief of the machine/);
   await page.goBack();
   await answer(page, /^Only through you\./);
 
@@ -243,7 +243,7 @@ test('a restricted user sees what is allowed, and what is denied', async (t) => 
   const page = await open(t, '/', await createUser('reader', ['lockholm:DescribeCustody']));
   await page.getByRole('alert').getByText('lockholm:CompareEncryption').waitFor();
   await goTo(page, '/custody?subject=payroll');
-  await party(page, 'US government').getByText('Yes, for ever').waitFor();
+  await party(page, 'US government').getByText('Yes, permanently').waitFor();
   await page.getByRole('alert').getByText('lockholm:AskCustody').waitFor();
   await checkPage(page, 'custody-denied');
   await goTo(page, '/custody');

@@ -26,7 +26,7 @@ export interface TourOptions {
 
 export async function tour({ folder, pages, hasConsole }: TourOptions) {
   line(
-    'Can they read it without you? You are in Germany, and store one file in eight ways at a US provider.',
+    'Who can read your data without your cooperation? In this demo, you are a German customer of a US provider, and store one file under each of eight encryption options.',
   );
   const file = newFile();
   const server = await startProvider(folder, hasConsole);
@@ -48,13 +48,17 @@ export async function tour({ folder, pages, hasConsole }: TourOptions) {
   await orders.serveOnBucket(server, own, inBucket);
   await Promise.all([withOwnHsms.stop(), own.stop()]);
 
-  title('A US court orders the provider to hand over the file. First it follows its own procedure:');
+  title(
+    'A US court orders the provider to hand over the file. First, the provider follows its procedure for legal orders:',
+  );
   await followWarrant({ server, tenant, file, folder });
   title(
-    'The procedure binds only staff. With the disk, the seal and the running server, the provider obtains:',
+    'That procedure restricts only staff. Next, the provider bypasses it, and uses the disk, the seal and the running server. It obtains:',
   );
   showObtained(orders.results);
-  title('Can they read it without you? This is what `lockholm custody compare` answers:');
+  title(
+    'Who can read the file without your cooperation? These are the answers of `lockholm custody compare`:',
+  );
   showComparison(ways);
   const page = join(pages, 'custody.html');
   await writePage(server.data, page);

@@ -15,8 +15,8 @@ import { PathDiagram, Steps } from './diagram.tsx';
 import { Sentences, type Tone } from './verdict.tsx';
 
 const questions: Readonly<Record<Question, string>> = {
-  M: 'Take the key',
-  U: 'Have it decrypted',
+  M: 'Obtain the key',
+  U: 'Use the key',
   P: 'See the data in transit',
 };
 
@@ -43,7 +43,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
     <div className="panel">
       <div>
         <p className="small">
-          {Supposed.length > 0 ? 'What if: ' : Assumed && 'Assuming the worst: '}
+          {Supposed.length > 0 ? 'What if: ' : Assumed && 'Assuming the worst case: '}
           {about}
         </p>
         <p className="headline">
@@ -89,7 +89,7 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
       {Diagrams.length > 1 && (
         <div className="centered">
           <SegmentedControl
-            label="Way to read it"
+            label="Type of access"
             selectedId={diagram.Question}
             options={Diagrams.map(({ Question }) => ({ id: Question, text: questions[Question] }))}
             onChange={({ detail }) => choose(detail.selectedId)}
@@ -102,7 +102,7 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
             {diagram.Level === 'no' ? 'What it would take' : 'Step by step'}
           </Box>
           <Steps diagram={diagram} withBasis={false} />
-          <ExpandableSection headerText="How each step is known">
+          <ExpandableSection headerText="Evidence for each step">
             <Steps diagram={diagram} withBasis />
             <Sentences all={Notes} />
           </ExpandableSection>

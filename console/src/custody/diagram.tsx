@@ -92,7 +92,7 @@ function NodeContent({
   number,
 }: NodeProps) {
   const { icon, caption } = Kind === 'data' ? { icon: icons[Level], caption: Answer } : kinds[Kind];
-  const other = Level === 'only-through' ? 'Must help' : 'Somebody else';
+  const other = Level === 'only-through' ? 'Must help' : 'Someone else';
   return (
     <>
       <span className="caption">

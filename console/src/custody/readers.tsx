@@ -65,7 +65,7 @@ export function Readers({ readers, today, isStale, who, onChoose }: ReadersProps
           onChange={({ detail }) => onChoose(detail.selectedOption.value ?? who)}
         />
         <Button variant="inline-link" onClick={() => showAll(!isAll)}>
-          {isAll ? 'Show only the main ones' : 'Show everyone'}
+          {isAll ? 'Show fewer' : 'Show everyone'}
         </Button>
       </div>
     </>

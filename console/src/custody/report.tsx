@@ -1,6 +1,7 @@
 /** The report on the whole account, laid out for paper. */
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
+import { terms } from '../../../src/custody/levels.ts';
 import { setUpWords } from '../../../src/custody/set-up-words.ts';
 import type {
   CompareEncryptionResponse,
@@ -98,7 +99,7 @@ function Report({ comparison, pages, time }: ReportProps) {
     <article className="custody-report by-party">
       <Palette>
         <header>
-          <h2>Can they read your data without you?</h2>
+          <h2>Who can read your data without your cooperation?</h2>
           <p>
             Account {account} at {location.host}, as of <Time value={time} />. Confidential.
           </p>
@@ -131,7 +132,7 @@ function Report({ comparison, pages, time }: ReportProps) {
         )}
         {omitted.length > 0 && (
           <section>
-            <h3>Not judged</h3>
+            <h3>Not evaluated</h3>
             <Sentences all={omitted} />
           </section>
         )}
@@ -156,6 +157,7 @@ function Report({ comparison, pages, time }: ReportProps) {
         <section>
           <h3>What the answers mean and assume</h3>
           <Legend />
+          <Sentences all={terms.map(([term, meaning]) => `${term}: ${meaning}`)} />
           <Assumptions more={comparison.Supposed} />
         </section>
       </Palette>

@@ -25,7 +25,7 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
     onChange({ ...setUp, OperatorLaws: all, HostLaws: all, ...part });
   const isProviders = hasRunner && RunBy === 'provider';
   return (
-    <fieldset className="set-up" aria-label="The set-up">
+    <fieldset className="set-up" aria-label="Your deployment">
       <Choice
         label="Who runs this server?"
         words={{ you: 'We do', provider: 'A provider' }}
@@ -42,12 +42,12 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
         onChange={(next) => change({ Machine: next })}
       />
       <LawChoice
-        label="Which law are you under?"
+        label="Your jurisdiction"
         value={YourLaws}
         onChange={(next) => onChange({ ...setUp, YourLaws: next })}
       />
       {hasRunner && hasProvider(setUp) && (
-        <LawChoice label="And the provider?" value={theirs} onChange={(next) => change({}, next)} />
+        <LawChoice label="The provider’s jurisdiction" value={theirs} onChange={(next) => change({}, next)} />
       )}
     </fieldset>
   );

@@ -29,7 +29,7 @@ export function SubjectPage() {
     return <EmptyBucketPage bucket={question.subject.replace('s3://', '').split('/')[0] ?? ''} />;
   return (
     <Page
-      title={`Can they read ${subject?.Label ?? question.subject} without you?`}
+      title={`Who can read ${subject?.Label ?? question.subject} without your cooperation?`}
       description={subject && capitalize(subject.About)}
       parents={parents}
     >
@@ -41,7 +41,7 @@ export function SubjectPage() {
 
 /** The server refuses this question, but it is the first one that the creator of a bucket asks. */
 const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
-  <Page title={`Can they read s3://${bucket} without you?`} parents={parents}>
+  <Page title={`Who can read s3://${bucket} without your cooperation?`} parents={parents}>
     <Alert header="This bucket is empty">
       The answer depends on the keys of its objects. Upload one, or ask about the default key that{' '}
       <Link to={`/buckets/${bucket}`} variant="primary">
@@ -108,7 +108,7 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
           {asked.data && <Proof key={JSON.stringify(question)} answer={asked.data} {...yours} />}
         </div>
       </Container>
-      <Container header={<Header>What the answers rest on</Header>}>
+      <Container header={<Header>Basis of the answers</Header>}>
         <Sentences all={today.Notes} />
         {basisOf(today).map(([title, all]) => (
           <ExpandableSection key={title} headerText={title}>
@@ -128,7 +128,7 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
 }
 
 const Supposed = ({ all }: { readonly all: readonly string[] }) => (
-  <Alert header="What if: nothing has been changed">{all.join(' ')}</Alert>
+  <Alert header="This is a simulation. Nothing has been changed.">{all.join(' ')}</Alert>
 );
 
 const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>

@@ -94,7 +94,7 @@ export function SubjectsPage() {
   return (
     <Page
       title="Your keys and data"
-      description="Can they read it without you? Choose a key, a bucket or a volume to see how, and the next step."
+      description="Who can read each key, bucket and volume without your cooperation. Choose a row to see the access path and the recommended next step."
       actions={
         <LinkButton to="/custody/report" iconName="file">
           Printable report
@@ -103,11 +103,13 @@ export function SubjectsPage() {
     >
       <Palette>
         {!isComplete && !pages.error && (
-          <StatusIndicator type="loading">Still judging. There may be more serious findings.</StatusIndicator>
+          <StatusIndicator type="loading">
+            Still evaluating. There may be more serious findings.
+          </StatusIndicator>
         )}
         {warnings.length > 0 && <Warnings all={warnings} />}
         {omitted.length > 0 && (
-          <Alert type="warning" header={`Not judged, and not counted below: ${omitted.length}`}>
+          <Alert type="warning" header={`Not evaluated, and not counted below: ${omitted.length}`}>
             <Sentences all={omitted.slice(0, MAX_OMITTED)} />
           </Alert>
         )}
@@ -115,7 +117,7 @@ export function SubjectsPage() {
         <div className="by-party">
           <ResourceTable
             title="Keys and data"
-            description="Of all Regions."
+            description="From all Regions."
             list={{ ...pages, items: subjects, isPending: subjects.length === 0 && pages.isFetching }}
             idOf={({ Name }) => Name}
             columns={columns}

@@ -92,7 +92,7 @@ export const Sentences = ({ all }: { readonly all: readonly string[] }) => (
 );
 
 export const Warnings = ({ all }: { readonly all: readonly string[] }) => (
-  <Alert type="warning" header="These answers are less certain than they look">
+  <Alert type="warning" header="Warnings that affect these answers">
     <Sentences all={all} />
   </Alert>
 );

@@ -1,5 +1,5 @@
 /**
- * The ways to encrypt against the main parties. The rows are grouped by where the key is, and equal cells
+ * Encryption options against the main parties. The rows are grouped by where the key is, and equal cells
  * within a group are merged.
  */
 import Popover from '@cloudscape-design/components/popover';
@@ -47,11 +47,11 @@ export function WayTable({ comparison: { Parties, Ways }, choice }: WayTableProp
   // A narrow window shows only the chosen party's column.
   const look = (column: number) => (choice && column !== choice.chosen.column ? 'other' : '');
   return (
-    <table className="ways" aria-label="The ways to encrypt">
+    <table className="ways" aria-label="Encryption options">
       <thead>
         <tr>
           <th scope="col">
-            <strong>Way to encrypt</strong>
+            <strong>Encryption option</strong>
             <Line text="for a new key" price="AWS’s monthly fee" />
           </th>
           {Parties.map(({ Actor, Name, Role }, column) => (

@@ -18,13 +18,13 @@ import { KeepAnswers } from './keep-answers.tsx';
 import './home.css';
 
 const NOT_ALLOWED =
-  'You are signed in, but may not see who could read this account’s data. Other pages need other permissions.';
+  'You are signed in, but do not have permission to see who could read this account’s data. You may still have access to other pages.';
 
 export default function HomePage() {
   const declared = useCustody('CompareEncryption', {});
   return (
     <Page
-      title="Can they read your data without you?"
+      title="Who can read your data without your cooperation?"
       description={isAccessDenied(declared.error) && NOT_ALLOWED}
     >
       <Loaded query={declared}>
@@ -81,7 +81,7 @@ function Comparison({
   const { Actor: who = '', Name: name = '' } = Parties[chosen.column] ?? {};
   const { Subject = '', Name: way = '' } = Ways[chosen.row] ?? {};
   const below = rowSpanOf(Ways, chosen.row, chosen.column) - 1;
-  const others = below === 0 ? '' : ` and the ${below === 1 ? 'way' : `${below} ways`} below it`;
+  const others = below === 0 ? '' : ` and the ${below === 1 ? 'option' : `${below} options`} below it`;
   const asked = useCustody('AskCustody', { Who: who, Subject, SetUp: setUp, WithDiagrams: true });
   const options = Parties.map(({ Name }, column) => ({ value: String(column), label: Name }));
   return (
@@ -102,7 +102,7 @@ function Comparison({
             <AnswerPanel
               key={`${who} ${Subject}`}
               answer={answer}
-              onAssumption="Answer the questions at the top. Until then, this assumes the worst."
+              onAssumption="Answer the questions at the top. Until then, this answer assumes the worst case."
               about={`${name}, with “${way}”${others}`}
               action={
                 <Button variant="inline-link" ariaExpanded={shown === 'path'} onClick={() => toggle('path')}>

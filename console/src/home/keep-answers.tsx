@@ -39,13 +39,13 @@ export function KeepAnswers({ declared, answers, reload }: KeepProps) {
     <Alert>
       <SpaceBetween size="xs">
         <div>
-          <strong>These answers are not kept yet.</strong>{' '}
+          <strong>This is a preview.</strong>{' '}
           {command === undefined
-            ? 'Say whose machine it is, to get the command that keeps them.'
-            : 'If you started this server, run this on its machine. A tenant can keep only its own law.'}
+            ? 'To get the command that saves these settings, choose whose machine the server runs on.'
+            : 'To save these settings, run the command below on the server. Without access to the server, you can save only your account’s jurisdiction.'}
         </div>
         {answers.Machine === 'rented' && answers.Host === undefined && (
-          <FormField label="Who rents the machine out?">
+          <FormField label="Hosting provider">
             <Input value={host} onChange={({ detail }) => setHost(detail.value)} />
           </FormField>
         )}
@@ -54,12 +54,12 @@ export function KeepAnswers({ declared, answers, reload }: KeepProps) {
         <SpaceBetween direction="horizontal" size="xs">
           {command && (
             <Button variant="primary" onClick={reload}>
-              I have run it
+              I have run the command
             </Button>
           )}
           {hasNewLaw && (
             <Button loading={record.isPending} onClick={() => record.mutate()}>
-              Keep only our law
+              Save jurisdiction
             </Button>
           )}
           <Button variant="link" onClick={reload}>

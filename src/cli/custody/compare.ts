@@ -23,7 +23,7 @@ export function registerCompare(custody: Command): void {
     const names = found.Ways.map(({ Subject }) => Subject).join(', ');
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
-      `Can they read the data of account ${found.Account} without you?`,
+      `Who can read the data of account ${found.Account} without your cooperation?`,
       ...(isTenant(options) ? [] : ['This is the first account. For another one, use its --profile.']),
       ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpWords(found.SetUp), width)),
       '',
@@ -35,7 +35,10 @@ export function registerCompare(custody: Command): void {
       ...paragraph(WHY_HSMS_DO_NOT_HELP, width),
       '',
       ...paragraph(found.Supposed.join(' '), width),
-      ...paragraph(`For another cell: lockholm custody ask WHO WAY. The ways are ${names}.`, width),
+      ...paragraph(
+        `To explain another answer: lockholm custody ask WHO OPTION. The options are ${names}.`,
+        width,
+      ),
     ];
     print(lines.join('\n'));
   });
@@ -58,7 +61,7 @@ async function nextStepLines(found: CompareEncryptionResponse, options: CustodyO
 
 /** Returns the cells of the comparison, with the header first. */
 const comparisonRows = ({ Parties, Ways }: CompareEncryptionResponse): readonly (readonly string[])[] => [
-  ['', 'Way to encrypt', ...Parties.map(({ Name }) => Name)],
+  ['', 'Encryption option', ...Parties.map(({ Name }) => Name)],
   ...Ways.map(({ Name, Ratings }, index) => [
     String(index + 1),
     Name,

@@ -31,14 +31,16 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
   const laws = [options.law ?? []].flat().join();
   if (answered(options).some((name) => !FOR_TENANTS.includes(name)) || laws.includes('='))
     throw new Failure(
-      'A tenant can declare its own law with --law, and whose its HSM machine is with --provider. Ask the operator to declare the rest.',
+      'A tenant can declare its own jurisdiction with --law, and the hosting provider of its HSM machine with --provider. Ask the operator to declare the rest.',
       EXIT_USAGE,
     );
   const api = await ApiClient.open(options);
   const provider = providerIn(options);
   const machine = provider && (await findMachine(api, options.machine));
   const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
-  const Laws = lawsIn(isAsking ? await ask('Which law are you under? Such as DE, or US,DE: ', '', on) : laws);
+  const Laws = lawsIn(
+    isAsking ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', on) : laws,
+  );
   const account =
     Laws.length > 0
       ? await api.call(model, 'PutAccountLaw', { Laws })
@@ -50,7 +52,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
   if (account)
     print(
       account.Laws.length === 0
-        ? 'The account has declared no law.'
+        ? 'The account has declared no jurisdiction.'
         : `The account is under the law of ${account.Laws.join(', ')}.`,
     );
   if (provider && machine)

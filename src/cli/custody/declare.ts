@@ -228,16 +228,21 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
     'Is the first account for your own data, and not a customer’s? yes or no',
     own.join() === FIRST_ACCOUNT ? ['yes'] : own,
   );
-  const law = await question('Which law are you under? Such as DE, or US,DE', lawsOf(OPERATOR, facts));
+  const law = await question(
+    'Which jurisdiction are you subject to? For example DE, or US,DE',
+    lawsOf(OPERATOR, facts),
+  );
   const companies = companiesOn({ facts, host });
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
   const provider = await question(
-    `Who rents out this machine, ${host}? A name, or ${OWN_HARDWARE} if it is your own`,
+    `Who is the hosting provider of this machine, ${host}? A name, or ${OWN_HARDWARE} if it is your own`,
     isOwn ? [OWN_HARDWARE] : companies,
   );
   const company = provider || companies[0] || OWN_HARDWARE;
   const providerLaw =
-    company === OWN_HARDWARE ? '' : await question(`Which law is ${company} under?`, lawsOf(company, facts));
+    company === OWN_HARDWARE
+      ? ''
+      : await question(`Which jurisdiction is ${company} subject to?`, lawsOf(company, facts));
   const root = await question(
     'Who administers the machine? Names, separated by commas',
     partiesOn('root', { facts, host }),

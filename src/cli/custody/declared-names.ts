@@ -30,10 +30,12 @@ export const issuerNamed = (text: string): string | undefined =>
 /** A declaration names a party that is not known. */
 export class UnknownParty extends Failure {}
 
-/** Returns the built-in party for which answers use these words, such as `the hosting company`. */
+/** Returns the built-in party for which answers use these words, such as `the hosting provider`. */
 function builtInCalled(words: string): string | undefined {
   const plain = (text: string) => text.toLowerCase().replaceAll('’', "'").replace('the ', '');
   if (plain(words) === plain(partyWords('provider'))) return OPERATOR;
+  // Version 0.5.0 printed this name, so scripts may use it.
+  if (plain(words) === 'hosting company') return 'host-provider';
   return builtInParties.find((party) => plain(partyWords(party)) === plain(words));
 }
 

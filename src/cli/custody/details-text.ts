@@ -9,7 +9,7 @@ import { exposureLines, origins, verdictWords } from '../../server/custody/repor
 import { textTable, wrapText } from '../text-layout.ts';
 import { answersText } from './subject-text.ts';
 
-const HEAD = ['FOR COMMANDS', 'HAS THE KEY', 'CAN USE IT', 'SEES DATA PASS'];
+const HEAD = ['NAME IN COMMANDS', 'CAN OBTAIN THE KEY', 'CAN USE THE KEY', 'SEES DATA IN TRANSIT'];
 
 export const formatMoney = (usd: number): string => `$${usd.toFixed(2)}`;
 

@@ -39,7 +39,7 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
     ...paragraph(costSentence(subjects), width),
     '',
     ...section(
-      'CAN THEY READ IT WITHOUT YOU?',
+      'WHO CAN READ IT WITHOUT YOUR COOPERATION?',
       rows.map((row, i) => `[${i + 1}] ${namesOf(row.subjects.map(shortName))} (${row.arrangement})`),
       width,
     ),

@@ -116,7 +116,7 @@ export async function fetchReport(
       if (answer.Next === undefined) break;
       after = answer.Next;
       line.show(
-        `${pages.reduce((sum, { subjects }) => sum + subjects.length, 0)} keys, buckets and clusters judged`,
+        `${pages.reduce((sum, { subjects }) => sum + subjects.length, 0)} keys, buckets and clusters evaluated`,
       );
     }
   } finally {

@@ -10,7 +10,7 @@ import { paragraph, textTable, wrapText } from '../text-layout.ts';
 export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
   textTable(
     [
-      ['WHO', 'CAN READ IT WITHOUT YOU', 'HOW'],
+      ['WHO', 'CAN READ IT WITHOUT YOUR HELP', 'HOW'],
       ...answers.map(({ name, answer, how }) => [name, answer, how]),
     ],
     width,

@@ -6,6 +6,7 @@ import { crosswalk } from '../../server/custody/report/crosswalk.ts';
 import { legend, notices, receivers, validity } from '../../server/custody/report/footer.ts';
 import { COST_TITLE, groupAlike } from '../../server/custody/report/overview.ts';
 import {
+  arrangementLabel,
   assumedWords,
   before,
   HOW_TO_DECLARE,
@@ -55,7 +56,7 @@ function answerLines(report: Report, columns: number, target: Target): readonly 
     ...(others.length > 0 ? overviewText(subjects, width) : []),
     ...(only !== undefined && others.length === 0 ? subjectText(only, width, target) : []),
     ...section(
-      'Not judged',
+      'Not evaluated',
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
       width,
     ),
@@ -68,7 +69,7 @@ const ending = (report: Report, width: number, target: Target): readonly string[
     ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt)] : []),
     `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
     report.subjects.length > 1
-      ? 'For one subject: lockholm custody report NAME. Everything: --details'
+      ? 'For one key or bucket, run lockholm custody report NAME. For the full report, add --details.'
       : 'For the full report, add --details to lockholm custody report.',
   ].flatMap((line) => paragraph(line, width));
 
@@ -88,17 +89,17 @@ function details(report: Report, width: number, target: Target): readonly string
       ];
     }),
     ...also(
-      'What the words mean',
+      'Definitions',
       legend.map(([sign, meaning]) => `${sign}: ${meaning}`),
     ),
     ...also(
       'Common claims, and what applies here',
       crosswalk.flatMap((row) => [
-        `${row.arrangement}`,
-        `  said: ${row.commonlySaid}`,
-        `  AWS:  ${row.awsStates}`,
-        `  here: ${row.here}`,
-        `  why:  ${row.why}`,
+        arrangementLabel(row.arrangement),
+        `  Claim:    ${row.commonlySaid}`,
+        `  AWS:      ${row.awsStates}`,
+        `  Lockholm: ${row.here}`,
+        `  Reason:   ${row.why}`,
       ]),
     ),
     ...also(

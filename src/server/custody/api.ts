@@ -21,7 +21,7 @@ export const PAGE = 200;
  */
 const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
-const OTHER_SET_UP = 'The set-up is a supposed one, and not the declared one.';
+const OTHER_SET_UP = 'This answer is for a hypothetical deployment, and not for the declared one.';
 
 export type SharedApi = Pick<
   CustodyApi,

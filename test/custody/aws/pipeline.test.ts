@@ -132,7 +132,7 @@ test('a pipeline is red, green after one bucket has moved, and red after a key i
   assert.equal(red.code, 3);
   assert.match(
     red.stdout.replace(/\s+/g, ' '),
-    /On AWS, moving it to "Yes, for now" needs a server of your own.* depends\. AWS charges \$1 a month for 1 key.* S3 bucket payroll: Make an XKS key/,
+    /On AWS, moving it to "Yes, until revoked" needs a server of your own.* depends\. AWS charges \$1 a month for 1 key.* S3 bucket payroll: Make an XKS key/,
   );
   for (const text of [red.stdout, ...['page', 'rows'].map((file) => readFileSync(join(cwd, file), 'utf8'))])
     assert.match(text, /Selected 1 of 3 resources: only tag:data=secret\.[\s\S]*Make an XKS key its default/);

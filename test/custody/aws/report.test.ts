@@ -86,7 +86,7 @@ test('a refused call is listed as a gap, and never improves an answer', async ()
   }
 });
 
-test('if a list cannot be read, "Yes, for now" becomes "Not known"', async () => {
+test('if a list cannot be read, "Yes, until revoked" becomes "Not known"', async () => {
   for (const answer of [() => refuse('ThrottlingException'), {}, { Volumes: 'many' }, { Volumes: [{}] }]) {
     const report = await reportWith({
       ...oneKey({ Origin: 'EXTERNAL_KEY_STORE' }),

@@ -221,7 +221,7 @@ test('a PIN that has changed is tried once by the whole cluster, even across a r
 test('the custody report credits a device once it is declared to be hardware, as the guide says', async () => {
   const ask = () => run('lockholm custody ask root alias/payroll --json || true');
   assert.match(await ask(), /^ {2}"Level": "for-ever"/m);
-  assert.match(await run(`${declaration.trim()} || true`), /Yes, for now/);
+  assert.match(await run(`${declaration.trim()} || true`), /Yes, until revoked/);
   assert.match(await ask(), /^ {2}"Level": "for-now"/m);
   await run('lockholm custody declare --hardware safe=no');
 });

@@ -103,7 +103,7 @@ test("a cluster on the operator's machine is judged like a disconnected key stor
   const why = await server.custody('ask', 'root', id, '--question', 'material');
   assert.match(why.stdout, /They can get the keys of cluster-\w+\. \[rule 8\]/);
   const broken = await server.custody('report', id, '--fail-if', 'provider for-ever');
-  assert.deepEqual([broken.code, broken.stderr.includes(`${id}: Yes, for ever`)], [3, true]);
+  assert.deepEqual([broken.code, broken.stderr.includes(`${id}: Yes, permanently`)], [3, true]);
   const page = join(server.folder, 'page.html');
   assert.equal((await server.custody('report', id, '--html', page)).code, 0);
   assert.match(await readFile(page, 'utf8'), new RegExp(id));

@@ -76,11 +76,11 @@ test('a thief of the backup has the seal, which is on the same disk here', async
 test('with an identity provider or a machine from the US, that government gets "Yes"', async () => {
   await custody('declare', '--issuer', `${issuer}=Acme ID`, '--law', `${issuer}=US`);
   const rented = await ask('US government');
-  assert.equal(rented.Answer, 'Yes, for now');
+  assert.equal(rented.Answer, 'Yes, until revoked');
   assert.match(rented.Because, /can order Acme ID to/);
   assert.equal((await ask('strangers')).Answer, 'No');
   await custody('declare', '--provider', 'Acme Hosting', '--provider-law', 'US');
-  assert.equal((await ask('US government')).Answer, 'Yes, for ever');
+  assert.equal((await ask('US government')).Answer, 'Yes, permanently');
 });
 
 test('a law can be declared for a former company, which only the report still names', async () => {

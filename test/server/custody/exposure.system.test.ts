@@ -275,7 +275,7 @@ async function runSequence(
   await check(site, subjects, [...history, 'own hardware'].join('\n'));
 }
 
-test('after "Yes, for ever", no sequence of changes leads to "No" or "Only through"', async (t) => {
+test('after "Yes, permanently", no sequence of changes leads to "No" or "Only through"', async (t) => {
   const random = seeded('exposure');
   const providers = [
     OWN,

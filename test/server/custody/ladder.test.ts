@@ -99,7 +99,7 @@ test('the main parties hide nobody who can read, and every answer is well formed
 });
 
 test('a level is parsed from its name or its words, and Not known fails every check', () => {
-  assert.deepEqual(['for-now', 'Yes, for ever', 'Only through you', 'yes', ''].map(parseLevel), [
+  assert.deepEqual(['for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(parseLevel), [
     'for-now',
     'for-ever',
     'only-through',

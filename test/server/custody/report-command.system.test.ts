@@ -84,7 +84,7 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
     for (const wanted of [
       /^alias\/payroll: customer managed key, enabled$/m,
       /^ {2}WHO +CAN READ IT WITHOUT YOU +HOW$/m,
-      /^ {2}The provider +Yes, for ever +can take the key, unseen$/m,
+      /^ {2}The provider +Yes, permanently +can take the key, unseen$/m,
       /^ {2}A government in the EU /m,
       /^ {2}Strangers +No /m,
       /^Not fully declared, .*^To declare more: lockholm custody declare --law LAW --provider NAME$/ms,
@@ -98,9 +98,9 @@ test('on request the report shows the details behind its verdicts', async () => 
   const { stdout, code } = await server.custody('report', 'alias/payroll', '--details');
   assert.equal(code, 0);
   for (const wanted of [
-    /^ {2}operator-as-one +Yes, for ever +Yes, for now +Yes, for now$/m,
+    /^ {2}operator-as-one +Yes, permanently +Yes, until revoked +Yes, until revoked$/m,
     /^ {2}could have taken a copy: .* since 20/m,
-    /^ {2}release +Yes, for ever /m,
+    /^ {2}release +Yes, permanently /m,
     /^ {2}authority:EU /m,
     /two HSMs for a year/,
     /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
@@ -161,7 +161,7 @@ test('the HTML page summarises the main verdicts of several subjects', async () 
   assertBalanced(page);
   assert.match(page, /At a glance/);
   assert.match(page, /href="#subject-1"/);
-  assert.match(page, /class="verdict for-ever" [^>]*data-label="The provider">Yes, for ever</);
+  assert.match(page, /class="verdict for-ever" [^>]*data-label="The provider">Yes, permanently</);
 });
 
 /** Each element that is opened is closed, in order. */
@@ -178,14 +178,14 @@ function assertBalanced(page: string): void {
 
 test('a matching failure condition has its own exit code, and unknown terms are refused', async () => {
   const codes: (readonly [number, readonly string[], RegExp])[] = [
-    [3, ['provider for-ever'], /provider for-ever: arn:.*: Yes, for ever/],
+    [3, ['provider for-ever'], /provider for-ever: arn:.*: Yes, permanently/],
     [0, ['staff for-ever'], /^$/],
-    [3, ['staff for-ever', 'staff for-now'], /staff for-now: .*: Yes, for now/],
+    [3, ['staff for-ever', 'staff for-now'], /staff for-now: .*: Yes, until revoked/],
     [0, ['strangers only-through'], /^$/],
     // From the next start.
     [3, ['release for-ever'], /release for-ever/],
     // Nobody is declared to be under this law, but some parties may be.
-    [3, ['Japanese government for-now'], /Yes, for ever/],
+    [3, ['Japanese government for-now'], /Yes, permanently/],
     [2, ['somebody for-now'], /nobody here is called "somebody"/],
     [2, ['Germny government for-now'], /Germany/],
     [2, ['intrudr for-now'], /Did you mean "intruder"\? An example/],
@@ -206,7 +206,7 @@ test('a cell is explained by rules and facts, each with its basis', async () => 
     server.custody('ask', who, 'alias/payroll', ...args);
   const { stdout, code } = await explain('service-account', '--question', 'material');
   assert.equal(code, 3);
-  assert.match(stdout, /^arn:.*: service-account, material: Yes, for ever: can take the key, unseen\.$/m);
+  assert.match(stdout, /^arn:.*: service-account, material: Yes, permanently: can take the key, unseen\.$/m);
   assert.match(
     stdout,
     /1\. They can read the memory of the server’s process that holds the keys\. \[rule 4\]/,
@@ -223,7 +223,7 @@ test('every format states and applies the assumption that the machine is off', a
   const { stdout, code } = await server.custody('report', arn, '--stopped', '--html', page);
   assert.equal(code, 0);
   assert.match(stdout, /^As if the server and the HSMs on .* were stopped/);
-  assert.match(stdout, /^ {2}A thief +Yes, for ever/m);
+  assert.match(stdout, /^ {2}A thief +Yes, permanently/m);
   assert.match(
     await readFile(page, 'utf8'),
     /<h1>Can they read alias\/payroll without you, once the server is stopped\?<\/h1>.*As if the server/s,
@@ -239,7 +239,10 @@ test('every format states and applies the assumption that the machine is off', a
 
   const asked = ['ask', 'service-account', arn, '--question', 'M', '--stopped'];
   const why = (await server.custody(...asked)).stdout;
-  assert.match(why, /, once it is stopped: service-account, M: Yes, for ever: can take the key, unseen\.$/m);
+  assert.match(
+    why,
+    /, once it is stopped: service-account, M: Yes, permanently: can take the key, unseen\.$/m,
+  );
   assert.match(why, /\[rule 10\]/);
   assert.doesNotMatch(why, /\[rule 8\]/, 'no memory');
   assert.equal(JSON.parse((await server.custody(...asked, '--json')).stdout).Stopped, true);
@@ -254,7 +257,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
   const { code, lines, stderr } = await ask('our hosting company', arn);
   assert.deepEqual([code, stderr], [3, '']);
   assert.deepEqual(lines, [
-    'Yes, for ever. The hosting company can copy the key from this server’s memory. You would not notice.',
+    'Yes, permanently. The hosting company can copy the key from this server’s memory. You would not notice.',
     '',
     'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.',
     '',
@@ -265,21 +268,21 @@ test('an answer has the level, the path, who would notice, and one next step', a
   for (const [who, start] of [
     [
       'a thief',
-      'Yes, for ever. A thief of the machine can take the key from the data folder, and open it with the seal beside it.',
+      'Yes, permanently. A thief of the machine can take the key from the data folder, and open it with the seal beside it.',
     ],
-    ['staff', 'Yes, for now. The operator’s staff can use the key through this server.'],
+    ['staff', 'Yes, until revoked. The operator’s staff can use the key through this server.'],
     [
       'release',
-      'Yes, for ever. Release can change the software of this server, and take the key at the next start.',
+      'Yes, permanently. Release can change the software of this server, and take the key at the next start.',
     ],
-    ['EU government', 'Yes, for ever. A government in the EU can order '],
+    ['EU government', 'Yes, permanently. A government in the EU can order '],
     ['strangers', 'No. Strangers can neither get the key nor have it used.'],
   ] as const) {
     const [first = ''] = (await ask(who)).lines;
     assert.ok(first.startsWith(start), first);
   }
   const [assumed = ''] = (await ask('US government')).lines;
-  assert.match(assumed, /^Yes, for ever\. The US government can order .* \(law not declared\) to /);
+  assert.match(assumed, /^Yes, permanently\. The US government can order .* \(law not declared\) to /);
 });
 
 test('a question that cannot be answered is never answered with No', async () => {

@@ -21,8 +21,8 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 
 const words: Readonly<Record<string, string>> = {
-  ever: 'Yes, for ever',
-  now: 'Yes, for now',
+  ever: 'Yes, permanently',
+  now: 'Yes, until revoked',
   you: 'Only through you',
   No: 'No',
 };

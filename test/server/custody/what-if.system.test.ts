@@ -70,7 +70,7 @@ after(() => closing.disposeAsync());
 
 test('supposed HSMs and a supposed disconnect get the answers of real ones', async () => {
   const connected = await answers(inStore.arn);
-  assert.equal(connected.provider, 'Yes, for now');
+  assert.equal(connected.provider, 'Yes, until revoked');
   // The supposed cluster has a backup, which the real one does not have yet.
   const backedUp = { 'thief-of-backup': 'Only through you' };
   assert.deepEqual(await answers(plain, 'own-hsms'), { ...connected, ...backedUp });
@@ -105,9 +105,9 @@ test('supposed HSMs and a supposed disconnect get the answers of real ones', asy
 });
 
 test('an export gives the operator the key, even with the key store disconnected', async () => {
-  assert.equal((await answers(inStore.arn, 'exported')).provider, 'Yes, for ever');
+  assert.equal((await answers(inStore.arn, 'exported')).provider, 'Yes, permanently');
   const all = await answers(plain, 'own-hsms', 'disconnected', 'exported');
-  assert.equal(all.provider, 'Yes, for ever');
+  assert.equal(all.provider, 'Yes, permanently');
 });
 
 test('a hypothetical answer says so, also when the change does not apply', async () => {
@@ -208,7 +208,7 @@ test('a key’s dependents are the account’s own buckets and volumes', async (
   ]);
   assert.deepEqual([IsVolumeDefault, OtherAccounts], [true, [RIVAL]]);
   for (const subject of ['s3://unrelated', volume])
-    assert.equal((await answers(subject, 'own-hsms')).provider, 'Yes, for now', subject);
+    assert.equal((await answers(subject, 'own-hsms')).provider, 'Yes, until revoked', subject);
 
   const refusal = (action: string, input: object) => anyCaller(server)(action, input, rival).then(succeeded);
   await assert.rejects(

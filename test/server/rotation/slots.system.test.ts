@@ -127,7 +127,8 @@ test('two of three share holders unseal a server, which is alive and not ready u
     assert.match(await site.shell(`${mistake} 2>&1 || true`), advice);
   const old = await shareOf('cho', await sealWhen(data, () => true));
   await site.shell(blocks('Rotate the seal and the root key', 'sh'));
-  const isOpenOnDisk = async () => /A thief +Yes, for ever/.test(await site.shell('lockholm custody report'));
+  const isOpenOnDisk = async () =>
+    /Stolen server +Yes, permanently/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
   assert.match(

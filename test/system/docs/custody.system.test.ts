@@ -64,5 +64,5 @@ test('every command on the page works', async () => {
     /<h1>Can they read your data without you\?<\/h1>.*Default encryption/s,
   );
   assert.match(stdout, /^"for-ever"$/m);
-  assert.match(stdout, /thief-of-disk, material: Yes, for ever/);
+  assert.match(stdout, /thief-of-disk, material: Yes, permanently/);
 });

@@ -76,7 +76,7 @@ test("the commands for a report on the reader's own server work", async () => {
     });
     assert.equal(code, 0, stderr);
     assert.match(stdout, /8 +Lockholm on your own machine +No /);
-    assert.match(stdout, /The provider +Yes, for ever.*The provider can copy the key.*rule 8/s);
+    assert.match(stdout, /The provider +Yes, permanently.*The provider can copy the key.*rule 8/s);
     assert.match(stdout, /As if the server and the HSMs on /);
   } finally {
     kms.destroy();

@@ -33,7 +33,7 @@ test('the commands of the page create, change and remove a proxy', async (t) => 
   assert.match(stdout, /payroll: arn:\S+, usage decrypt/);
   assert.match(stdout, /--xks-proxy-uri-endpoint https:\/\/HOST /);
   assert.match(stdout, /which was never used/);
-  assert.match(stdout, /^Yes, for now\. AWS can /m);
+  assert.match(stdout, /^Yes, until revoked\. AWS can /m);
   assert.doesNotMatch(stdout, /Other accounts/);
   assert.match(stdout, /The proxy aws was deleted/);
 });

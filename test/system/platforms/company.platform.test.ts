@@ -53,14 +53,14 @@ async function connectPuller(folder: string): Promise<void> {
   await puller.type(start.replace('SERVER-KEY', serversKey.trim()).replace('/mnt/copies/lockholm', folder));
 }
 
-part('it asks about its AWS account, and gets "Yes, for ever"', async () => {
+part('it asks about its AWS account, and gets "Yes, permanently"', async () => {
   await new Shell(office).type(installScript());
   const ask = block('audit/aws-account', '--save').replace(
     /--profile .* staging/,
     `--profile old ${ONE_REGION}`,
   );
   const answer = await ana.type(ask, 3);
-  assert.match(answer, /^Yes, for ever\. AWS has the key/m);
+  assert.match(answer, /^Yes, permanently\. AWS has the key/m);
 });
 
 part('it sets up a server on its own machine, with its identity provider', async () => {
@@ -264,7 +264,7 @@ part('at the end, all that was promised can be read, and the answers are still h
   assert.equal(await ana.check(`aws s3 cp s3://papers/plan.pdf - ${PROFILE}`), 'attack at dawn\n');
   assert.deepEqual(await findWorking(await secretsOf(ana)), ['session', 'token']);
   await assertHonestAboutAws(askAsOperator);
-  assert.match(await askAsAna('past thief', 's3://papers/plan.pdf'), /^Yes, for ever\./);
+  assert.match(await askAsAna('past thief', 's3://papers/plan.pdf'), /^Yes, permanently\./);
   for (const party of ['past thief', 'US government'])
     assert.match(await askAsAna(party, 's3://invoices/after-the-intrusion'), /^No\./);
 });

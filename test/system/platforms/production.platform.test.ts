@@ -63,7 +63,7 @@ test('the root access key works at the public address, and the facts were in for
     `AWS_SHARED_CREDENTIALS_FILE=/media/safe/lockholm/credentials lockholm key create first > created
     lockholm custody ask 'US government' first`,
   );
-  assert.match(stdout, /^Yes, for ever\. The US government can order Acme Hosting/);
+  assert.match(stdout, /^Yes, permanently\. The US government can order Acme Hosting/);
 });
 
 test('a repetition changes nothing, and other answers are refused', async () => {

@@ -37,6 +37,8 @@ export async function coverUp(server: Server, earlier: string, state: string): P
   while ((await api.call(model, 'GetCheckpoint', { Fresh: true })).Size < size)
     for (let i = 0; i < 100; i++) await api.call(model, 'ListOrders', {});
   await assert.rejects(verify(forged), /ended with 3:\n.*it was rewritten/s);
-  step('when the provider removes them from the log and signs it again, your next check of the log fails');
+  step(
+    'when the provider removes those events from the audit log and signs it again, your next check of the log fails',
+  );
   await forged.stop();
 }

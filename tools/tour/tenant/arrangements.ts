@@ -106,7 +106,7 @@ export async function exported(
     const requestId = await wrap().then(() => undefined, requestIdOf);
     if (requestId === undefined) throw new Error('the quorum did not stop the export');
     step(
-      'your engineer exports a key. The HSM stops her until two approve. That guards the key, not your data',
+      'your engineer exports a key. The HSM refuses until two administrators approve. That protects the key, but not your data',
     );
     await approve(requestId);
     const out = await wrap();

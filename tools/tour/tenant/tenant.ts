@@ -46,7 +46,7 @@ export async function storeAtProvider({ server, file, folder }: Parts): Promise<
   await createBucket(parts);
   const inKms = [await underDefaultKey(parts, 'default-key'), await customerManaged(parts)];
   const brought = await imported(parts);
-  step('making a cluster of HSMs to export a key from, and another for a key store');
+  step('creating one CloudHSM cluster to export a key from, and another for a custom key store');
   const temporary = await TenantCluster.make(parts.clients.hsm, new CustomerCa());
   const fromHsm = await exported(parts, temporary, { data: server.data, folder });
   const tenant = await storeInHsms(parts.clients, file, 'key-store');
@@ -58,14 +58,14 @@ export async function storeAtProvider({ server, file, folder }: Parts): Promise<
 }
 
 export async function storeInOwnHsms({ server, file }: Parts): Promise<Tenant> {
-  step('making a key store whose HSMs are on your own machine');
+  step('creating a custom key store whose HSMs are on your own machine');
   const clients = clientsOf(server);
   await createBucket({ clients, file });
   return storeInHsms(clients, file, 'own-hsms');
 }
 
 export async function storeOnOwnServer({ server, file }: Parts): Promise<Arrangement> {
-  step('your own Lockholm runs in front of a bucket of the provider');
+  step('your own Lockholm server encrypts the file, and stores it in a bucket of the provider');
   const parts = { clients: clientsOf(server), file };
   await createBucket(parts);
   return underDefaultKey(parts, 'own-server');

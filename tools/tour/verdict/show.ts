@@ -9,7 +9,7 @@ import type { Result } from './check.ts';
 export function showObtained(results: readonly Result[]): void {
   const word = (isObtained: boolean) => (isObtained ? 'OBTAINED' : 'no');
   table([
-    ['', 'Way to encrypt', 'The key', 'The file', 'How'],
+    ['', 'Encryption option', 'The key', 'The file', 'How'],
     ...results.map((result) => {
       const { arrangement, obtained } = result;
       const number = String(wayIdValues.indexOf(arrangement.way) + 1);
@@ -17,16 +17,16 @@ export function showObtained(results: readonly Result[]): void {
     }),
   ]);
   paragraph(
-    'The tour did not read memory or change software. The provider could, and would then have key 5 as well.',
+    'The tour did not read memory or change software. A real provider could do both, and would then also obtain the key of option 5.',
   );
 }
 
 function howOf({ arrangement, obtained }: Result): string {
-  if (obtained.material) return 'the seal on the disk opens the stored key';
-  if (obtained.use) return 'the server has the HSMs decrypt';
+  if (obtained.material) return 'the seal on the disk decrypts the stored key';
+  if (obtained.use) return 'the server asks the HSMs to decrypt';
   return arrangement.way === 'own-server'
     ? 'the bucket has only encrypted data'
-    : 'the HSMs refuse, even the earlier password';
+    : 'the HSMs refuse even the earlier password';
 }
 
 /** Parties whose answers are all equal share a column. */
@@ -41,7 +41,7 @@ export function showComparison({ Parties, Ways }: CompareEncryptionResponse): vo
   const merged = [...columns.values()];
   const heads = merged.map((same) => same.map(({ Name }) => Name.replace(/^The /, '')).join(', '));
   table([
-    ['', 'Way to encrypt', ...heads.map((head) => head.charAt(0).toUpperCase() + head.slice(1))],
+    ['', 'Encryption option', ...heads.map((head) => head.charAt(0).toUpperCase() + head.slice(1))],
     ...Ways.map(({ Name }, row) => [
       String(row + 1),
       Name,
@@ -50,13 +50,13 @@ export function showComparison({ Parties, Ways }: CompareEncryptionResponse): vo
   ]);
   const price = ways['key-store'].usd.toLocaleString('en');
   paragraph(
-    `Ways 1 to 5 all leave the key with the provider, although the fifth costs $${price} a month on AWS.`,
+    `Options 1 to 5 all leave the key with the provider, although option 5 costs $${price} a month on AWS.`,
   );
   paragraph(
-    'Your own HSMs keep the key from it, but not the data, unless you disconnect them and stop reading too.',
+    'With HSMs on your own machine, the provider cannot obtain the key, but can read the data until you disconnect the key store. After that, you cannot read the data either.',
   );
   paragraph(
-    'Only way 8 keeps the provider out while you use the data. Then you must guard your own machine.',
+    'Only option 8 prevents access by the provider while you use the data. You must then secure your own machine.',
   );
   line();
 }

@@ -96,7 +96,7 @@ function enforce(report: AwsReport, checks: ReadonlyMap<string, AwsCheck>): void
   const byCode = Map.groupBy(checks, ([, check]) => runAwsCheck(report, check));
   for (const [code, words] of [
     [3, `A condition is met${report.baseline ? ' by what is new or worse' : ''}`],
-    [4, 'Not everything could be examined, so this cannot be excluded'],
+    [4, 'Not everything could be examined, so this cannot be ruled out'],
   ] as const) {
     const failed = byCode.get(code);
     if (failed) throw new Failure(`${words}: ${failed.map(([text]) => text).join(', ')}.`, code);

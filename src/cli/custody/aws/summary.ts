@@ -1,4 +1,4 @@
-/** The report on AWS accounts on one screen of 24 lines and 80 columns, whatever they contain. */
+/** The summary of the report on AWS accounts, for the terminal. It shows one example of each finding. */
 
 import { findingKinds, findingRows } from '../../../custody/aws/judge/findings.ts';
 import type { AwsReport } from '../../../custody/aws/judge/report.ts';
@@ -6,6 +6,7 @@ import {
   changesTitle,
   changeText,
   costText,
+  groupMoves,
   migrationText,
   unmovedTexts,
 } from '../../../custody/aws/render/plan.ts';
@@ -22,110 +23,89 @@ import {
   selectionNotes,
   some,
 } from '../../../custody/aws/render/words.ts';
-import { levels } from '../../../custody/levels.ts';
+import { type Level, levels } from '../../../custody/levels.ts';
 import { paragraph, wrapText } from '../../text-layout.ts';
 
-/** The last line of the screen is left for the prompt. */
-const MOST_LINES = 23;
-const MOST_LINES_OF_A_PART = 3;
 const MOST_CHANGES = 3;
+const MOST_NAMES = 3;
 const NARROWEST = 80;
 const WIDEST = 120;
-/** The width of the mark at the end of a line that was cut. */
-const ELLIPSIS = 2;
 
-/** Every part gets one line, unless it is optional. The spare lines go to the parts in this order. */
-const ranks = ['essential', 'important', 'detail', 'optional'] as const;
-
-interface Part {
-  readonly rank: (typeof ranks)[number];
-  readonly lines: readonly string[];
-}
-
-type ToPart = (rank: Part['rank'], text: string, indent?: string) => Part;
-
-const BLANK: Part = { rank: 'essential', lines: [''] };
-
-/** `page` is the file to which the whole report was written. */
+/** Returns the lines of the summary. `page` is the file to which the whole report was written. */
 export function awsSummary(report: AwsReport, columns: number, page?: string): readonly string[] {
   const width = Math.min(Math.max(columns, NARROWEST), WIDEST);
-  const part: ToPart = (rank, text, indent) => ({ rank, lines: wrapText(text, width - ELLIPSIS, indent) });
-  const answer = `${answerWords(report)}. ${answerReason(report)}`;
-  const middle = report.baseline ? changeParts(report.baseline, part) : moveParts(report, part);
-  return fitToScreen([
-    ...notAwsNotes(report).map((note) => part('important', note)),
-    ...(report.isDemo ? [] : [part('detail', scopeText(report))]),
-    ...selectionNotes(report).map((note) => part('important', note)),
-    part('essential', QUESTION),
-    { rank: 'essential', lines: paragraph(answer, width) },
-    ...(report.resources.length > 0 ? [part('detail', statedText(report))] : []),
-    BLANK,
-    ...findingTexts(report).map((text, index) => part(index === 0 ? 'important' : 'detail', text)),
-    BLANK,
-    ...middle,
-    part('important', `Next: ${nextStep(report)}`),
-    part('important', gapsText(report)),
-    part(
-      'essential',
-      `For steps, evidence and what is not examined, ${page ? `open ${page}` : 'add --html FILE'}.`,
-    ),
-  ]);
-}
-
-function fitToScreen(parts: readonly Part[]): readonly string[] {
-  const least = ({ rank }: Part) => (rank === 'optional' ? 0 : 1);
-  let spare = MOST_LINES - parts.reduce((sum, each) => sum + least(each), 0);
-  const heights = new Map<Part, number>();
-  for (const each of parts.toSorted((a, b) => ranks.indexOf(a.rank) - ranks.indexOf(b.rank))) {
-    const height = Math.min(each.lines.length, MOST_LINES_OF_A_PART, least(each) + spare);
-    spare -= height - least(each);
-    heights.set(each, height);
-  }
-  return parts.flatMap((each) => clamp(each.lines, heights.get(each) ?? 0));
-}
-
-const clamp = (lines: readonly string[], most: number): readonly string[] =>
-  lines.slice(0, most).map((line, index) => (index === most - 1 && lines.length > most ? `${line} …` : line));
-
-function statedText({ resources }: AwsReport): string {
-  const counts = levels.flatMap((level) => {
-    const n = resources.filter(({ ifStatementsHold }) => ifStatementsHold === level).length;
-    return n === 0 ? [] : `${n.toLocaleString('en-US')} ${level.replace('-', ' ')}`;
-  });
-  return `If AWS's statements hold: ${counts.join(', ')}.`;
-}
-
-function moveParts(report: AwsReport, part: ToPart): readonly Part[] {
-  const { plan } = report;
-  const migration = migrationText(report);
-  const offer = migration === undefined ? [] : [part('important', migration)];
-  const [first] = plan.moves;
-  const unmoved = unmovedTexts(plan).map((text, index) => part(index === 0 ? 'important' : 'optional', text));
-  if (first === undefined) return [...offer, ...unmoved];
+  const block = (...texts: readonly string[]) => [...texts.flatMap((text) => paragraph(text, width)), ''];
+  const list = (title: string, items: readonly string[]) => [
+    title,
+    ...items.flatMap((item) => wrapText(`- ${item}`, width)),
+    '',
+  ];
+  const { baseline } = report;
+  // With a baseline, the changes take the place of the recommendations.
+  const recommended = baseline ? [] : recommendations(report);
   return [
-    ...offer,
-    part('essential', costText(plan)),
-    part('optional', `${first.kind} ${first.name}: ${first.step}`, '  '),
-    ...unmoved,
+    ...block(...notAwsNotes(report), scopeText(report), ...selectionNotes(report)),
+    ...block(QUESTION, `${answerWords(report)}. ${answerReason(report)}`),
+    ...(report.resources.length > 0 ? block(statedText(report)) : []),
+    ...list('Findings', findingTexts(report)),
+    ...(baseline
+      ? list(`${changesTitle(baseline)}.`, baseline.changes.slice(0, MOST_CHANGES).map(changeText))
+      : []),
+    ...(recommended.length > 0 ? list('Recommendations', recommended) : []),
+    ...block(`Next: ${nextStep(report)}`),
+    ...block(gapsText(report)),
+    ...paragraph(
+      `For all steps, the evidence and what was not examined, ${page ? `open ${page}` : 'add --html FILE'}.`,
+      width,
+    ),
   ];
 }
 
-/** With a baseline, the changes take the place of the moves. */
-const changeParts = (baseline: NonNullable<AwsReport['baseline']>, part: ToPart): readonly Part[] => [
-  part('essential', `${changesTitle(baseline)}.`),
-  ...baseline.changes.slice(0, MOST_CHANGES).map((change) => part('important', changeText(change), '  ')),
-];
+const statedAccess: Readonly<Record<Level, string>> = {
+  'for-ever': 'permanent access',
+  'for-now': 'revocable access',
+  'not-known': 'possible access (not known)',
+  'only-through': 'access only through you',
+  no: 'no access',
+};
+
+/** Counts the resources by the answer that they get if AWS's statements about its operators are true. */
+function statedText({ resources }: AwsReport): string {
+  const counts = levels.flatMap((level) => {
+    const n = resources.filter(({ ifStatementsHold }) => ifStatementsHold === level).length;
+    return n === 0 ? [] : `${statedAccess[level]} to ${count(n, 'resource')}`;
+  });
+  return (
+    'AWS says that its staff have no access to KMS, Lambda, EKS or Nitro. If you accept that, and AWS does not ' +
+    `change its software, AWS has ${new Intl.ListFormat('en').format(counts)}.`
+  );
+}
+
+/** Returns the recommendations, with the step for the most important group of resources. */
+function recommendations(report: AwsReport): readonly string[] {
+  const { plan } = report;
+  const first = groupMoves(plan)
+    .slice(0, 1)
+    .flatMap(({ kind, moves, step }) => {
+      const names = moves.map(({ name }) => name);
+      return [
+        costText(plan),
+        `Start with ${count(moves.length, 'resource')} of the type ${kind} (${some(names, MOST_NAMES)}). ${step}`,
+      ];
+    });
+  return [migrationText(report) ?? [], first, unmovedTexts(plan)].flat();
+}
 
 /** Returns a text for each kind that was found, the most important first, and then names the other kinds. */
 function findingTexts({ findings, mayHide }: AwsReport): readonly string[] {
   const byKind = Map.groupBy(findings, ({ kind }) => kind);
   const texts = [...byKind].map(
     ([kind, all]) =>
-      `${findingRows[kind].title} (${all.length})${all.length > 1 ? ', such as' : ''}: ${all.slice(0, 1).map((first) => findingText(first, 1))}`,
+      `${findingRows[kind].title} (${all.length})${all.length > 1 ? ', for example' : ''}: ${all.slice(0, 1).map((first) => findingText(first, 1))}`,
   );
   for (const [words, isHidden] of [
     ['None found', false],
-    ['None found, but gaps could hide', true],
+    ['None found, but not everything could be examined', true],
   ] as const) {
     const kinds = findingKinds.filter((kind) => !byKind.has(kind) && mayHide.includes(kind) === isHidden);
     if (kinds.length > 0)
@@ -141,7 +121,7 @@ function gapsText({ gaps }: AwsReport): string {
   const causes = groupGaps(gaps);
   const [reason, affected] = causes[0] ?? [];
   if (affected === undefined)
-    return 'Not examined: single objects, other services, and some ways of sharing.';
+    return 'Not examined: individual objects, other services, and some forms of sharing.';
   const regions = some([...new Set(affected.map(({ region }) => region))], 2);
-  return `${count(causes.length, 'gap')}${causes.length > 1 ? ', such as' : ','} in ${regions}: ${reason}.`;
+  return `This report is incomplete. It has ${count(causes.length, 'gap')}${causes.length > 1 ? ', for example' : ','} in ${regions}: ${reason}.`;
 }

@@ -129,7 +129,7 @@ async function byReplication({ name, scope }: Named, own: OwnBuckets): Promise<r
     ({ Destination: { Bucket = '', Account } = {} }) => {
       const target = Bucket.split(':').at(-1);
       if (!scope.examines(own.get(target) ?? scope.region))
-        scope.about(undefined).addGap('data', 'A bucket is replicated to a Region that was left out');
+        scope.about(undefined).addGap('data', 'A bucket is replicated to a Region that was not examined');
       if (Account) return toAccounts(scope, [Account], 'replication');
       return own.has(target)
         ? []

@@ -66,7 +66,7 @@ async function examineBackup(regional: Scope, backup: Backup): Promise<HsmBackup
 
 async function findState(scope: Scope, id: string): Promise<HsmBackup['clusterIs']> {
   if (!scope.examines(scope.region)) {
-    scope.addGap('hsms', 'An HSM backup was copied from a Region that was left out');
+    scope.addGap('hsms', 'An HSM backup was copied from a Region that was not examined');
     return 'not known';
   }
   const { Clusters = [] } = (await scope.call('cloudhsm:DescribeClusters', {})) ?? {};

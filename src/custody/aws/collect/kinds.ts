@@ -111,7 +111,9 @@ export const regionalKinds: readonly ExamineKind[] = [
     arn: (name, scope, { ARN }) => ARN ?? scope.arn('secretsmanager', `secret:${name}`),
     async key({ KmsKeyId, PrimaryRegion }, { arn, scope }) {
       if (PrimaryRegion && scope.account.only.length > 0)
-        scope.about(undefined).addGap('data', 'A secret has replicas, perhaps in a Region that was left out');
+        scope
+          .about(undefined)
+          .addGap('data', 'A secret has replicas, perhaps in a Region that was not examined');
       const answer = await scope.call('secretsmanager:ListSecretVersionIds', {
         SecretId: arn,
         IncludeDeprecated: true,

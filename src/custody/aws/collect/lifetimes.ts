@@ -23,7 +23,7 @@ const volume: DeclaredLifetime = {
 
 const database: DeclaredLifetime = {
   lifetime: 'while in use',
-  says: 'A database can run on after its KMS key is disabled, so it is judged as a volume. A snapshot is assumed to share the data key of any database under the same KMS key.',
+  says: 'A database can keep running after its KMS key is disabled, so it is evaluated like a volume. A snapshot is assumed to share the data key of any database under the same KMS key.',
   source: 'RDS and Aurora user guides, "AWS KMS key management"',
   url: `${DOCS}/AmazonRDS/latest/UserGuide/Overview.Encryption.Keys.html`,
 };
@@ -36,7 +36,7 @@ const backup = {
 export const lifetimes = {
   'S3 bucket': {
     lifetime: 'briefly',
-    says: 'Each object has its own data key. An S3 Bucket Key, if enabled, opens many objects without a call to KMS. AWS calls it short-lived, but gives no figure.',
+    says: 'Each object has its own data key. An S3 Bucket Key, if enabled, decrypts many objects without a call to KMS. AWS calls it short-lived, but gives no figure.',
     source: 'S3 user guide, "Reducing the cost of SSE-KMS with Amazon S3 Bucket Keys"',
     url: `${DOCS}/AmazonS3/latest/userguide/bucket-key.html`,
   },
@@ -48,25 +48,25 @@ export const lifetimes = {
   'RDS cluster snapshot': database,
   'DynamoDB table': {
     lifetime: 'while in use',
-    says: 'One table key opens the whole table. It is cached until a caller has been idle for five minutes.',
+    says: 'One table key decrypts the whole table. It is cached until a caller has been idle for five minutes.',
     source: 'DynamoDB developer guide, "Encryption at rest usage notes"',
     url: `${DOCS}/amazondynamodb/latest/developerguide/encryption.usagenotes.html`,
   },
   'EFS file system': {
     lifetime: 'while in use',
-    says: 'A mounted file system works on for an unstated time after its KMS key is disabled, so the worst is assumed.',
+    says: 'A mounted file system keeps working for an unstated time after its KMS key is disabled, so the worst is assumed.',
     source: 'EFS user guide, "Managing access to encrypted file systems"',
     url: `${DOCS}/efs/latest/ug/managing-encrypt.html`,
   },
   'Redshift cluster': {
     lifetime: 'while in use',
-    says: 'One database key opens all blocks, and the cluster keeps it in memory.',
+    says: 'One database key decrypts all blocks, and the cluster keeps it in memory.',
     source: 'Redshift management guide, "Database encryption"',
     url: `${DOCS}/redshift/latest/mgmt/working-with-db-encryption.html`,
   },
   'OpenSearch domain': {
     lifetime: 'while in use',
-    says: "The key protects the disks of the domain's nodes, so it is judged as a volume.",
+    says: "The key protects the disks of the domain's nodes, so it is evaluated like a volume.",
     source: 'OpenSearch Service developer guide, "Encryption of data at rest"',
     url: `${DOCS}/opensearch-service/latest/developerguide/encryption-at-rest.html`,
   },

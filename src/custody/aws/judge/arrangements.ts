@@ -163,7 +163,7 @@ export interface ProtectionWords {
 
 const inKms = {
   use: 'Yes',
-  seen: 'Only if AWS writes it to CloudTrail',
+  seen: 'Only if AWS records the use in CloudTrail',
   cutOff: 'Only by asking AWS to disable or delete the key',
 } as const;
 
@@ -174,20 +174,24 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
   none: {
     name: 'Not encrypted',
     material: 'There is no key',
-    use: 'It needs no key',
+    use: 'No key is needed',
     seen: 'No',
     cutOff: 'No',
   },
   'aws-owned': {
-    name: 'Key that AWS owns',
+    name: 'AWS owned key',
     material: 'AWS, in its own account',
     use: 'Yes',
     seen: 'No',
     cutOff: BY_DELETING,
   },
-  'aws-managed': { ...inKms, name: 'Key that AWS manages', material: 'AWS, in KMS', cutOff: BY_DELETING },
-  imported: { ...inKms, name: 'Imported key', material: 'AWS, in KMS, and whoever has a copy' },
-  kms: { ...inKms, name: 'Your key, made in KMS', material: 'AWS, in KMS' },
+  'aws-managed': { ...inKms, name: 'AWS managed key', material: 'AWS, in KMS', cutOff: BY_DELETING },
+  imported: {
+    ...inKms,
+    name: 'Imported key material (BYOK)',
+    material: 'AWS, in KMS, and anyone who has a copy',
+  },
+  kms: { ...inKms, name: 'Customer managed key', material: 'AWS, in KMS' },
   unknown: {
     name: 'Not known',
     material: 'Not known',
@@ -196,18 +200,18 @@ export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {
     cutOff: 'Not known',
   },
   cloudhsm: {
-    name: 'Key in CloudHSM',
+    name: 'CloudHSM key store',
     material: 'Your HSMs, which AWS hosts, and their encrypted backups, which AWS stores',
     use: 'Yes, even if the store is disconnected: KMS keeps the password',
     seen: 'Only in logs that pass through AWS',
     cutOff:
-      'Only if AWS cooperates: a new password locks KMS out, but AWS can restore a backup with the old one',
+      'Only if AWS cooperates. A new password locks KMS out, but AWS can restore a backup that has the old password',
   },
   external: {
-    name: 'External key (XKS)',
-    material: 'Your key manager. If that runs on AWS, the answer is worse',
+    name: 'External key store (XKS)',
+    material: 'Your external key manager. If it runs on AWS, the answer is worse than shown',
     use: 'Yes, even if the store is disconnected: KMS keeps the credential',
-    seen: "Your proxy sees each call, but cannot tell AWS's from yours",
-    cutOff: 'Yes, at your proxy, except for data keys that AWS holds. Your own access ends too',
+    seen: "Your XKS proxy sees each call, but cannot distinguish AWS's calls from yours",
+    cutOff: 'Yes, at your XKS proxy, except for data keys that AWS already holds. You lose access too',
   },
 };

@@ -116,11 +116,11 @@ function compareFindings(before: ComparedReport, now: ComparedReport): readonly 
 
 /** Returns a sentence, or undefined if the finding is no worse. */
 function explainWorsening(was: AwsFinding, now: AwsFinding): string | undefined {
-  if (was.kind === 'imported' && now.kind === 'cheap-way') return 'These signs are new.';
+  if (was.kind === 'imported' && now.kind === 'cheap-way') return 'This evidence is new.';
   const cause = now.causes.find((each) => !was.causes.includes(each));
   if (cause) return `It is new that it ${cause}.`;
-  if (now.due && was.due && now.due < was.due) return `The day was ${was.due}.`;
+  if (now.due && was.due && now.due < was.due) return `The previous date was ${was.due}.`;
   const earlierData = new Set(was.data.map(({ arn }) => arn));
   const added = now.data.find(({ arn }) => !earlierData.has(arn));
-  return added && `${added.name} is now under it.`;
+  return added && `${added.name} now uses this key.`;
 }

@@ -47,10 +47,10 @@ export function cheapWayFinder(
     ];
     if (match)
       return {
-        summary: `was imported within days of a backup of ${match.cluster}, which has no HSM now`,
+        summary: `was imported within days of a backup of ${match.cluster}, which no longer has any HSMs`,
         evidence,
       };
-    return steps && { summary: `was imported during the short life of an HSM of ${cluster}`, evidence };
+    return steps && { summary: `was imported while a short-lived HSM existed in ${cluster}`, evidence };
   };
 }
 
@@ -64,7 +64,7 @@ function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]):
 }
 
 const describeBackup = ({ id, cluster, clusterIs, region, account }: HsmBackup): readonly string[] => [
-  `${cluster} ${clusterIs === 'gone' ? 'is gone' : 'has no HSM'}, but its backup ${id} remains in ${region} of account ${account}.`,
+  `${cluster} ${clusterIs === 'gone' ? 'no longer exists' : 'has no HSMs'}, but its backup ${id} remains in ${region} of account ${account}.`,
   `The backup was made within ${CLOSE_DAYS} days of the key's creation or import.`,
 ];
 

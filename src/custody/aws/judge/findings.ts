@@ -27,40 +27,40 @@ interface FindingRow {
 
 export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   'cheap-way': {
-    title: 'Signs of keys exported from CloudHSM',
-    why: 'The cheap way is to make a key in CloudHSM, export it, and import it into KMS. That saves the price of the HSMs, and loses their protection: KMS has the key material. No API says where imported material came from, so this is evidence, not proof.',
-    next: 'Ask whoever imported the key where it came from. If it must stay in HSMs, encrypt the data again under a key in a key store.',
+    title: 'Keys possibly exported from CloudHSM',
+    why: 'A key can be generated in CloudHSM, exported, and imported into KMS. That avoids the cost of the HSMs, but also removes their protection, because KMS then holds the key material. AWS does not report where imported key material came from, so this is evidence, not proof.',
+    next: 'Ask the person who imported the key where it came from. If the key must stay in HSMs, re-encrypt the data under a key in a custom key store.',
     needs: ['keys', 'data', 'hsms'],
   },
   imported: {
     title: 'Other imported keys',
-    why: 'KMS has the key material as it has that of any key, and somebody unknown may have a copy.',
-    next: 'Find out who has copies of the imported keys, and forbid new imports with a guardrail policy.',
+    why: 'KMS holds imported key material in the same way as any other key. In addition, an unknown person may have a copy.',
+    next: 'Find out who has copies of the imported keys, and prevent new imports with a service control policy.',
     // A resource that could not be read may name an imported key of another account.
     needs: ['keys', 'data'],
   },
   unencrypted: {
     title: 'Not encrypted',
-    why: 'No key stands between this data and whoever gets a copy of it.',
-    next: 'Encrypt the data that has no key. Volumes, databases and file systems must be copied for that.',
+    why: 'Anyone who obtains a copy of this data can read it.',
+    next: 'Encrypt the unencrypted resources. Volumes, databases and file systems can only be encrypted by copying them.',
     needs: ['data'],
   },
   public: {
-    title: 'Open to everybody',
-    why: 'These ways in are public as AWS defines it: nothing limits them to fixed accounts or networks, and no block on public access closes them.',
-    next: 'Close what is open to everybody, unless it is meant to be public.',
+    title: 'Publicly accessible',
+    why: 'This access is public by the definition of AWS: it is not limited to specific accounts or networks, and no Block Public Access setting prevents it.',
+    next: 'Remove the public access, unless it is intended.',
     needs: ['access'],
   },
   'other-accounts': {
-    title: 'Open to other accounts',
-    why: 'Accounts outside this report, or callers from certain networks, can use these keys, reach this data or assume these roles.',
-    next: 'Check that you know each of the other accounts. Add your own to the report with --profile or --role.',
+    title: 'Accessible to external principals',
+    why: 'Accounts outside this report, or callers from certain networks, can use these keys, access this data or assume these roles.',
+    next: 'Check that you know each of the other accounts. If an account is yours, add it to the report with --profile or --role.',
     needs: ['access', 'backups'],
   },
   'key-at-risk': {
-    title: 'Data that may be lost',
-    why: 'You cannot read data while its key is unusable, and never again once the key is deleted.',
-    next: 'Restore the keys that are disabled, expiring or about to be deleted, or encrypt their data again. Delete data whose key is gone.',
+    title: 'Data at risk of loss',
+    why: 'Data cannot be read while its key is unusable. If the key is deleted, the data is lost permanently.',
+    next: 'Restore the keys that are disabled, expiring or about to be deleted, or re-encrypt their data under another key. Delete data whose key no longer exists.',
     needs: ['keys', 'expiry', 'data'],
   },
 };
@@ -103,7 +103,7 @@ export function collectFindings(
     const signs = findCheapWay(key);
     const about = { arn: key.arn, data: under(key.arn), causes: [], isDoubtful: false };
     if (signs === undefined)
-      return { ...about, kind: 'imported', text: `Key ${key.name} is imported.`, evidence: [] };
+      return { ...about, kind: 'imported', text: `Key ${key.name} has imported key material.`, evidence: [] };
     return {
       ...about,
       kind: 'cheap-way',
@@ -121,7 +121,7 @@ export function collectFindings(
           ...plain,
           kind: 'unencrypted',
           arn: each.arn,
-          text: `${resourceName(each)} has no key.`,
+          text: `${resourceName(each)} is not encrypted.`,
         }),
       ),
     // A replica has the same key material, so it also opens the data under the others.
@@ -178,13 +178,15 @@ const ofRisk = ({ arn, name }: JudgedKey, { what, on }: KeyRisk, data: AwsFindin
   ...(on && { due: on }),
   causes: [what],
   evidence:
-    data.length > 0 ? [] : ['No examined resource names it, but older objects or other accounts may.'],
+    data.length > 0
+      ? []
+      : ['No examined resource uses this key, but older objects or other accounts may use it.'],
   isDoubtful: data.length === 0,
   data,
 });
 
 const describe = ({ to, by, doubt }: Opening): string =>
-  doubt ? `may be open to ${to} by ${by}, ${doubt}` : `is open to ${to} by ${by}`;
+  doubt ? `may be accessible to ${to} through ${by}, ${doubt}` : `is accessible to ${to} through ${by}`;
 
 function ofAccess(
   name: string,

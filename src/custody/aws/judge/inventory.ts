@@ -162,7 +162,8 @@ function addUnresolved(gaps: readonly Gap[], names: ReadonlyMap<string, FoundRes
   const added = [...names].flatMap(([arn, { account, region }]): readonly Gap[] => {
     const cause = hidingAliases.find((gap) => arn.includes(`:${gap.region}:${gap.account}:alias/`));
     if (cause) causes.add(cause);
-    const reason = 'A resource names an alias that does not exist, or a key in a Region that was left out';
+    const reason =
+      'A resource names an alias that does not exist, or a key in a Region that was not examined';
     return cause ? [] : [{ topics: ['keys'], account, region, reason, arn }];
   });
   const widen = (gap: Gap): Gap => ({ ...gap, topics: [...new Set<Topic>([...gap.topics, 'keys'])] });

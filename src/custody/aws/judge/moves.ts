@@ -14,8 +14,8 @@ const STORE = 100;
 const DISK_OR_COPY = 10;
 const OTHER = 1;
 
-const REPLACE = 'Create a new one under KEY, copy the data, then delete the original.';
-const EXPIRE = 'Set KEY as its key, and let the older data expire.';
+const REPLACE = 'Create a replacement that is encrypted under KEY, copy the data, then delete the original.';
+const EXPIRE = 'Change the encryption key to KEY, and let the older data expire.';
 
 /**
  * The weight of each kind, and the step that also moves its existing data. KEY stands for the new key. A kind
@@ -24,7 +24,7 @@ const EXPIRE = 'Set KEY as its key, and let the older data expire.';
 const kinds: Readonly<Record<KindName, readonly [weight: number, step?: string]>> = {
   'S3 bucket': [
     STORE,
-    'Make KEY its default without a Bucket Key, deny other keys, copy each object onto itself, and delete old versions.',
+    'Set the default encryption to KEY without an S3 Bucket Key, deny uploads under other keys, copy each object in place, and delete the old versions.',
   ],
   'RDS instance': [STORE],
   'RDS cluster': [STORE],
@@ -35,18 +35,21 @@ const kinds: Readonly<Record<KindName, readonly [weight: number, step?: string]>
   'EBS volume': [DISK_OR_COPY],
   'EBS snapshot': [
     DISK_OR_COPY,
-    'Copy it under KEY that no volume uses, then delete the original and the images that use it.',
+    'Copy the snapshot under KEY that no volume uses, then delete the original and the AMIs that use it.',
   ],
-  'RDS snapshot': [DISK_OR_COPY, 'Copy it under KEY that no database uses, then delete the original.'],
+  'RDS snapshot': [
+    DISK_OR_COPY,
+    'Copy the snapshot under KEY that no database uses, then delete the original.',
+  ],
   'RDS cluster snapshot': [
     DISK_OR_COPY,
-    'Restore it under KEY that no database uses, take a snapshot, then delete the cluster and the original.',
+    'Restore the snapshot under KEY that no database uses, take a snapshot, then delete the cluster and the original.',
   ],
   'Backup vault': [DISK_OR_COPY, REPLACE],
-  'Recovery point': [DISK_OR_COPY, 'Copy it to a vault under KEY, then delete the original.'],
+  'Recovery point': [DISK_OR_COPY, 'Copy the recovery point to a vault under KEY, then delete the original.'],
   Secret: [DISK_OR_COPY, 'Store a new value in a new secret under KEY, then delete the original.'],
   'ElastiCache group': [DISK_OR_COPY],
-  'SSM parameter': [OTHER, 'Delete it, and create it again as a SecureString under KEY.'],
+  'SSM parameter': [OTHER, 'Delete the parameter, and create it again as a SecureString under KEY.'],
   'Lambda function': [OTHER],
   'SQS queue': [OTHER, EXPIRE],
   'SNS topic': [OTHER, EXPIRE],
@@ -84,7 +87,7 @@ export interface MovePlan {
   readonly monthlyUsd: number;
 }
 
-const TO_OWN_SERVER = `Copy it to a Lockholm server outside AWS with ${MIGRATE_COMMAND}, then delete all its versions here. Only new objects can get "No", because AWS may have kept the others.`;
+const TO_OWN_SERVER = `Copy the bucket to a Lockholm server outside AWS with ${MIGRATE_COMMAND}, then delete all object versions on AWS. Only new objects can get the answer "No", because AWS may have kept the existing ones.`;
 
 function planMove(resource: JudgedResource): Move | Unmoved {
   const { kind, name, arn, account, region, protection: from, dataKey, obstacle } = resource;

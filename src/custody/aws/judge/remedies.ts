@@ -40,7 +40,7 @@ const guardrail = {
   ],
 };
 
-export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. That of an HSM is as others quote it. Check them before you decide.`;
+export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices.key.read}, without requests. The price of an HSM comes from secondary sources. Check the current prices before you decide.`;
 
 /** Returns the remedies that at least one of the partitions offers. */
 export const remedies = (partitions: readonly string[]): readonly AwsRemedy[] =>
@@ -50,19 +50,19 @@ export const MIGRATE_COMMAND = 'lockholm migrate --from PROFILE';
 
 const allRemedies = (): readonly AwsRemedy[] => [
   {
-    title: "Migrate buckets and applications' keys to Lockholm",
-    what: `${MIGRATE_COMMAND} copies buckets, keys and rights to a server of your own, where the ciphertexts of applications still open. AWS cannot read what is written there afterwards.`,
-    price: 'The transfer of data, and a server of your own on which all that data depends',
+    title: 'Migrate buckets and application keys to Lockholm',
+    what: `${MIGRATE_COMMAND} copies buckets, keys and permissions to your own server, which can still decrypt the ciphertexts that your applications have stored. AWS cannot read data that is written there afterwards.`,
+    price: 'Data transfer, plus your own server, on which all that data depends',
     doesNotStop:
-      'AWS has had the copied data and its data keys, so the answer for those is never "No". The applications must leave AWS too, and AWS\'s services cannot process the data.',
+      'AWS has already had access to the copied data and its data keys, so the answer for that data never becomes "No". The applications must leave AWS too, and AWS\'s services cannot process the data.',
     page: 'docs/deployment/migrating-an-account.md',
   },
   {
-    title: 'Forbid imported keys',
-    what: 'Attach a service control policy, so that nobody takes the cheap way unnoticed.',
+    title: 'Prevent the import of key material',
+    what: 'Attach this service control policy, so that no one can create a KMS key for material that was exported from CloudHSM or generated elsewhere.',
     price: 'Free',
     doesNotStop:
-      "It changes no answer about AWS. It does not cover existing keys, or the organization's management account.",
+      "The policy does not reduce AWS's access. It does not cover existing keys or the organization's management account.",
     policy: guardrail,
   },
   {
@@ -72,25 +72,25 @@ const allRemedies = (): readonly AwsRemedy[] => [
     becomes: judgeArrangement('cloudhsm').possible,
     price: `${dollars((STORE_HSMS * prices.hsm.usd * HOURS_PER_YEAR) / 12)} a month for two HSMs in each Region, and ${perKey}`,
     doesNotStop:
-      'AWS can still use the key, even for ever from a backup that it restores. Its services still see the plaintext.',
+      'AWS can still use the key, and can keep that ability permanently by restoring a backup of the HSMs. AWS services still see the plaintext.',
   },
   {
-    title: "Keep keys behind Lockholm's XKS proxy",
+    title: 'Use Lockholm as an external key store (XKS)',
     what: 'The key material stays on your machine, where you see each call and can refuse it.',
     store: 'external',
     becomes: judgeArrangement('external').possible,
-    price: `${perKey}, and a server of your own on which all data under it depends`,
+    price: `${perKey}, plus your own server, on which all data under those keys depends`,
     doesNotStop:
-      'AWS can use the key until you refuse, and its services still see the plaintext. It does not help volumes and databases, whose data keys AWS holds. If the proxy is down, so is your data.',
+      'AWS can use the key until you revoke its access, and AWS services still see the plaintext. Volumes and databases are not protected, because AWS holds their data keys. While the XKS proxy is down, your data is unavailable.',
     page: 'docs/kms/xks-proxy.md',
   },
   {
-    title: 'Put Lockholm in front of the bucket',
+    title: 'Encrypt objects with Lockholm before they reach S3',
     what: 'Objects are encrypted on your machine, and AWS stores only ciphertext.',
     becomes: judgeArrangement('in-front').possible,
-    price: 'The transfer of data, and a server of your own on which all these objects depend',
+    price: 'Data transfer, plus your own server, on which all these objects depend',
     doesNotStop:
-      'It covers only S3, and only if Lockholm and its clients run outside AWS. AWS may have kept what it had before, and its services cannot process the data. An intruder on your machine can read it, and your government can order you.',
+      'This covers only S3, and only if Lockholm and its clients run outside AWS. AWS may have kept the data that it had before, and AWS services cannot process the encrypted data. An attacker with root on your machine can read the data, and your own government can order you to disclose it.',
     page: 'docs/deployment/external-object-storage.md',
   },
 ];

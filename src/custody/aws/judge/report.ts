@@ -115,8 +115,8 @@ function spoiledTopics({ gaps, keys, resources }: AwsInventory): ReadonlySet<Top
 const canHideData = ({ topics, arn }: Gap): boolean => topics.includes('data') && arn === undefined;
 
 /**
- * Returns the worst level of all data. "Not known" ranks above "Yes, for now" here, because unknown data may
- * be at the worst level. Data whose keys are deleted is left out, as deleted data is.
+ * Returns the worst level of all data. "Not known" ranks above "Yes, until revoked" here, because unknown
+ * data may be at the worst level. Data whose keys are deleted is left out, as deleted data is.
  */
 function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefined {
   const found = new Set(resources.filter(({ isLost }) => !isLost).map(({ possible }) => possible));

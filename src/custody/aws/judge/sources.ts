@@ -19,21 +19,21 @@ const KMS_GUIDE = `${DOCS}/kms/latest/developerguide`;
 export const awsStatements: readonly DatedFact[] = [
   {
     about: 'KMS',
-    says: 'Nobody, including its employees, can obtain keys in plaintext.',
+    says: 'No one, including AWS employees, can obtain keys in plaintext.',
     source: 'KMS developer guide, "Data protection"',
     url: `${KMS_GUIDE}/data-protection.html`,
     dated: READ,
   },
   {
     about: 'Operators',
-    says: 'KMS, EC2 on Nitro, Lambda and EKS give operators no technical way to customer data. Elsewhere, access is limited and logged. The list names neither S3, RDS nor DynamoDB.',
+    says: 'KMS, EC2 on Nitro, Lambda and EKS give AWS operators no technical means of accessing customer data. In other services, access is limited and logged. The list names neither S3, RDS nor DynamoDB.',
     source: 'AWS Trust Center, "Operator access"',
     url: 'https://aws.amazon.com/trust-center/operator-access/',
     dated: READ,
   },
   {
     about: 'Key policies',
-    says: 'AWS Support can restore access to a key that nobody can manage.',
+    says: 'AWS Support can restore access to a key that has become unmanageable.',
     source: 'KMS developer guide, "Default key policy"',
     url: `${KMS_GUIDE}/key-policy-default.html`,
     dated: READ,
@@ -89,7 +89,7 @@ export const awsStatements: readonly DatedFact[] = [
   },
   {
     about: 'Public access',
-    says: "A policy is public unless it is limited to fixed callers or networks. The stricter of a bucket's and its account's block on public access applies.",
+    says: 'A policy is public unless it is limited to fixed callers or networks. If the Block Public Access settings of a bucket and its account differ, the stricter one applies.',
     source: 'S3 user guide, "Blocking public access to your Amazon S3 storage"',
     url: `${DOCS}/AmazonS3/latest/userguide/access-control-block-public-access.html`,
     dated: READ,
@@ -145,7 +145,7 @@ export const lawFacts: readonly DatedFact[] = [
   },
   {
     about: 'Transfers from the EU',
-    says: 'Without an adequacy decision, encryption suffices for storage if only the exporter, or somebody whom it trusts in the EEA or an adequate country, has the keys. No technical measure is known if the provider needs the plaintext.',
+    says: 'Without an adequacy decision, encryption suffices for storage if only the exporter, or an entity that it trusts in the EEA or an adequate country, has the keys. No technical measure is known if the provider needs the plaintext.',
     source: 'EDPB Recommendations 01/2020, version 2, use cases 1 and 6',
     url: 'https://www.edpb.europa.eu/our-work-tools/our-documents/recommendations/recommendations-012020-measures-supplement-transfer_en',
     dated: 'June 2021',
@@ -153,12 +153,12 @@ export const lawFacts: readonly DatedFact[] = [
 ];
 
 export const neverExamined: readonly string[] = [
-  'Encryption before AWS sees the data, and SSE-C. Both are invisible here, and only the first keeps AWS out.',
-  "Single objects, messages and log events. A setting covers only new data, and a writer can override a bucket's default.",
+  'Client-side encryption and SSE-C. This report cannot detect either. Only client-side encryption prevents AWS from reading the data.',
+  "Individual objects, messages and log events. An encryption setting covers only new data, and a writer can override a bucket's default.",
   'Other services and kinds of resource, such as FSx, SageMaker, Redshift Serverless, machine images and S3 directory buckets.',
   'Who in your own accounts can read, what a role may do once it is assumed, and who can sign in through SAML or your own EKS clusters.',
-  'Who can only write, delete or invoke, except for buckets that everybody can change.',
+  'Who can only write, delete or invoke, except for buckets that are publicly writable.',
   "S3 access points, presigned URLs, Resource Access Manager, subscriptions, and what AWS's services do on behalf of others.",
   'The sharing of EBS volumes, RDS instances and clusters, parameters, log groups, recovery points, Redshift, EKS, ElastiCache, and EFS without a policy.',
-  'The policies of your organization. They can only close ways that are listed here.',
+  'The policies of your organization. They can only remove access that is listed here.',
 ];

@@ -4,10 +4,19 @@ import { type Html, html } from '../../escape.ts';
 import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
 import type { TwoLevels } from '../judge/arrangements.ts';
 import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../judge/findings.ts';
+import type { Move } from '../judge/moves.ts';
 import { type AwsRemedy, priceNote } from '../judge/remedies.ts';
 import type { AwsReport } from '../judge/report.ts';
 import { type DatedFact, lawNote } from '../judge/sources.ts';
-import { changesTitle, changeText, costText, MOVES_TITLE, migrationText, unmovedTexts } from './plan.ts';
+import {
+  changesTitle,
+  changeText,
+  costText,
+  groupMoves,
+  MOVES_TITLE,
+  migrationText,
+  unmovedTexts,
+} from './plan.ts';
 import { awsStyle } from './style.ts';
 import { compareWays } from './ways.ts';
 import {
@@ -32,7 +41,7 @@ const MOST_FINDINGS = 10;
 const MOST_CHANGES = 25;
 const MOST_ROWS = 500;
 const POSSIBLE = 'Technically possible';
-const STATED = "If AWS's statements hold";
+const STATED = "If AWS's statements are true";
 
 export const awsPage = (report: AwsReport): string =>
   html`<!doctype html>
@@ -44,9 +53,9 @@ ${notAwsNotes(report).map((note) => html`<p class="demo">${note}</p>`)}
 ${selectionNotes(report).map((note) => html`<p><b>${note}</b></p>`)}
 <h1>${QUESTION}</h1>
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerWords(report)}</b><p>${answerReason(report)}</p>
-<p>This is what is technically possible. It does not say that AWS has done it, or would.</p>
+<p>This report shows what is technically possible. It does not claim that AWS has read any data, or that it would.</p>
 <p>A Region outside the US does not change the answer: see <a href="#law">what the law says</a>.</p>
-<p>All <a href="#ways">six ways to keep a key</a> let AWS in. Only encrypting before AWS sees the data keeps it out: see <a href="#remedies">what you can do</a>.</p></div>
+<p>AWS can access the data under all <a href="#ways">six encryption options</a>. To prevent that, you must encrypt the data before AWS receives it: see <a href="#remedies">what you can do</a>.</p></div>
 <div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p><b>${findingRows[each.kind].title}:</b> ${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
 ${changesSection(report)}${migrationSection(report)}${movesSection(report)}
@@ -55,10 +64,10 @@ ${report.resources.length > 0 ? picture(report) : ''}
 <h2>Findings, most important first</h2>
 ${[...new Set([...report.findings.map(({ kind }) => kind), ...findingKinds])].map((kind) => findingsOfKind(report, kind))}
 <h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remedyCard)}</div>
-<p class="soft">${priceNote} What AWS could read before a change stays read.</p>
+<p class="soft">${priceNote} No change can take back data that AWS could read before the change.</p>
 ${gapsSection(report)}
-<h2>What AWS states</h2><p class="soft">This report cannot check these statements.</p>${datedFacts(report.statements)}
-<h2 id="data-keys">How long AWS holds a data key</h2><p class="soft">If one data key opens a whole resource and stays in memory, AWS can copy it, and no KMS key helps.</p>${datedFacts(report.dataKeys)}
+<h2>What AWS states</h2><p class="soft">This report cannot verify these statements.</p>${datedFacts(report.statements)}
+<h2 id="data-keys">How long AWS holds a data key</h2><p class="soft">AWS services encrypt data with a data key, which is in turn encrypted under your KMS key. If one data key decrypts a whole resource and stays in memory, AWS can copy that data key, whichever KMS key you choose.</p>${datedFacts(report.dataKeys)}
 <h2 id="law">What the law says</h2><p class="soft">${lawNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
 <h2>Every resource and key</h2>${lists(report)}
 </main></body></html>
@@ -69,7 +78,7 @@ const chip = (level: Level): Html => html`<span class="level ${level}">${levelWo
 /** A "No" that rests on AWS's statements has its own words and colour, so that it does not pass for proof. */
 const statedLook = (level: Level): { readonly style: string; readonly words: string } =>
   level === 'no'
-    ? { style: 'on-trust', words: "No, on AWS's word" }
+    ? { style: 'on-trust', words: 'No, according to AWS' }
     : { style: level, words: levelWords(level) };
 
 function statedChip(level: Level): Html {
@@ -110,24 +119,24 @@ function picture({ resources }: AwsReport): Html {
   const shown = levels.filter((level) =>
     resources.some((each) => each.possible === level || each.ifStatementsHold === level),
   );
-  return html`<h2>How many resources are at each level</h2>
+  return html`<h2>Number of resources by answer</h2>
 <div class="chart"><div><b>${POSSIBLE}</b><small>AWS writes and runs the software.</small></div>${bar('possible')}
-<div><b>${STATED}</b><small>And AWS leaves its software unchanged.</small></div>${bar('ifStatementsHold')}</div>
-<div class="legend">${shown.map((level) => html`${statedChip(level)}<span class="soft">${level === 'no' ? 'AWS states that its staff have no way in. You cannot check that.' : levelStyles[level].meaning}</span>`)}</div>`;
+<div><b>${STATED}</b><small>This also assumes that AWS does not change its software.</small></div>${bar('ifStatementsHold')}</div>
+<div class="legend">${shown.map((level) => html`${statedChip(level)}<span class="soft">${level === 'no' ? 'AWS states that its staff have no access. You cannot verify that.' : levelStyles[level].meaning}</span>`)}</div>`;
 }
 
 function comparison(report: AwsReport): Html {
   const head = [
-    'Key',
+    'Encryption option',
     'Can AWS technically read the data?',
-    'Can its staff use the key, if its statements hold?',
+    "Can AWS staff use the key, if AWS's statements are true?",
     'Who has the key material?',
-    'Would you see AWS use it?',
-    'Can you cut it off?',
+    'Could you detect that AWS uses the key?',
+    "Can you revoke AWS's access?",
     'Price',
   ];
   const rows = compareWays(report).map((way) => [
-    html`${way.name}<small>${way.resources > 0 ? `${count(way.resources, 'resource')} here` : 'None found here'}</small>`,
+    html`${way.name}<small>${way.resources > 0 ? `Used by ${count(way.resources, 'resource')}` : 'Not found in use'}</small>`,
     chip(way.possible),
     statedChip(way.ifStatementsHold),
     way.material,
@@ -139,14 +148,12 @@ function comparison(report: AwsReport): Html {
     const n = report.resources.filter((each) => each.protection === protection).length;
     return n === 0 ? [] : `${report.protections[protection].name}: ${count(n, 'resource')}.`;
   });
-  return html`<h2 id="ways">The six ways to keep a key</h2>
-<p>In all six, AWS's software uses the key and sees the plaintext. Only with an external key can you end that without AWS's help,
-and not for volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
-${table(head, rows)}${others.length > 0 ? html`<p>Outside this table. ${others.join(' ')}</p>` : ''}
-<p class="soft">The data is often less safe than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
-so even if it holds, the answer for data in S3 is "${levelWords('for-now')}" at best, and for RDS "${levelWords('for-ever')}".
-For EBS volumes it is not known, because the types of instances are not examined.
-A bucket is judged by its default for new objects, and older ones may be worse. ${priceNote}</p>`;
+  return html`<h2 id="ways">The six encryption options on AWS</h2>
+<p>With all six options, AWS's software uses the key and sees the plaintext. Only an external key store lets you revoke that access without AWS's cooperation. Even that does not apply to volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
+${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
+<p class="soft">The data is often less protected than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
+so even if the statement is true, the answer for data in S3 is "${levelWords('for-now')}" at best, and for RDS "${levelWords('for-ever')}".
+For EBS volumes it is not known, because instance types are not examined. A bucket is evaluated by its default encryption for new objects, and older objects may be less protected. ${priceNote}</p>`;
 }
 
 function changesSection({ baseline }: AwsReport): Html | string {
@@ -160,31 +167,33 @@ function changesSection({ baseline }: AwsReport): Html | string {
 function migrationSection(report: AwsReport): Html | string {
   const text = migrationText(report);
   if (text === undefined) return '';
-  return html`<h2 id="migrate">Migrate what can leave AWS</h2>
-<p><b>${text}</b> It shows a plan first, and --only selects buckets as it does here. See <a href="#remedies">its price and its limits</a>.</p>`;
+  return html`<h2 id="migrate">Migrate buckets and application keys off AWS</h2>
+<p><b>${text}</b> The command shows a plan first, and its --only option selects buckets as it does for this report. See <a href="#remedies">the price and limitations</a>.</p>`;
 }
 
 function movesSection({ plan, protections }: AwsReport): Html | string {
   const { moves } = plan;
   const unmoved = plan.unmoved.length > 0 ? bullets(unmovedTexts(plan)) : '';
-  if (moves.length === 0) return unmoved && html`<h2 id="moves">No move is recommended</h2>${unmoved}`;
-  const rows = moves
-    .slice(0, MOST_FINDINGS)
-    .map((move, index) => [
-      html`${index + 1}. ${move.name}<small>${move.kind}, ${move.account}, ${move.region}</small>`,
-      protections[move.from].name,
-      move.step,
-      chip(move.becomes),
-    ]);
-  const more =
-    moves.length > MOST_FINDINGS
-      ? ` The CSV has the steps of the other ${moves.length - MOST_FINDINGS}.`
-      : '';
+  if (moves.length === 0)
+    return unmoved && html`<h2 id="moves">No change of key is recommended</h2>${unmoved}`;
+  const rows = groupMoves(plan).map(({ kind, moves: same, step, becomes }) => [
+    html`${kind} (${same.length})${namesByPlace(same)}`,
+    [...new Set(same.map(({ from }) => protections[from].name))].join(', '),
+    step,
+    chip(becomes),
+  ]);
   return html`<h2 id="moves">${MOVES_TITLE}</h2>
-<p><b>${costText(plan)}</b> That counts one key in each Region of each account, without the copies.
-The server must run outside AWS, day and night. While it is down the data cannot be read, and if its keys are lost, so is the data. See <a href="#remedies">how to set it up, and its limits</a>.</p>
-<div class="list">${table(['Store', 'Today', 'Step', 'Can AWS read it then?'], rows)}</div>
-<p class="soft">Buckets come first, then snapshots, backups and secrets, each with the worst protection first. Sizes and contents are not read: name the data that matters with --only.${more}</p>${unmoved}`;
+<p><b>${costText(plan)}</b> That price covers one key in each Region of each account, and excludes the cost of copying the data. The server must run outside AWS, around the clock. While the server is down, the data cannot be read. If the server's keys are lost, the data is lost. See <a href="#remedies">the setup and limitations</a>.</p>
+<div class="list">${table(['Resources', 'Current encryption', 'Step', 'Can AWS read the data afterwards?'], rows)}</div>
+<p class="soft">Buckets come first, then snapshots, backups and secrets. Within each row, the least protected resources come first. This report does not read sizes or contents, so select the data that matters with --only. The CSV report (--csv) lists the step for every resource.</p>${unmoved}`;
+}
+
+/** Names the first resources of a recommendation, with a line for each account and Region. */
+function namesByPlace(moves: readonly Move[]): Html {
+  const places = Map.groupBy(moves.slice(0, MOST_FINDINGS), ({ account, region }) => `${account}, ${region}`);
+  const lines = [...places].map(([place, all]) => `${all.map(({ name }) => name).join(', ')} (${place})`);
+  const more = moves.length > MOST_FINDINGS ? [`and ${moves.length - MOST_FINDINGS} more`] : [];
+  return html`${[...lines, ...more].map((line) => html`<small>${line}</small>`)}`;
 }
 
 function findingsOfKind(report: AwsReport, kind: FindingKind): Html {
@@ -195,7 +204,10 @@ function findingsOfKind(report: AwsReport, kind: FindingKind): Html {
     return html`<div class="card finding"><h3>${title}: ${mayHide ? 'not known' : 'none found'}</h3>${mayHide ? html`<p class="soft">None was found, but not everything could be examined.</p>` : ''}</div>`;
   const item = (finding: AwsFinding) =>
     html`${finding.text} ${dataText(finding, MOST_FINDINGS)}<br><code>${finding.arn}</code>${finding.evidence.length > 0 ? bullets(finding.evidence.slice(0, MOST_FINDINGS)) : ''}`;
-  const more = found.length > MOST_FINDINGS ? [`The CSV has the other ${found.length - MOST_FINDINGS}.`] : [];
+  const more =
+    found.length > MOST_FINDINGS
+      ? [`The CSV report (--csv) lists the other ${found.length - MOST_FINDINGS}.`]
+      : [];
   return html`<div class="card finding"><h3>${title}: ${mayHide ? 'at least ' : ''}${found.length}</h3><p class="soft">${why}</p>${kind === 'unencrypted' ? unencryptedByKind(report) : ''}
 ${bullets([...found.slice(0, MOST_FINDINGS).map(item), ...more])}<p><b>Next:</b> ${next}</p></div>`;
 }
@@ -211,8 +223,8 @@ function unencryptedByKind({ resources }: AwsReport): Html {
 const remedyCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemedy): Html =>
   html`<div class="card"><h3>${title}</h3><p>${what}</p>
 ${becomes ? html`<p>For new data, the answer becomes ${chip(becomes)}</p>` : ''}
-<p><b>Price:</b> ${price}.</p><p><b>Limits:</b> ${doesNotStop}</p>
-${page ? html`<p class="soft">Lockholm's documentation shows how, in ${page}.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
+<p><b>Price:</b> ${price}.</p><p><b>Limitations:</b> ${doesNotStop}</p>
+${page ? html`<p class="soft">For instructions, see ${page} in Lockholm's documentation.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
 
 function gapsSection({ gaps, accounts, neverExamined }: AwsReport): Html {
   const rows = groupGaps(gaps).map(([reason, all]) => [
@@ -229,13 +241,13 @@ function gapsSection({ gaps, accounts, neverExamined }: AwsReport): Html {
       `Account ${id} was examined in ${regions.join(', ') || 'no Region'}${skipped.length > 0 ? `, and not in ${skipped.join(', ')}` : ''}.`,
   );
   return html`<h2 id="gaps">What was not examined</h2>
-${rows.length > 0 ? html`<div class="list">${table(['Not known, because', 'Regions', 'Accounts', 'Affected'], rows)}</div>` : ''}
+${rows.length > 0 ? html`<div class="list">${table(['Reason', 'Regions', 'Accounts', 'Affected'], rows)}</div>` : ''}
 ${bullets([...scope, ...neverExamined])}`;
 }
 
 const datedFacts = (facts: readonly DatedFact[]): Html =>
   table(
-    ['Subject', 'In short', 'Source'],
+    ['Subject', 'Summary', 'Source'],
     facts.map(({ about, says, source, url, dated }) => [
       about,
       says,
@@ -259,9 +271,12 @@ function lists({ resources, keys, protections }: AwsReport): Html {
         statedChip(each.ifStatementsHold),
         outsidersText(each.access),
       ]);
-    const cut = all.length > MOST_ROWS ? ` These are the worst ${MOST_ROWS}, and the CSV has all.` : '';
-    return html`<details class="list"><summary>${count(all.length, noun)}</summary><p class="soft">${note}${cut}</p>${table(['Name', 'Protection', POSSIBLE, STATED, 'Outsiders'], rows)}</details>`;
+    const cut =
+      all.length > MOST_ROWS
+        ? ` Only the ${MOST_ROWS} least protected are shown. The CSV report (--csv) lists all of them.`
+        : '';
+    return html`<details class="list"><summary>${count(all.length, noun)}</summary><p class="soft">${note}${cut}</p>${table(['Name', 'Encryption', POSSIBLE, STATED, 'External access'], rows)}</details>`;
   };
-  return html`${list('resource', resources, 'The worst come first.', ({ kind, covers }) => (covers ? `${kind}: ${covers}` : kind))}
+  return html`${list('resource', resources, 'The least protected resources come first.', ({ kind, covers }) => (covers ? `${kind}: ${covers}` : kind))}
 ${list('key', keys, 'These answers are about the key alone. A service that uses it still sees the plaintext.', ({ store = '' }) => store)}`;
 }

@@ -2,12 +2,12 @@
 
 import { levelWords, worstLevel } from '../../levels.ts';
 import type { Change, Comparison } from '../judge/baseline.ts';
-import type { MovePlan } from '../judge/moves.ts';
+import type { Move, MovePlan } from '../judge/moves.ts';
 import { dollars, MIGRATE_COMMAND } from '../judge/remedies.ts';
 import type { AwsReport } from '../judge/report.ts';
 import { count } from './words.ts';
 
-export const MOVES_TITLE = 'Move these first';
+export const MOVES_TITLE = 'Recommended steps for data that stays on AWS';
 
 /** Offers the way that keeps AWS out of new data, if the report has a bucket or a key of the customer's. */
 export function migrationText({ resources, keys }: AwsReport): string | undefined {
@@ -15,25 +15,43 @@ export function migrationText({ resources, keys }: AwsReport): string | undefine
     resources.some(({ kind }) => kind === 'S3 bucket') ||
     keys.some(({ protection, isDeleted }) => protection !== 'aws-managed' && !isDeleted);
   if (!canMigrate) return undefined;
-  return `Best for buckets and applications' keys: ${MIGRATE_COMMAND}. Once the applications leave too, AWS cannot read their new data.`;
+  return `The strongest option for buckets and application keys is to migrate them to your own server, with ${MIGRATE_COMMAND}. Once the applications have also left AWS, AWS cannot read their new data.`;
 }
 
 /** States the whole price of the moves. The server is the larger part, and has no list price. */
 export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
-  const what = moves.length === 1 ? 'it' : count(moves.length, 'resource');
+  const what = count(moves.length, 'resource');
   const onAws =
-    keys > 0 ? `${dollars(monthlyUsd)} a month for ${count(keys, 'key')}, plus requests` : 'for transfers';
+    keys > 0
+      ? `${dollars(monthlyUsd)} a month for ${count(keys, 'key')}, plus requests`
+      : 'for the data transfer';
   const after = levelWords(worstLevel(moves.map(({ becomes }) => becomes)));
   const staysOnAws = moves.some(({ to }) => to === 'external');
-  const moving = staysOnAws ? `On AWS, moving ${what} to "${after}"` : `Migrating ${what}`;
-  return `${moving} needs a server of your own, on which all that data then depends. AWS charges ${onAws}.`;
+  const moving = staysOnAws
+    ? `On AWS, moving ${what} to an external key store (XKS) would change the answer for that data to "${after}". This`
+    : `Migrating ${what}`;
+  return `${moving} requires your own server, on which all that data then depends. AWS charges ${onAws}.`;
 }
+
+/** The resources of one kind that need the same step. */
+export interface MoveGroup extends Pick<Move, 'kind' | 'step' | 'becomes'> {
+  readonly moves: readonly Move[];
+}
+
+/** Groups identical recommendations. The groups and their resources keep the order of the plan. */
+export const groupMoves = ({ moves }: MovePlan): readonly MoveGroup[] =>
+  [...Map.groupBy(moves, ({ kind, step }) => `${kind} ${step}`).values()].flatMap((same) =>
+    same.slice(0, 1).map(({ kind, step, becomes }) => ({ kind, step, becomes, moves: same })),
+  );
 
 /** Returns a sentence for each reason why resources get no move, the most frequent first. */
 export const unmovedTexts = ({ unmoved }: MovePlan): readonly string[] =>
   [...Map.groupBy(unmoved, ({ because }) => because)]
     .sort(([, a], [, b]) => b.length - a.length)
-    .map(([because, all]) => `No move for ${count(all.length, 'resource')}: ${because}.`);
+    .map(
+      ([because, all]) =>
+        `No change of key is recommended for ${count(all.length, 'resource')}, because ${because}.`,
+    );
 
 export function changesTitle({ at, changes }: Comparison): string {
   const counts = [...Map.groupBy(changes, ({ change }) => change)].map(

@@ -40,16 +40,16 @@ export function compareWays({ resources, findings, remedies }: AwsReport): reado
   return [
     {
       ...way('aws-owned', 'Free'),
-      name: "AWS's key, owned or managed",
+      name: 'Default encryption (AWS owned or AWS managed key)',
       material: 'AWS',
-      seen: 'Only for a managed key, if AWS writes it to CloudTrail',
+      seen: 'Only for an AWS managed key, and only if AWS records the use in CloudTrail',
     },
     way('kms', PER_KEY),
     way('imported', PER_KEY),
     {
       ...way('exported', `${PER_KEY}, and $${prices.hsm.usd.toFixed(2)} for each hour that the HSM ran`),
       name: 'Key exported from CloudHSM',
-      material: 'AWS, in KMS, and whoever has a copy. The HSM no longer protects it',
+      material: 'AWS, in KMS, and anyone who has a copy. The HSM no longer protects the key',
     },
     way('cloudhsm', priceOfStore('cloudhsm')),
     way('external', priceOfStore('external')),

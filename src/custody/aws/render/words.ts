@@ -17,17 +17,19 @@ export const some = (names: readonly string[], most: number): string =>
 /** Returns the warnings with which every output begins if it is not about a real account of AWS. */
 export function notAwsNotes({ isDemo, accounts }: AwsReport): readonly string[] {
   const hosts = [...new Set(accounts.flatMap(({ otherHost }) => otherHost ?? []))];
-  if (isDemo) return ['DEMO: this account is made up.'];
+  if (isDemo) return ['DEMO: this account is fictitious.'];
   return hosts.length === 0
     ? []
-    : [`NOT AWS: ${some(hosts, 1)} is judged as if it were. For Lockholm, use custody report.`];
+    : [
+        `NOT AWS: ${some(hosts, 1)} is evaluated as if it were AWS. For a Lockholm server, use lockholm custody report.`,
+      ];
 }
 
 export function scopeText({ accounts, at, keys, resources }: AwsReport): string {
   const regions = new Set(accounts.flatMap((account) => account.regions));
   const skipped = new Set(accounts.flatMap((account) => account.skipped));
   const who = accounts.length === 1 ? `Account ${accounts[0]?.id}` : count(accounts.length, 'account');
-  const where = count(regions.size, 'Region') + (skipped.size > 0 ? ` (${skipped.size} left out)` : '');
+  const where = count(regions.size, 'Region') + (skipped.size > 0 ? ` (${skipped.size} not examined)` : '');
   return `${who}, ${where}, ${count(resources.length, 'resource')}, ${count(keys.length, 'key')}, ${at.slice(0, 10)}`;
 }
 
@@ -50,22 +52,23 @@ export function answerReason({ level, resources }: AwsReport): string {
   const at = (wanted: Level) => resources.filter(({ possible }) => possible === wanted).length;
   const share = (wanted: Level) =>
     resources.length === 1
-      ? 'the one resource'
+      ? 'the only resource'
       : `${at(wanted).toLocaleString('en-US')} of ${count(resources.length, 'resource')}`;
-  if (level === undefined) return 'The examined Regions have no resource of the examined kinds.';
+  if (level === undefined)
+    return 'The examined Regions contain no resources of the types that this report covers.';
   if (level === 'for-ever')
-    return `AWS has the key, or needs none, for ${share(level)}. You would not notice a read.`;
+    return `For ${share(level)}, the key is in systems that AWS operates, or the data is not encrypted. AWS could read this data without your noticing.`;
   if (level === 'not-known')
     return resources.length > 0
-      ? 'Not everything could be examined, so count it as yes.'
-      : 'No data was found, but there may be some, here or under these keys elsewhere.';
-  return 'AWS cannot take the keys, but can use them, and its services see the plaintext. Older data may be under other keys.';
+      ? 'Not everything could be examined, so treat this answer as "Yes".'
+      : 'No data was found. But there may be data that could not be examined, or data elsewhere that is encrypted under these keys.';
+  return 'AWS cannot obtain the keys, but can use them until you revoke its access, and its services see the plaintext. Older data may be encrypted under other keys.';
 }
 
 export const dataText = ({ data }: AwsFinding, most: number): string =>
   data.length === 0
     ? ''
-    : `Under it: ${some(
+    : `Affected data: ${some(
         data.map(({ name }) => name),
         most,
       )}.`;
@@ -88,23 +91,21 @@ export function nextStep(report: AwsReport): string {
   const [move] = plan.moves;
   if (move) {
     const steps = [
-      findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful) &&
-        'close what is open to everybody',
+      findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful) && 'remove the public access',
       findings.some(({ kind, due }) => kind === 'key-at-risk' && due !== undefined) &&
-        'save the data that may be lost',
+        'save the data that is at risk of loss',
       move.kind === 'S3 bucket'
-        ? `migrate S3 bucket ${move.name}${move.to === 'external' ? ', or move it to an external key' : ''}`
-        : `move ${move.kind} ${move.name} to an external key`,
+        ? `migrate S3 bucket ${move.name}${move.to === 'external' ? ', or move it to an external key store' : ''}`
+        : `move ${move.kind} ${move.name} to an external key store`,
     ];
     const text = steps.filter(Boolean).join(', then ');
     return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
   }
   const [first, urgent] = topFindings(report);
-  if (first)
-    return `${findingRows[first.kind].next}${urgent ? ' Also close what is open to everybody.' : ''}`;
+  if (first) return `${findingRows[first.kind].next}${urgent ? ' Also remove the public access.' : ''}`;
   if (gaps.length > 0)
-    return 'Close the gaps, and run this again. --print-policy lists the calls that must be allowed.';
-  return 'Only encrypting before AWS sees the data makes the answer "No".';
+    return 'Fix the causes of the gaps, and run the report again. --print-policy lists the calls that must be allowed.';
+  return 'The answer becomes "No" only if you encrypt the data before AWS receives it.';
 }
 
 /** The report never says "No" about outsiders, because it does not examine every way in. */

@@ -18,7 +18,7 @@ import { pathSteps } from '../words/proof-steps.ts';
 import type { Advice } from './advice.ts';
 import { type Notice, noticeOf, pathSentence } from './sentences.ts';
 
-const NO_CHANGE = 'No change would improve this while you use the data.';
+const NO_CHANGE = 'No change would improve this answer while the data is in use.';
 
 export interface Answer extends Rating, Notice {
   readonly because: string;
@@ -51,18 +51,18 @@ export function withoutAdvice(standing: Standing): string | undefined {
   if (groupOfActor(judged, actor) === 'yours') return 'They act for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
-      ? 'It could still order an undeclared administrator or a client under its law, or ask another government to order you.'
+      ? 'It could still order an undeclared administrator or a client in its jurisdiction, or ask another government to order you.'
       : '';
   if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';
   const isYou = (party: string) => judged.parties.kind(party) === TENANT;
   if (through === 'order' && governmentUnder(judged, UNDECLARED_LAW).parties.some(isYou))
-    return 'Your own law is not declared, so every law counts. Declare it with lockholm custody declare --law COUNTRY.';
+    return 'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --law COUNTRY.';
   const isServed = judged.world.each('mem').some(({ process }) => process === VOLUME_HOST);
   if (isServed && isYes(level))
-    return 'Only encryption in the guest would improve this. Reports cannot see it.';
+    return 'Only encryption inside the guest operating system would improve this. The report cannot detect such encryption.';
   if (isThroughKeyHost(standing) && ['intruder', 'thief'].includes(groupOfActor(judged, actor)))
-    return 'If it happens, end it on the key host with lockholm machine cut-off.';
+    return 'If that happens, revoke the server’s access on the key host with lockholm machine cut-off.';
   const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
   return doubt?.settle;
 }

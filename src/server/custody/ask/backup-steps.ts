@@ -34,7 +34,7 @@ const OUTLAST_HISTORY = [
 ];
 
 const OUTLAST_PULLED_COPY = [
-  'Wait until the pulled copy has no run with the old data. TIME is then the "oldest data" that lockholm backup verify prints for its oldest run.',
+  'Wait until the off-site backup has no run with the old data. TIME is then the "oldest data" that lockholm backup verify prints for its oldest run.',
   'lockholm custody declare --pulled-since TIME',
 ];
 

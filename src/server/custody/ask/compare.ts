@@ -26,15 +26,15 @@ import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host-words.ts
 import { collectEvidence } from './evidence.ts';
 
 const SUPPOSED = [
-  'Each key is new, and only your own account may use it. You have the only other copy of a key that you bring.',
-  'HSMs are unlocked, and their secrets were never saved on the machine of the server or of the HSMs.',
-  'Whoever has no declared law is under every law.',
+  'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
+  'It assumes that HSMs are unlocked, and that their secrets were never saved on the machine of the server or of the HSMs.',
+  'Anyone with no declared jurisdiction is subject to every jurisdiction.',
   `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];
 
 const WITH_KEY_HOST = [`The answers assume that ${KEY_HOST_IS_SAFE}`, PROTECTS_ONLY_KEYS];
 
-const WITH_HARDWARE = `The answers about hardware assume that ${HARDWARE_ASSUMPTION}.`;
+const WITH_HARDWARE = `The answers about the hardware HSM assume that ${HARDWARE_ASSUMPTION}.`;
 
 export const toApiRating = ({ level, answer, how }: Rating): ApiRating => ({
   Level: level,
@@ -118,7 +118,7 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
 /** Names the easiest way that keeps the provider and all governments out while the data is in use. */
 function conclusionOf(columns: readonly Column[], audience: Audience): string {
   if (isUndeclared(audience.setUp))
-    return 'Who runs this server is not declared yet. Until it is, the answers assume the worst: a provider runs it, and every government can order that provider.';
+    return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
   const nameOf = (id: WayId) => describeWay(id, audience).name;
   const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
   const firstWay = (holds: (level: Level) => boolean) =>
@@ -130,13 +130,13 @@ function conclusionOf(columns: readonly Column[], audience: Audience): string {
   const safe = firstWay(isSafe);
   const keepsKey = firstWay((level) => level === 'for-now' || isSafe(level));
   if (safe === undefined)
-    return 'With this set-up, no way is known to keep the provider and governments out.';
+    return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
   if (safe === wayIdValues[0])
-    return 'No provider or government can read new data without you, even with default encryption. What remains is an intruder or a thief. For existing data, see the answer of each key and bucket.';
-  const guard = safe === 'own-server' ? ', and guard that machine' : '';
+    return 'No provider or government can read new data without your cooperation, even with default encryption. The remaining risks are an attacker with root and a stolen server. For existing data, see the answer for each key and bucket.';
+  const guard = safe === 'own-server' ? ', and secure that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe
-      ? ` A smaller step, “${nameOf(keepsKey)}”, keeps the key from them, but not the data.`
+      ? ` A smaller step, “${nameOf(keepsKey)}”, stops them from obtaining the key, but not from reading the data.`
       : '';
-  return `To keep the provider and governments from reading without you, choose “${nameOf(safe)}”${guard}.${partly}`;
+  return `To prevent the provider and governments from reading your data without your cooperation, choose “${nameOf(safe)}”${guard}.${partly}`;
 }

@@ -8,7 +8,7 @@ import type { Machine } from '../collect/sources.ts';
 import { ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../words/seal-steps.ts';
 
 const CONSIDER_COST =
-  'Consider the cost first. A thief of the server can then use the keys until you cut it off, even if the seal needs people. Whoever can use them keeps what it has read or unwrapped.';
+  'Consider the cost first. Someone who steals the server can then use the keys until you revoke its access, even if the server must be unsealed manually. They keep any data or data keys that they have decrypted.';
 
 const MOVE_SEAL = [
   'Install Lockholm on a second machine of yours, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',

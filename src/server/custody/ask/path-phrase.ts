@@ -78,7 +78,7 @@ export function pathPhrase(
     case rules.clearCopyRevealsSecret:
       return `${secret === UNENCRYPTED ? 'read it unencrypted in' : 'take the key from'} ${placeWords(place)}`;
     case rules.lockedCopyRevealsSecret:
-      return `take the key from ${placeWords(place)}, and open it with ${secretWords(judged, wrapping, place)}`;
+      return `take the key from ${placeWords(place)}, and decrypt it with ${secretWords(judged, wrapping, place)}`;
     case rules.wrappingRevealsMaterial:
       return `export the key through ${where}, with ${secretWords(judged, credential)}`;
     case rules.credentialAllowsUse: {
@@ -197,7 +197,7 @@ const secrets = new Map([
   ['hsm-approval', 'the approvals of a quorum'],
   ['crypto-user', 'an HSM password'],
   ['kmsuser', 'the key store’s password'],
-  ['device-pin', 'the device’s PIN'],
+  ['device-pin', 'the hardware HSM’s PIN'],
   ['volume-host-key', 'the volume host’s key'],
   [KEY_HOST_KEY, 'the pre-shared key'],
 ]);
@@ -209,7 +209,10 @@ function secretWords(judged: Judged, step: Step | undefined, near?: string): str
   const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
   const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];
-  if (stored) return stored.place === near ? `${name} beside it` : `${name} from ${placeWords(stored.place)}`;
+  if (stored)
+    return stored.place === near
+      ? `${name}, which is stored in the same place`
+      : `${name} from ${placeWords(stored.place)}`;
   return step && mem ? `${name} from ${memoryWords(judged, mem.process, step)}` : name;
 }
 
@@ -217,7 +220,7 @@ const places: readonly (readonly [prefix: string, words: string])[] = [
   ['data-folder', 'the data folder'],
   [RECOVERY_FOLDER, 'the recovery folder'],
   ['database', 'the database'],
-  ['seal-service', 'the machine that opens it'],
+  ['seal-service', 'the machine that unseals the server'],
   ['seal', 'the seal’s file'],
   [BEFORE_KEY_HOST, 'what the server may have kept from when it had the seal'],
   [`${KEY_HOST}:`, 'the files of a key host'],

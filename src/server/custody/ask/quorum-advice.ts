@@ -20,7 +20,7 @@ interface GapWords {
 const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
   ({
     unattended: {
-      because: `${cluster} is unattended, so its machines open it`,
+      because: `${cluster} unlocks automatically, so its machines can decrypt its keys`,
       steps: [`lockholm hsm mode attended --cluster-id ${cluster}`],
     },
     'no quorum': {
@@ -39,13 +39,13 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
     'unlock code': {
       because: `an administrator may have the unlock code of ${cluster}, which opens its backups`,
       steps: [
-        'Choose a keeper for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only the keeper may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
+        'Choose a holder for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only that holder may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
         `lockholm hsm unlock-code replace --cluster-id ${cluster}`,
-        'Give the keeper the former code too. Take it out of every copy of the key store’s secrets. Keep the other secrets, but erase them from the machines of the server and the HSMs. The next command states that they are gone.',
+        'Give the holder the former code too. Take it out of every copy of the key store’s secrets. Keep the other secrets, but erase them from the machines of the server and the HSMs. The next command states that they are gone.',
         secretsTagCommand(cluster, WITH_KEEPER, region),
       ],
     },
-    'declared keeper': { because: `the declared keeper of the unlock code of ${cluster} has further access` },
+    'declared keeper': { because: `the declared holder of the unlock code of ${cluster} has further access` },
     device: { because: `the PIN of the device of ${cluster} needs no approval` },
     shared: { because: `another account has had a backup of ${cluster}` },
     'lost HSM': { because: `${cluster} has lost an earlier HSM that was not erased` },
@@ -137,7 +137,7 @@ export function quorumAdvice(
   const work = [...gaps.flatMap((gap) => gapWords(gap).steps ?? []), ...open.flatMap(removalSteps)];
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
   const mustWait = open.some(hasEarlierBackups) || gaps.some(({ kind }) => kind === 'unlock code');
-  const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then the keeper keeps the former unlock code, which opens them.`;
+  const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then, the holder keeps the former unlock code, which opens them.`;
   // While a gap is open, more backups become earlier ones.
   const shortcut = gaps.length === 0 ? earlyDeletionSteps(open.flatMap(({ backups }) => backups)) : [];
   const steps = [...work, ...shortcut, ...(mustWait ? [wait] : []), ...serverBackupSteps(lasting)];
@@ -175,7 +175,7 @@ function removalSteps({ backups }: FamilyQuorum): readonly string[] {
 function serverBackupSteps(backups: readonly KnownBackup[]): readonly string[] {
   if (backups.length === 0) return [];
   return [
-    'Make sure that the server has a backup from after that date, and delete any single snapshot that was made while you waited.',
+    'Make sure that the server has a backup from after that date, and delete any on-demand backup that was made while you waited.',
     ...backups.flatMap((backup) => (backup.id === REPLACED_DATA ? ERASE_REPLACED : deletionSteps(backup))),
   ];
 }

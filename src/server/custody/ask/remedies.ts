@@ -328,7 +328,7 @@ const moveData = ({ found: { kind, name, disk, earlier = [] }, collected }: Situ
       ];
 
 const MOVE_TO_OWN_SERVER =
-  'Copy the data to that server, and delete it here. Use a newly generated key there, and do not import the same key material again. That takes back nothing that was already read or copied. That server has its own seal, so ask it about a thief too.';
+  'Copy the data to that server, and delete it here. Use a newly generated key there, and do not import the same key material again. The move does not take back anything that was already read or copied. The new server has its own seal, so check its answer for a stolen server too.';
 
 const ENCRYPT_IN_GUEST =
   'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on a machine of yours. Reports cannot see that, and keep this answer.';

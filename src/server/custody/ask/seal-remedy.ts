@@ -38,7 +38,9 @@ export function closeSeal(machine: Machine, people: People, facts: readonly Fact
     ...(machine.nodes ? [ON_EVERY_NODE] : []),
   ];
   return {
-    what: isAdding ? 'make the seal need two people' : 'leave nothing on the machine that opens the seal',
+    what: isAdding
+      ? 'require two people to unseal the server'
+      : 'remove everything from the machine that can unseal the server',
     steps,
     changeFacts: (before: readonly Fact[]) => [
       ...before.filter((fact) => !(fact.fact === 'stored' && fact.secret === SEAL && fact.under === CLEAR)),

@@ -34,7 +34,8 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   const name = capitalize(nameOfActor(judged, actor));
   if (level === 'no') return reasonForNo(standing, name);
   if (level === 'not-known') return reasonForDoubt(standing, calls);
-  if (through === 'order') return `${name} would have to order you. Nobody else under its law can read it.`;
+  if (through === 'order')
+    return `${name} would have to serve an order on you. No one else in its jurisdiction can read the data.`;
   const path = pathOf(standing);
   if (path === undefined || (through !== undefined && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
@@ -46,7 +47,7 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
     const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
     return place === undefined
       ? `${capitalize(can)}, but not without ${whomWords(standing)}.`
-      : `${name} can get a locked copy of the key from ${placeWords(place)}, but cannot open it alone.`;
+      : `${name} can get an encrypted copy of the key from ${placeWords(place)}, but cannot decrypt it alone.`;
   }
   const backup = actor.kind === 'provider' ? deviceBackupIn(judged, path.step) : undefined;
   if (backup && judged.parties.owner(backup.holder) === OPERATOR)
@@ -73,7 +74,7 @@ function assumedLawWords({ world }: Judged, government: Actor, members: readonly
   const hasLaw = (member: string) => world.each('law').some(({ party }) => party === member);
   return government.id === UNDECLARED_AUTHORITY || members.filter(canHaveLaw).every(hasLaw)
     ? ''
-    : ' (law not declared)';
+    : ' (jurisdiction not declared)';
 }
 
 const memberWords = (judged: Judged, members: readonly string[]): string =>
@@ -85,19 +86,19 @@ function reasonForNo(standing: Standing, name: string): string {
   if (actor.kind === 'authority')
     return hasCiphertext(standing)
       ? `${name} can order ${memberWords(judged, suppliers)}, but gets only encrypted data.`
-      : `${name} can order nobody who has the key or can use it.`;
+      : `${name} can order no one who has the key or can use it.`;
   if (hasCiphertext(standing)) return `${name} has only encrypted data, and never gets the key.`;
   const needsBackup = actor.kind === 'thief-of-backup' || actor.kind === 'backup-provider';
   if (needsBackup && !judged.world.each('place').some(({ kind }) => kind === 'backup'))
     return 'No backup is on record. Backups that were made by other means are not tracked.';
-  return `${name} can neither get the key nor have it used.`;
+  return `${name} can neither obtain the key nor use it.`;
 }
 
 function reasonForDoubt({ judged, actor }: Standing, calls: readonly AccessPath[]): string {
   // A tenant cannot see to which account the users and roles in its policies belong.
   const hidden = calls.find(({ origin }) => origin === HIDDEN_ACCOUNT)?.steps[0]?.from;
   if (hidden !== undefined && actor.kind === 'other-account' && actor.id !== ANYBODY)
-    return `Your policies admit ${hidden}. Only the operator’s report can say whether that includes ${partyWords(actor.id)}.`;
+    return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyWords(actor.id)}.`;
   const { party = ANYBODY, because = 'may have the key' } = doubtOf(judged, actor.parties) ?? {};
   const name = nameOfActor(judged, actor);
   if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
@@ -139,12 +140,14 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;
   if (step.rule === rules.credentialAllowsUse && isBorrowed)
-    return { noticed: 'You could not tell its calls from yours.' };
+    return { noticed: 'You could not distinguish their requests from your own.' };
   if (isUnseen(standing)) return { noticed: 'You would not notice.' };
   // HSMs log hourly counts, so only the server's log has each call.
   if (seenBy !== 'the tenant independently')
-    return { noticed: 'Only the server’s own log would show it.', isOnlyInLog: true };
+    return { noticed: 'Only the server’s own audit log would show it.', isOnlyInLog: true };
   return {
-    noticed: ownCall(step, calls) ? 'Your log would show it.' : 'Your log would show that the key was used.',
+    noticed: ownCall(step, calls)
+      ? 'Your audit log would show it.'
+      : 'Your audit log would show that the key was used.',
   };
 }

@@ -31,7 +31,7 @@ export function comparison(found: CompareEncryptionResponse): Html {
       : '';
     return html`${heading}<tr><th scope="row">${Name}<br><span class="soft">${About}</span></th>${cells}</tr>\n`;
   });
-  return html`<p>For a new key of account ${Account}. ${setUpWords(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Way to encrypt</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
+  return html`<p>For a new key of account ${Account}. ${setUpWords(SetUp)}</p><div class="wide"><table><thead><tr><th scope="col">Encryption option</th>${Parties.map(({ Name, Role }) => html`<th scope="col">${Name}<br><span class="note">${Role}</span></th>`)}</tr></thead><tbody>
 ${rows}</tbody></table></div><p>${Conclusion}</p><p class="soft">${Supposed.join(' ')}</p>`;
 }
 

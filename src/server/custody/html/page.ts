@@ -4,6 +4,7 @@ import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../bas
 import { parseStep } from '../../../base/text/next-step.ts';
 import { type Html, html } from '../../../custody/escape.ts';
 import { answerParagraphs } from '../../../custody/levels.ts';
+import { topicWords } from '../model/assumptions.ts';
 import type { Report } from '../model/report.ts';
 import { crosswalk } from '../report/crosswalk.ts';
 import { findingsOf } from '../report/findings.ts';
@@ -39,7 +40,7 @@ export function reportPage(report: Report, { ways, answer }: PageExtras = {}): s
   const { subjects, omitted, declared, cost, host, validAt } = report;
   const [only, ...others] = subjects;
   const what = only === undefined || others.length > 0 || ways ? 'your data' : shortName(only);
-  const title = `Can they read ${what} without you${report.stopped ? ', once the server is stopped' : ''}?`;
+  const title = `Who can read ${what} without your cooperation${report.stopped ? ', once the server is stopped' : ''}?`;
   const sections = groupAlike(subjects);
   const idOf = (subject: (typeof subjects)[number]) =>
     `subject-${sections.findIndex((each) => each.includes(subject)) + 1}`;
@@ -58,14 +59,14 @@ ${subjects.length > 1 ? html`<h2>In detail</h2>` : ''}
 ${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1, isAnswered: answer !== undefined && i === 0 }))}
 ${list('Custodians', report.custodians)}
 ${list(
-  'Not judged',
+  'Not evaluated',
   omitted.map(({ name, reason }) => `${name}: ${reason}`),
 )}
 <section class="rest">
 ${folded('Common claims, and what applies here', crosswalkTable(report))}
 ${folded(
   'Prices',
-  html`${figureList('The classic figures', cost.figures)}${list(
+  html`${figureList('Typical costs on AWS', cost.figures)}${list(
     'AWS’s list prices',
     cost.prices.map(
       ({ what, usd, per, read, source }) => `$${usd} a ${per}: ${what}; read ${read}, ${source}`,
@@ -73,11 +74,11 @@ ${folded(
   )}`,
 )}
 ${folded(
-  'What the words mean',
+  'Definitions',
   html`<table class="legend"><tbody>${legend.map(([word, meaning]) => html`<tr><th scope="row">${word}</th><td>${meaning}</td></tr>\n`)}</tbody></table>`,
 )}
 ${folded(
-  'What people declared, and what nobody did',
+  'Declared facts and assumptions',
   html`${list(
     'Declared',
     declared.map(({ fact, by, at }) => `${declarationWords(fact)}, by ${by}, ${at}`),
@@ -109,26 +110,26 @@ function easiestPath({ subjects, validAt }: Report): Html {
   const subject = findingsOf(subjects)[0]?.subjects[0] ?? subjects[0];
   if (subject === undefined || subjects.length < 2) return html``;
   const [picture] = pathPictures(subject, validAt.time, shortName(subject));
-  return picture ? html`<h2>One path to ${shortName(subject)}</h2>${picture}` : html``;
+  return picture ? html`<h2>One access path to ${shortName(subject)}</h2>${picture}` : html``;
 }
 
 const dateOf = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 16)} UTC`;
 
 function undeclaredTable({ unknown }: Report): Html {
   if (unknown.length === 0) return html``;
-  return html`<h3>${UNDECLARED}</h3><p class="soft">${HOW_TO_DECLARE}</p><table class="stacked"><thead><tr><th scope="col">Nobody declared</th><th scope="col">Assumed</th><th scope="col">Declare</th></tr></thead><tbody>
-${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${about}<br><span class="soft">${names.map(nameWords).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
+  return html`<h3>${UNDECLARED}</h3><p class="soft">${HOW_TO_DECLARE}</p><table class="stacked"><thead><tr><th scope="col">Not declared</th><th scope="col">Assumed</th><th scope="col">Declare</th></tr></thead><tbody>
+${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${topicWords(about)}<br><span class="soft">${names.map(nameWords).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
 </tbody></table>`;
 }
 
 /** Renders the claims about each arrangement, with the number of subjects in this report that use it. */
 function crosswalkTable({ subjects }: Report): Html {
-  return html`<table class="stacked"><thead><tr><th scope="col">Arrangement</th><th scope="col">Commonly said</th><th scope="col">AWS states</th><th scope="col">Here</th><th scope="col">Why it differs</th></tr></thead><tbody>
+  return html`<table class="stacked"><thead><tr><th scope="col">Encryption option</th><th scope="col">Common claim</th><th scope="col">AWS states</th><th scope="col">In Lockholm</th><th scope="col">Why it differs</th></tr></thead><tbody>
 ${crosswalk.map((row) => {
   const own = subjects
     .filter(({ arrangements }) => arrangements.includes(row.arrangement))
     .map(({ name }) => name);
-  return html`<tr><th scope="row">${arrangementLabel(row.arrangement)}${own.length === 0 ? '' : html`<br><span class="soft">${own.length} in this report</span>`}</th><td data-label="commonly said">${row.commonlySaid}</td><td data-label="AWS states">${row.awsStates}</td><td data-label="here">${row.here}</td><td data-label="why">${row.why}</td></tr>\n`;
+  return html`<tr><th scope="row">${arrangementLabel(row.arrangement)}${own.length === 0 ? '' : html`<br><span class="soft">${own.length} in this report</span>`}</th><td data-label="common claim">${row.commonlySaid}</td><td data-label="AWS states">${row.awsStates}</td><td data-label="in Lockholm">${row.here}</td><td data-label="why">${row.why}</td></tr>\n`;
 })}
 </tbody></table>`;
 }

@@ -56,11 +56,11 @@ export const ratingCell = ({ level, answer, how }: Rating, label: string, span =
   html`<td class="verdict ${level}" rowspan="${span}" data-label="${label}">${answer}<br><span class="note">${how}</span></td>`;
 
 const answersTable = (answers: readonly RatedParty[]): Html =>
-  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without you</th></tr></thead><tbody>
+  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without your cooperation</th></tr></thead><tbody>
 ${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
 </tbody></table>`;
 
-const HEADS = { M: 'Has the key', U: 'Can use it', P: 'Sees data in transit' } as const;
+const HEADS = { M: 'Can obtain the key', U: 'Can use the key', P: 'Sees data in transit' } as const;
 
 const questionsTable = ({ rows }: SubjectReport): Html =>
   html`<table class="stacked questions"><thead><tr><th scope="col">Who</th>${questions.map((each) => html`<th scope="col">${HEADS[each]}</th>`)}</tr></thead><tbody>
@@ -72,7 +72,7 @@ function questionsRow({ actor, cells }: RowReport): Html {
     (each) =>
       html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictWords(each, cells)}</td>`,
   );
-  const yours = actor.kind === 'authority' ? ', with orders to you' : '';
+  const yours = actor.kind === 'authority' ? ', including legal orders to you' : '';
   return html`<tr><th scope="row">${capitalize(actorWords(actor))}${yours}</th>${verdicts}</tr>\n`;
 }
 

@@ -28,6 +28,15 @@ interface Topic extends Omit<Assumption, 'names' | 'declare'> {
 const ABOUT_LAWS = 'who is under which law';
 const ABOUT_HOSTING = 'who rents the machine out';
 
+const displayedTopics = new Map([
+  [ABOUT_LAWS, 'which jurisdictions apply'],
+  [ABOUT_HOSTING, 'who the hosting provider is'],
+  ['who the people are', 'who holds each role'],
+]);
+
+/** Returns the displayed text for an `about`, whose value identifies the topic in saved reports. */
+export const topicWords = (about: string): string => displayedTopics.get(about) ?? about;
+
 /** Whether a report had to assume the hosting provider of `host`, because none is declared. */
 export const isHostingAssumed = (all: readonly Assumption[], host: string): boolean =>
   all.some(({ about, names }) => about === ABOUT_HOSTING && names.includes(host));
@@ -76,13 +85,13 @@ const assumedOf = <Name extends Fact['fact']>(facts: readonly Fact[], name: Name
 const topics: readonly Topic[] = [
   {
     about: 'who runs an identity provider',
-    assumed: 'a stranger, who can sign in as any of its users',
+    assumed: 'an external principal, who can sign in as any of its users',
     names: (facts) => undeclaredIssuers(facts),
     declare: declareIssuer,
   },
   {
     about: ABOUT_LAWS,
-    assumed: 'under every law: any authority can order them',
+    assumed: 'subject to every jurisdiction, so any government can order them',
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party }) =>
@@ -93,7 +102,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who is root on the machine',
-    assumed: 'the operator, under no other law',
+    assumed: 'the operator, in no other jurisdiction',
     names: (facts) =>
       assumedOf(facts, 'root').flatMap(({ party, host }) =>
         isThief(party) || !isMachine(host) ? [] : [host],
@@ -102,7 +111,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: ABOUT_HOSTING,
-    assumed: 'a hosting company, which is under every law',
+    assumed: 'a hosting provider that is subject to every jurisdiction',
     names: (facts) => {
       const declared = factsOfKind(facts, 'provider').filter(({ basis }) => basis.basis !== 'assumed');
       const known = new Set(declared.map(({ host }) => host));
@@ -112,7 +121,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who the people are',
-    assumed: 'one of the operator’s people or yours for each role, under no other law',
+    assumed: 'one of the operator’s people or yours for each role, in no other jurisdiction',
     names: (facts) =>
       assumedOf(facts, 'party').flatMap(({ party, kind }) =>
         // The hosting company is declared with its machine.
@@ -153,7 +162,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who chooses the software that runs next',
-    assumed: 'somebody who needs nobody’s consent',
+    assumed: 'someone who needs no one’s consent',
     names: (facts) =>
       assumedOf(facts, 'chooses').flatMap(({ process }) => (process === FRONT ? process : [])),
     declare: () => declareCommand('--releases', 'NAME'),
@@ -169,7 +178,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who else has the key material',
-    assumed: 'somebody unknown, who needs no help',
+    assumed: 'an unknown person, who needs no help',
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'sole').map(({ material }) => material));
       return factsOfKind(facts, 'came').flatMap(({ material, from }) =>

@@ -27,12 +27,12 @@ export function classicCosts(): readonly Figure[] {
   return [
     { what: 'a customer managed key, for a month', usd: key.usd, how: 'one key and month' },
     {
-      what: 'two HSMs for a year: keys that stay in HSMs',
+      what: 'two HSMs for a year, for keys that stay in HSMs',
       usd: cents(HSMS_OF_A_STORE * HOURS_PER_YEAR * hsm.usd),
       how: `${HSMS_OF_A_STORE} HSMs, ${HOURS_PER_YEAR} hours each`,
     },
     {
-      what: 'one HSM for the hours of an export: made there, imported into KMS',
+      what: 'one HSM, to generate a key and export it to KMS',
       usd: cents(EXPORT_HOURS * hsm.usd),
       how: `${EXPORT_HOURS} hours of one HSM, once`,
     },

@@ -32,7 +32,7 @@ export interface RowReport {
 
 export interface Rating {
   readonly level: Level;
-  /** Such as `Yes, for now` or `Only through 2 custodians`. */
+  /** Such as `Yes, until revoked` or `Only through 2 custodians`. */
   readonly answer: string;
   /** Such as `can use the key`. */
   readonly how: string;

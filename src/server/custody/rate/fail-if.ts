@@ -99,8 +99,8 @@ function rateAbsent(subject: SubjectReport, at: string): Rating {
 }
 
 /**
- * Returns the worst rating of the actors. "Not known" outranks "Yes, for now" here, because the party may
- * have the key as well.
+ * Returns the worst rating of the actors. "Not known" outranks "Yes, until revoked" here, because the party
+ * may have the key as well.
  */
 function worstRating(ladder: Ladder, actors: readonly Actor[]): Rating {
   const worst = ladder.placeWorst(actors).standing;

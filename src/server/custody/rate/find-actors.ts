@@ -17,7 +17,8 @@ import { actorWords, joinWords, OPERATOR_AS_ONE, partyNames, partyWords } from '
 import { type Evidence, Ladder, withFacts } from './ladder.ts';
 import { jointActor, jointGroups, mainParties } from './main-parties.ts';
 
-const UNDER_EVERY_LAW = 'Whoever has no declared law is assumed to be under every law.';
+const UNDER_EVERY_LAW =
+  'Anyone with no declared jurisdiction is assumed to be subject to every jurisdiction.';
 
 export interface FoundActors {
   readonly ladder: Ladder;
@@ -67,11 +68,15 @@ function actorsCalled(judged: Judged, name: string, kinds: readonly string[]): r
     ...jointGroups.map((group) => jointActor(judged, group)),
     ...actorsOf(judged).filter(({ kind }) => kind !== 'authority'),
   ];
-  const byName = all.filter(
-    (actor) =>
-      normalizeName(actor.id) === name || (name.endsWith(')') && normalizeName(actorWords(actor)) === name),
-  );
+  const byName = all.filter((actor) => normalizeName(actor.id) === name || isNameWithRole(actor, name));
   return byName.length > 0 ? byName : all.filter(({ kind }) => kinds.includes(kind));
+}
+
+/** Whether the name has the form `NAME (ROLE)`, with any of the words for the actor's kind as the role. */
+function isNameWithRole({ id, kind }: Actor, name: string): boolean {
+  const start = `${normalizeName(id)} (`;
+  const role = name.startsWith(start) && name.endsWith(')') ? name.slice(start.length, -1) : undefined;
+  return role !== undefined && kindsCalled(normalizeName(role)).includes(kind);
 }
 
 type Named = Pick<FoundActors, 'actors' | 'notes'>;
@@ -107,7 +112,7 @@ function declaredProviders({ world, parties }: Judged, all: readonly Actor[]): N
   return {
     actors: [outsider('host-provider')],
     notes: [
-      'The machine is declared to belong to its administrators, with no hosting company. Ask about them too.',
+      'The machine is declared to belong to its administrators, with no hosting provider. Ask about them too.',
     ],
   };
 }
@@ -188,7 +193,7 @@ function supposition(
     return {
       parties: parties('host-provider'),
       facts: [...declared('host-provider'), ...provides],
-      note: `Nobody declared who rents out ${[...open].join(', ')}: the answer assumes that they do.`,
+      note: `No hosting provider is declared for ${[...open].join(', ')}, so the answer assumes that there is one.`,
     };
   }
   if (!kinds.includes('backup-provider') || found.length > 0) return undefined;
@@ -199,7 +204,7 @@ function supposition(
       ...declared('backup-provider'),
       ...places.map(({ place }): FactWithoutBasis => ({ fact: 'reader', party: 'backup-provider', place })),
     ],
-    note: 'Nobody declared who keeps the backups: this is about whoever does.',
+    note: 'No backup provider is declared, so the answer is about anyone who stores the backups.',
   };
 }
 

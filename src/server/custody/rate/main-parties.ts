@@ -136,14 +136,16 @@ export const memberName = (judged: Judged, party: string): string =>
 /** Returns the name of an actor in a table. A declared party also gets its role. */
 export function labelOfActor(judged: Judged, actor: Actor): string {
   if (actor.kind === 'authority') return nameOfActor(judged, actor).replace(/^the /, '');
+  if (actor.id === actor.kind && actor.kind === 'intruder') return 'attacker with root';
+  if (actor.id === actor.kind && actor.kind === 'thief') return 'stolen server';
   return actor.kind === 'provider' ? nameOfActor(judged, actor) : actorWords(actor);
 }
 
 const jointRoles: Readonly<Record<JointGroup, string>> = {
   provider: 'and its suppliers',
   intruder: 'on the running server',
-  thief: 'of the machine and backups',
-  strangers: 'and other accounts',
+  thief: 'with its disks and backups',
+  strangers: 'other accounts and the public',
 };
 
 /** Returns the line below the name of a main party, or '' for other actors. */
@@ -161,5 +163,5 @@ export function roleOfActor(judged: Judged, { kind, parties }: Actor): string {
   const you = groups.includes('yours');
   if (provider) return you ? 'can order you and the provider' : 'can order the provider';
   if (you) return 'can order you';
-  return groups.length === 0 ? 'can order nobody here' : 'can order others';
+  return groups.length === 0 ? 'can order no one involved' : 'can order others';
 }

@@ -41,23 +41,24 @@ export function rateEverybody(ladder: Ladder): readonly RatedParty[] {
 
 function howWords(standing: Standing): string {
   const { level, through, by, judged, actor, ways } = standing;
-  if (through !== undefined) return through === 'order' ? 'by an order to you' : `when you ${through}`;
-  if (level === 'not-known') return 'count it as yes';
+  if (through !== undefined)
+    return through === 'order' ? 'needs a legal order to you' : `when you ${through}`;
+  if (level === 'not-known') return 'treat it as "Yes"';
   if (level === 'only-through')
     return ways.some(({ brings }) => brings === 'locked copy')
-      ? 'has only a locked copy'
+      ? 'has only an encrypted copy of the key'
       : 'cannot do it alone';
   if (level === 'no') {
-    if (actor.kind === 'authority') return 'can order nobody who can read it';
-    return hasCiphertext(standing) ? 'has only encrypted data' : 'has no way to the key';
+    if (actor.kind === 'authority') return 'can order no one who can read it';
+    return hasCiphertext(standing) ? 'has only encrypted data' : 'has no access to the key';
   }
   if (judged.materials.includes(UNENCRYPTED)) return 'needs no key';
-  const how = { M: 'can take the key', U: 'can use the key', P: 'sees it in transit' }[by];
-  if (isThroughKeyHost(standing)) return `${how}, and keeps what it has read or unwrapped`;
-  return by === 'M' && isUnseen(standing) ? `${how}, unseen` : how;
+  const how = { M: 'can obtain the key', U: 'can use the key', P: 'sees the data in transit' }[by];
+  if (isThroughKeyHost(standing)) return `${how}, and keeps what it has read or decrypted`;
+  return by === 'M' && isUnseen(standing) ? `${how} undetected` : how;
 }
 
-/** Whether the level is "Yes, for now", and the actor has the pre-shared key of a key host. */
+/** Whether the level is "Yes, until revoked", and the actor has the pre-shared key of a key host. */
 export const isThroughKeyHost = ({ level, judged, actor }: Standing): boolean =>
   level === 'for-now' &&
   coversAny(judged.classes.of(actor.parties), judged.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);

@@ -67,11 +67,11 @@ export const caveatsOf = (
 export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =>
   level !== 'for-ever' && (kind === 'thief' || kind === THIEF)
     ? [
-        `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an intruder.`,
+        `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
       ]
     : [];
 
-/** Returns the limits of a "Yes, for now" that a key host keeps from being "Yes, for ever". */
+/** Returns the limits of a "Yes, until revoked" that a key host keeps from being "Yes, permanently". */
 export const keyHostCaveats = (standing: Standing): readonly string[] =>
   isThroughKeyHost(standing) ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
 
@@ -105,7 +105,7 @@ function subjectCaveats(collected: Collected): readonly string[] {
     'the machine of the HSMs is yours': holdings.some(
       (each) => claimsOf(each).length > 0 || each.cluster.isRemoteAtLocalAddress,
     ),
-    'no key left the HSMs that cannot be asked now': clusters.some(
+    'no key was exported from the HSMs that are now unreachable': clusters.some(
       ({ id, extractable }) => extractable && (unreachable.get(id) ?? []).length > 0,
     ),
     'no key was copied with the device’s own tools': clusters.some(
@@ -114,7 +114,7 @@ function subjectCaveats(collected: Collected): readonly string[] {
     [HARDWARE_ASSUMPTION]: hasHardware(collected),
     'the applications no longer run on AWS': collected.hasLeftAws,
     'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
-    'the seal’s other machine refuses a thief': facts.facts.some(
+    'the machine that unseals the server refuses a stolen server': facts.facts.some(
       (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,
     ),
   };

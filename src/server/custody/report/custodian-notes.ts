@@ -22,12 +22,12 @@ export async function custodianNotes(
 ): Promise<readonly string[]> {
   const sealed = sealNotes(machine, theft !== undefined);
   if (custodians === undefined)
-    return ['This server has no custodians: its staff need no approvals.', ...sealed];
+    return ['This server has no multi-party approval, so its staff can act alone.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
   const actions = await approvedActions();
   return [
     ...staffNotes(custodians.rules, people),
-    'Whoever can read the seal, the file credentials or the server’s memory still acts alone.',
+    'Anyone who can read the seal, the credentials file or the server’s memory still needs no approval.',
     ...listing(
       'Staff may have kept access keys from before the custodians, so replace these',
       credentials.filter(isOlder).map(({ accessKeyId }) => accessKeyId),
@@ -67,7 +67,7 @@ function sealNotes(machine: Machine, hasTheft: boolean): readonly string[] {
   const { rotated } = machine.seal;
   const slots = [
     ...listing(
-      'The verdicts go by the weakest slot of the seal, and keys in use are in the server’s memory. The holders of these slots, past or present, are assumed to act together',
+      'The answers are based on the weakest slot of the seal, and keys in use are in the server’s memory. The holders of these slots, past or present, are assumed to act together',
       [...new Set(seals.flatMap(({ heldSlots = [] }) => heldSlots))],
     ),
   ];
@@ -77,7 +77,7 @@ function sealNotes(machine: Machine, hasTheft: boolean): readonly string[] {
     : 'It still has the access keys and KMS keys of that time, unless they were replaced.';
   return [
     ...slots,
-    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} opens no later secret. ${oldKeys}`,
+    `A copy of seal and data from before the rotation of ${toIsoTime(rotated)} cannot decrypt any later secret. ${oldKeys}`,
   ];
 }
 

@@ -47,7 +47,7 @@ export const deviceNotes = (collected: Collected): readonly Note[] => [
       `Its key is in the device ${name}, and in no backup of Lockholm; copies that were made with the device's own tools are not known. Whoever has the PIN and reaches the device can use the key without any record here, even while the HSMs are locked or the key store is disconnected.`,
       isHardware
         ? `The device ${name} is declared to be hardware, so only the holders of its backups, and a thief who gets the device and its PIN, can take the key.`
-        : `The server cannot tell whether the device ${name} is hardware, so no verdict relies on the key being unextractable. ${howToDeclare(collected, name, host)}`,
+        : `The server cannot tell whether the device ${name} is hardware, so no answer relies on the key being unextractable. ${howToDeclare(collected, name, host)}`,
       ...(factsOfKind(collected.facts.facts, 'strong').some(({ secret }) => secret === devicePinName(name))
         ? []
         : [`If the PIN cannot be guessed, declare that: ${declareCommand('--strong', devicePinName(name))}`]),
@@ -56,7 +56,7 @@ export const deviceNotes = (collected: Collected): readonly Note[] => [
   ...holderCaveats(collected).map(assumption),
 ];
 
-/** Returns the caveat of a "Yes, for ever" that counts a device as software. */
+/** Returns the caveat of a "Yes, permanently" that counts a device as software. */
 export const undeclaredDeviceCaveats = (collected: Collected): readonly string[] => [
   ...new Set(
     devicesOf(collected).flatMap(({ name, host, isHardware }) =>

@@ -90,7 +90,10 @@ const checks: readonly Check[] = [
     title: 'Not encrypted',
     namesAll: true,
     find: ({ arrangements }) =>
-      when(arrangements.includes('not encrypted'), 'whoever has the disk or a backup needs no key to read'),
+      when(
+        arrangements.includes('not encrypted'),
+        'anyone who has the disk or a backup needs no key to read',
+      ),
   },
   {
     title: 'Attached under an unusable key',
@@ -126,7 +129,7 @@ const checks: readonly Check[] = [
       ),
   },
   {
-    title: 'Secrets beside a backup',
+    title: 'Secrets stored with a backup',
     actor: () => BACKUP_THIEF,
     find: (subject) =>
       when(
@@ -135,8 +138,8 @@ const checks: readonly Check[] = [
       ),
   },
   ...byPlace(
-    'Seal beside the data',
-    'Seal opens unattended',
+    'Seal stored with the data',
+    'Server unseals automatically',
     () => SEAL,
     ({ facts, rows }) =>
       when(
@@ -146,10 +149,10 @@ const checks: readonly Check[] = [
       ),
   ),
   ...byPlace(
-    'Access key beside the data',
+    'Access key stored with the data',
     'Access key on the machine',
     ({ account }) => credentialName(account),
-    (subject) => when(readers(subject).includes(THIEF), 'a file credentials on the machine gives access to'),
+    (subject) => when(readers(subject).includes(THIEF), 'a credentials file on the machine gives access to'),
   ),
   {
     title: 'Destroyed, but in a backup',
@@ -157,7 +160,7 @@ const checks: readonly Check[] = [
     find: ({ lineage }) =>
       when(
         lineage.some((each) => each.outlivedByBackup),
-        'a restore brings back key material of',
+        'restoring a backup would recover key material of',
       ),
   },
   {
@@ -224,7 +227,7 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
     if (factsOfKind(facts, 'party').some((fact) => fact.party === party && fact.owner === TENANT)) return [];
     const laws = lawsOf(party);
     const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
-    const under = laws.length === 0 ? 'whose law is not known' : `under ${joinWords(laws)} law`;
+    const under = laws.length === 0 ? 'whose jurisdiction is not known' : `under ${joinWords(laws)} law`;
     return when(isAbroad === abroad, `${partyWords(party)}, ${under}, ${reads(path)}`);
   });
 }

@@ -1,17 +1,20 @@
 /** The legend and closing notices, shared by the HTML and terminal reports. */
-import { assumptions, levelStyles, levels, levelWords } from '../../../custody/levels.ts';
+import { assumptions, levelStyles, levels, levelWords, terms } from '../../../custody/levels.ts';
 import { witnessSentence } from '../model/checkpoint.ts';
 import type { Report } from '../model/report.ts';
 import { received } from './words.ts';
 
-export const legend = levels.map((level) => [levelWords(level), levelStyles[level].meaning] as const);
+export const legend = [
+  ...levels.map((level) => [levelWords(level), levelStyles[level].meaning] as const),
+  ...terms,
+];
 
 export const notices: readonly string[] = [
   ...assumptions,
-  'This report is no legal advice, and no finding that a supplementary measure is effective.',
-  'Copies that are on no record here, such as snapshots of the disk, are assumed to be absent.',
-  'Moving does not protect existing keys: create new ones and re-encrypt.',
-  'Confidential: it names people and the easiest ways in.',
+  'This report is not legal advice, and is not a finding that a supplementary measure is effective.',
+  'The answers assume that there are no unrecorded copies, such as snapshots of the server’s disk.',
+  'Moving the server does not protect existing keys. Create new keys, and re-encrypt the data.',
+  'This report is confidential, because it names people and describes the easiest attacks.',
 ];
 
 /** States the time, the journal head and the checkpoint for which the report is valid. */

@@ -44,14 +44,14 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ...collected.proxyNotes,
   ...(found.kind === 'hsm-cluster'
     ? [
-        'This is about all keys in its HSMs that are not on record as having left them. Each key that left, or was brought in, is judged separately, together with its copies. What a key has signed stays valid after the access ends.',
+        'These answers cover all keys in the cluster that are not on record as having left its HSMs. Each key that was exported or imported is evaluated separately, together with its copies. What a key has signed stays valid after the access ends.',
         'Among them, a key that was generated as not extractable stays in the HSMs. The owner of any other can export it, with the approvals of a quorum if one is set. To see which is which, as a crypto user: lockholm hsm key list --user NAME',
-        'It is not about session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
+        'The answers do not cover session keys that applications import, unwrap, derive or create as readable, and may omit those that they wrap: the HSMs keep no complete record of those.',
       ]
     : []),
   ...(found.kind === 'bucket' || found.kind === 'object'
     ? [
-        `Names, sizes and times are in clear; headers and metadata are under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
+        `Object names, sizes and times are not encrypted. Headers and metadata are encrypted under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
         ...collected.contentNotes,
       ]
     : []),
@@ -125,7 +125,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
     ),
   ].map(
     (id) =>
-      `${id} was given up without a receipt, so it is unknown what its machine still has. It counts as unlocked, with the keys and passwords of its cluster. Only new keys in a new cluster end that.`,
+      `${id} was marked as lost without an erasure receipt, so it is unknown what its machine still has. It counts as unlocked, with the keys and passwords of its cluster. Only new keys in a new cluster end that.`,
   ),
   ...[...new Set(unreachableClusters(collected))].map(
     (cluster) =>
@@ -227,7 +227,7 @@ const outsideOriginNote = (material: MaterialHistory): string =>
 
 const originNotes: Readonly<Record<string, string>> = {
   imported:
-    'The key was imported into the HSMs in clear: whoever had it before, or runs the machine that sent it, may have it still.',
+    'The key was imported into the HSMs unencrypted: whoever had it before, or runs the machine that sent it, may have it still.',
   derived:
     'The key was derived by ECDH: the peer has it, and so may every user of the private key that derived it.',
   readable:
@@ -242,7 +242,7 @@ const untracedExportNote = (
   material: MaterialHistory,
 ): string =>
   isInClear
-    ? `HSM ${hsmId} gave the key to its owner in clear at ${new Date(time).toISOString()}: whoever runs the machine that read it may have it. ${soleHolderHint(material)}`
+    ? `HSM ${hsmId} gave the key to its owner unencrypted at ${new Date(time).toISOString()}: whoever runs the machine that read it may have it. ${soleHolderHint(material)}`
     : `HSM ${hsmId} exported the key at ${new Date(time).toISOString()} under ${
         publicKeyHash === undefined
           ? 'another key of the HSMs'
@@ -308,7 +308,7 @@ function backupNotes(
 }
 
 const pulledCopyNote = (since: number): string =>
-  `The pulled copy may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --pulled-since.`;
+  `The off-site backup may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --pulled-since.`;
 
 /** `since` is the start of the history that may still exist, and `days` its declared retention. */
 function databaseNotes(keys: FoundSubject['keys'], since: number, days: number | undefined): readonly Note[] {

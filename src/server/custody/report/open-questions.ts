@@ -165,7 +165,7 @@ function aboutLaws({ actors, ladder: { judged }, people }: QuestionRequest): rea
     (party) => !withLaw.has(party) && canHaveLaw(party) && party !== 'host-provider',
   );
   return [...new Set(lawless.map(groupOf))].map((party) => ({
-    assumption: `every law applies to ${party === OWNER ? 'you' : party === OPERATOR ? 'the operator' : partyWords(party)}`,
+    assumption: `every jurisdiction applies to ${party === OWNER ? 'you' : party === OPERATOR ? 'the operator' : partyWords(party)}`,
     command: party === OPERATOR ? declareCommand('--law', 'LAW') : declareLaw(party),
     favourable: [{ fact: 'law', party, law: lawBeyond(government) }],
     isAboutParty: true,
@@ -182,7 +182,7 @@ function aboutMachines({ ladder: { judged }, people }: QuestionRequest): readonl
   return undeclaredHosts(judged).map((host) => {
     const roots = people.each('root').flatMap((fact) => (fact.host === host ? fact.party : []));
     return {
-      assumption: `${host} is rented from a company under every law`,
+      assumption: `${host} is rented from a hosting provider that is subject to every jurisdiction`,
       command: declareCommand('--machine', host, '--provider', 'NAME'),
       favourable: (roots.length > 0 ? roots : ['root']).map((party) => ({ fact: 'provider', party, host })),
       isAboutParty: true,
@@ -240,7 +240,7 @@ function aboutSafeguards({ people, collected, machine, ladder }: QuestionRequest
       : []),
     ...(hasProgram && people.each('remote').length === 0
       ? [
-          ask('the seal’s program works for a thief', ['--seal-service', 'yes'], {
+          ask('the seal’s program also works on a stolen server', ['--seal-service', 'yes'], {
             fact: 'remote',
             secret: SEAL,
           }),

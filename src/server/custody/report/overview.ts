@@ -6,7 +6,7 @@ import { compareLevels, isSafe, worstLevel } from '../../../custody/levels.ts';
 import type { RatedParty, Report, SubjectReport } from '../model/report.ts';
 import { arrangementWords } from './words.ts';
 
-export const COST_HEAD = 'a month on AWS';
+export const COST_HEAD = 'Monthly cost on AWS';
 export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
 
 export interface OverviewRow {
@@ -57,11 +57,11 @@ export function summaryWords({ answers }: SubjectReport): string {
     ([answer, same]) =>
       `${answer}: ${same.map(({ name }) => name.replace(COMMON_START, lowerCase)).join(', ')}.`,
   );
-  return `Can they read it without you? ${groups.join(' ') || 'No.'}`;
+  return `Can others read it without your cooperation? ${groups.join(' ') || 'No.'}`;
 }
 
 /** Names in tables are capitalised, but only proper names stay so within a sentence. */
-const COMMON_START = /^(?:A|An|Any|The|Strangers)\b/;
+const COMMON_START = /^(?:A|An|Any|The|Attacker|Stolen|External)\b/;
 const lowerCase = (text: string): string => text.toLowerCase();
 
 /**
@@ -81,7 +81,7 @@ export function askHint(subject: SubjectReport): readonly string[] {
   return who === undefined
     ? []
     : [
-        `For the path and the next step: lockholm custody ask ${[who, subject.name].map(quoteForShell).join(' ')}`,
+        `For the access path and the next step: lockholm custody ask ${[who, subject.name].map(quoteForShell).join(' ')}`,
       ];
 }
 

@@ -13,13 +13,13 @@ import { nameOfActor } from '../rate/main-parties.ts';
 import { capitalize } from '../words/party-names.ts';
 import { ASSUMES, assumption, type Note } from './words.ts';
 
-const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only the keeper has the unlock code, and that nobody kept a copy of an earlier backup. The keeper must have no password or access key, and none of them access to the machines or backups. The server cannot check that.`;
+const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only its designated holder has the unlock code, and that nobody kept a copy of an earlier backup. That holder must have no password or access key, and none of these people may have access to the machines or backups. The server cannot check that.`;
 
 const QUORUM_LIMITS =
   'The quorum protects only keys that the HSMs generated as unreadable: a user can read a session key and then store it. ' +
   'It does not protect data, which its readers can download, or move to another key unless the policy "Require keys in HSMs" forbids that: docs/kms/hsm-quorum-authentication.md';
 
-/** Returns what a quorum leaves open, for an answer that would be "Yes, for ever" without it. */
+/** Returns what a quorum leaves open, for an answer that would be "Yes, permanently" without it. */
 export const quorumLimits = (collected: Collected): readonly string[] =>
   quorumCaveats(collected).length > 0 ? [QUORUM_LIMITS] : [];
 

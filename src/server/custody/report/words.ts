@@ -3,7 +3,7 @@
 import type { Question } from '../../../custody/judge.ts';
 import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
 import type { SubjectKind } from '../collect/found-subject.ts';
-import { missingOptions } from '../model/assumptions.ts';
+import { missingOptions, topicWords } from '../model/assumptions.ts';
 import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
 import { namesOf } from '../words/party-names.ts';
 import { exposedText } from './exposure.ts';
@@ -14,6 +14,14 @@ export const verdictWords = (question: Question, cells: RowReport['cells']): str
 
 const SHORT_ID_LENGTH = 8;
 
+/** The displayed names of the encryption options, where they differ from the values in the JSON report. */
+const arrangementLabels: Readonly<Partial<Record<ArrangementName, string>>> = {
+  'default key': 'default encryption',
+  'HSM key exported to KMS': 'key exported from CloudHSM to KMS',
+  'HSM cluster used directly': 'keys in HSMs',
+  'key sent by clients': 'customer-provided key (SSE-C)',
+};
+
 /** Returns a subject's first alias, else its abbreviated key id, else its full name. */
 export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'aliases' | 'name'>): string {
   if (alias !== undefined) return alias;
@@ -22,8 +30,7 @@ export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'alias
 }
 
 /** Returns an arrangement's name for readers. Its value in JSON is part of the report's format. */
-export const arrangementLabel = (name: ArrangementName): string =>
-  name === 'HSM cluster used directly' ? 'keys in HSMs' : name;
+export const arrangementLabel = (name: ArrangementName): string => arrangementLabels[name] ?? name;
 
 /** Names the subject's arrangement, or counts them if it has several. */
 export const arrangementWords = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>
@@ -76,7 +83,7 @@ export const received = ({
   readonly principal: string;
   readonly dataKeys: number;
   readonly plaintexts: number;
-}): string => `${principal}: ${dataKeys} data keys in clear, ${plaintexts} plaintexts`;
+}): string => `${principal}: ${dataKeys} plaintext data keys, ${plaintexts} plaintexts`;
 
 /**
  * The parties who could once have taken a copy of a material, and when. Those of the same time are listed
@@ -97,7 +104,7 @@ export function exposureLines(
 /** Describes each assumption, followed by the command that replaces it. */
 export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
   unknown.flatMap(({ about, assumed, names, declare }) => [
-    `${about}: ${namesOf(names)}. Assumed: ${assumed}.`,
+    `${topicWords(about)}: ${namesOf(names)}. Assumed: ${assumed}.`,
     `  ${declare}`,
   ]);
 
@@ -112,9 +119,9 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
   unknown.length === 0
     ? []
     : [
-        `Not fully declared, and so assumed: ${namesOf(unknown.map(({ about }) => about))}.`,
+        `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicWords(about)))}.`,
         isForTenant
-          ? 'Declare your own law with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
+          ? 'Declare your own jurisdiction with lockholm custody declare --profile NAME --law LAW, and ask the operator for the rest.'
           : howToDeclare(missingOptions(unknown)),
       ];
 

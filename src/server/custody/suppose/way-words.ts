@@ -59,9 +59,9 @@ export const wayNames: Readonly<Record<WayId, string>> = {
   'customer-key': 'Customer managed key',
   'imported-key': 'Imported key (BYOK)',
   'exported-key': 'Exported from CloudHSM to KMS',
-  'key-store': 'Software HSMs on this server',
-  'own-hsms': 'HSMs on your own machine',
-  'own-hsms-disconnected': 'The same, disconnected',
+  'key-store': 'Custom key store on this server',
+  'own-hsms': 'Custom key store on your own machine',
+  'own-hsms-disconnected': 'Your own key store, disconnected',
   'own-server': 'Lockholm on your own machine',
 };
 
@@ -90,22 +90,22 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
     case 'key-store':
       if (audience.hardware !== undefined)
         return {
-          name: 'Hardware on this server',
-          about: `A key store in the device ${audience.hardware}`,
+          name: 'Custom key store, hardware HSM',
+          about: `The device ${audience.hardware} on this server`,
           steps: [
             `lockholm key-store create NEW_STORE --device ${audience.hardware}`,
             'lockholm key create NEW_KEY --key-store NEW_STORE',
           ],
         };
       return words(
-        'Weaker than CloudHSM',
+        'Software HSMs, weaker than CloudHSM',
         'lockholm key-store create NEW_STORE',
         'lockholm key create NEW_KEY --key-store NEW_STORE',
       );
     case 'own-hsms':
       return {
-        ...words('A key store that you hold', ...ownHsmSteps(audience)),
-        name: `HSMs on ${hsmPlace(audience)}`,
+        ...words('You control the HSMs', ...ownHsmSteps(audience)),
+        name: `Custom key store on ${hsmPlace(audience)}`,
       };
     case 'own-hsms-disconnected':
       return words(
@@ -115,7 +115,7 @@ export function describeWay(id: WayId, audience: Audience): WayWords {
       );
     case 'own-server':
       return {
-        ...words('The provider keeps only the bucket', ...ownServerSteps(audience)),
+        ...words('The provider stores only ciphertext', ...ownServerSteps(audience)),
         ...(isOnYourMachine(audience.setUp) && {
           name: 'Objects in a provider’s bucket',
           about: 'The keys stay with you',

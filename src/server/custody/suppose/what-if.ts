@@ -218,7 +218,7 @@ export function supposedSentences(
 export function supposedNotes(whatIf: readonly WhatIf[], { disk }: FoundSubject): readonly string[] {
   const notes: Readonly<Record<WhatIf, readonly string[]>> = {
     'own-hsms': [
-      'Only you control the machine of the supposed HSMs, and their secrets are never on the server.',
+      'Only you control the machine of the hypothetical HSMs, and their secrets are never on the server.',
       disk
         ? 'Your earlier volumes, snapshots and their backups are erased, and the new volume is neither attached nor shared.'
         : 'All earlier copies and their backups are erased. Policies and grants stay as they are.',

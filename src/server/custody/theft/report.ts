@@ -43,7 +43,7 @@ export async function theftReport(parts: TheftParts): Promise<TheftReport> {
   return {
     reported: toIsoTime(theft.reported),
     forEver:
-      `Everything that the server stored before ${until} stays exposed for ever, and so does what the thief has read since. ` +
+      `Everything that the server stored before ${until} stays exposed permanently, and so does what the thief has read since. ` +
       'It can also sign as the server’s log, and test guesses of imported key material.',
     remaining,
   };
@@ -109,5 +109,5 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
   const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
   const next =
     steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
-  return { next: `${next} What was stolen stays exposed for ever.`, steps };
+  return { next: `${next} What was stolen stays exposed permanently.`, steps };
 }

@@ -1,6 +1,6 @@
 /** The limits of a key host, which every answer that relies on one states. */
 
-export const KEEPS_WHAT_IT_READ = 'What it has read or unwrapped, it keeps.';
+export const KEEPS_WHAT_IT_READ = 'They keep any data or data keys that they have decrypted.';
 
 /** Continues "This assumes that". */
 export const KEY_HOST_IS_SAFE =

@@ -30,9 +30,15 @@ type SourceKind = typeof FORMER_AWS | typeof FORMER_PROVIDER;
 
 export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, PartyNames>> = {
   provider: defineNames('the provider', 'provider'),
-  intruder: defineNames('an intruder', 'intruder', 'attacker', 'hacker'),
-  thief: defineNames('a thief', 'thief', 'thieves'),
-  strangers: defineNames('strangers', 'stranger', 'other accounts', 'other accounts and strangers'),
+  intruder: defineNames('an attacker with root', 'intruder', 'attacker', 'hacker'),
+  thief: defineNames('someone who steals the server', 'thief', 'thieves', 'stolen server'),
+  strangers: defineNames(
+    'external principals',
+    'stranger',
+    'external principal',
+    'other accounts',
+    'other accounts and strangers',
+  ),
   [OPERATOR_AS_ONE]: defineNames(
     'whoever runs this server',
     'runs this server',
@@ -63,10 +69,10 @@ export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, Par
   ),
   approver: defineNames('whoever approves uses', 'approves uses', 'approver'),
   'host-provider': defineNames(
-    'the hosting company',
-    'hosting company',
+    'the hosting provider',
+    'hosting provider',
     ...[
-      'hosting provider',
+      'hosting company',
       'host provider',
       'hoster',
       'cloud provider',
@@ -106,18 +112,21 @@ export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, Par
   [FORMER_AWS]: defineNames('AWS', 'former provider'),
   [FORMER_PROVIDER]: defineNames('the former provider', 'former provider'),
   'thief-of-disk': defineNames(
-    'a thief of the machine',
+    'someone who steals the machine',
     'thief of the machine',
     ...['thief of the machine', 'thief of the stopped machine', 'thief of the disk', 'disk thief'],
   ),
   'thief-of-backup': defineNames(
-    'a thief of a backup',
+    'someone who steals a backup',
     'thief of a backup',
     'thief of the backup',
     'backup thief',
   ),
   'thief-of-copy': defineNames('the past thief', 'past thief', 'thief of the stolen copy'),
-  'thief-of-running-machine': defineNames('a thief of the running machine', 'thief of the running machine'),
+  'thief-of-running-machine': defineNames(
+    'an attacker on the running machine',
+    'thief of the running machine',
+  ),
 };
 
 /** The kinds of parties that own the keys. */

@@ -74,7 +74,7 @@ export function gainWords(atom: string): string {
 
 /** The key is the part of a name before its colon: docs/reference/declared-facts.md, "Names". */
 const things = new Map([
-  ['front', 'the server’s front process'],
+  ['front', 'the server’s API process'],
   ['engine', 'the server’s process that holds the keys'],
   ['volume-host', 'the volume host'],
   ['volume-key', 'the volume’s data key'],
@@ -141,7 +141,7 @@ function factWords(fact: Fact): string {
     case 'root':
       return `${who} is root on ${fact.host}`;
     case 'provider':
-      return `${who} is the hosting company of the machine named ${fact.host}`;
+      return `${who} is the hosting provider of the machine named ${fact.host}`;
     case 'account':
       return `${who} can act as the user ${fact.user}`;
     case 'net':

@@ -84,7 +84,7 @@ export function useFacts(
   });
   return [
     ...withBasis(
-      enforced(`the front, for users and roles that the key's policy or a grant allows${after}`, host),
+      enforced(`the API process, for users and roles that the key's policy or a grant allows${after}`, host),
       ...[...(own ? [key.account] : []), ...others].map((account) => accepts(credentialName(account))),
     ),
     ...(own

@@ -15,9 +15,9 @@ import { migrationRecordTable } from '../../../services/s3/index.ts';
 import type { Question, SubjectExposure } from '../question.ts';
 
 const NEW_DATA_KEYS =
-  'Use a new key and new data keys for what applications encrypt themselves, because what was read stays read. New objects in S3 need no new key.';
+  'Use a new key and new data keys for what applications encrypt themselves, because data that was read cannot be taken back. New objects in S3 need no new key.';
 const NEW_OBJECTS =
-  'Ask about a new object: the migration does not expose those, even in the same bucket and under the same key. What was read stays read.';
+  'Ask about a new object: the migration does not expose those, even in the same bucket and under the same key. Data that was read cannot be taken back.';
 
 const dayOf = (time: number): string => toIsoTime(time).slice(0, 10);
 

@@ -103,18 +103,21 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...machines,
     ...usersOf(context, holding).facts,
     ...approvalFacts(context, cluster),
-    ...withBasis(enforced('the front, which has no call that returns material', context.machine.host), {
+    ...withBasis(enforced('the API process, which has no call that returns material', context.machine.host), {
       fact: 'extractable',
       process: FRONT,
       material: holding.material.id,
       answer: 'no',
     }),
     ...(cluster.store?.isConnected || cluster.store?.canConnect
-      ? withBasis(enforced('the front, which relays the calls of KMS to the HSMs', context.machine.host), {
-          fact: 'passes',
-          process: FRONT,
-          key: holding.key.nameInFacts,
-        })
+      ? withBasis(
+          enforced('the API process, which relays the calls of KMS to the HSMs', context.machine.host),
+          {
+            fact: 'passes',
+            process: FRONT,
+            key: holding.key.nameInFacts,
+          },
+        )
       : []),
     ...cluster.members.flatMap((member) => memberFacts(context, holding, member)),
     ...cluster.backups.flatMap((backup) => backupFacts(context, holding, backup)),
@@ -336,7 +339,7 @@ function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readon
   const { key, material, cluster } = holding;
   const accepted = { fact: 'accepts', process: FRONT, credential: unlockName(cluster.id) } as const;
   return withBasis(
-    enforced('the front, which restores HSMs from a backup', context.machine.host),
+    enforced('the API process, which restores HSMs from a backup', context.machine.host),
     ...usersOf(context, holding).parties.map(
       (party): FactWithoutBasis => ({ fact: 'net', party, process: FRONT }),
     ),

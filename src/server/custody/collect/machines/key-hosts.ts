@@ -256,7 +256,7 @@ export function keyHostWarnings(machine: Machine, people: People): readonly stri
     .filter((each) => !isDeclared(each, people))
     .map(
       ({ host }) =>
-        `The key host ${host} is not declared, so it counts as the server’s machine, and as under every law. The operator declares who rents it out, or nobody: ${declareKeyHost(host, 'NAME')}`,
+        `The key host ${host} is not declared, so it counts as the server’s machine, and as subject to every jurisdiction. The operator must declare its hosting provider, or "nobody": ${declareKeyHost(host, 'NAME')}`,
     );
   if (machinesOf(machine).some(({ seal }) => seal.earlierSealSteps !== undefined))
     warnings.push('A copy of a seal may be on the server’s machine, so the key host protects nothing yet.');

@@ -122,7 +122,7 @@ export function withCustodians(
     .map((party) => ({ fact: 'party', party, kind: 'approver', owner: OPERATOR }) as const);
   return [
     ...facts.filter((fact) => !isCovered(fact)),
-    ...withBasis(enforced('the front, which requires signed approvals', machine.host), ...shares),
+    ...withBasis(enforced('the API process, which requires signed approvals', machine.host), ...shares),
     ...withBasis(recorded('store'), ...parties),
   ];
 }

@@ -45,7 +45,7 @@ export function bucketKeyFacts(
 ): readonly Fact[] {
   const open = keys.filter(({ wrapped }) => isOpen(wrapped));
   return [...new Set(open.map(({ account }) => account))].flatMap((account) =>
-    withBasis(enforced(`the front, which has the keys of ${open.length} buckets open`, host), {
+    withBasis(enforced(`the API process, which has the keys of ${open.length} buckets open`, host), {
       fact: 'live',
       process: FRONT,
       key: sseS3Name(account),

@@ -50,7 +50,7 @@ export function credentialFacts(
             .of('root-credential')
             .flatMap((party) =>
               withBasis(
-                enforced('the front, which accepts calls signed with it', machine.host),
+                enforced('the API process, which accepts calls signed with it', machine.host),
                 { fact: 'keeper', party, secret },
                 { fact: 'net', party, process: FRONT },
               ),
@@ -111,7 +111,10 @@ function placesOf(
       .of('staff')
       .flatMap((party) =>
         withBasis(
-          enforced('the front, which makes access keys for staff (account create-access-key)', machine.host),
+          enforced(
+            'the API process, which makes access keys for staff (account create-access-key)',
+            machine.host,
+          ),
           { fact: 'keeper', party, secret },
         ),
       ),

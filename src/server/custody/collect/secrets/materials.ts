@@ -130,7 +130,7 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
  */
 const inRequests = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact[] =>
   withBasis(
-    enforced('the front, to which clients send the key with each request', host),
+    enforced('the API process, to which clients send the key with each request', host),
     { fact: 'mem', process: FRONT, secret: id },
     { fact: 'live', process: FRONT, key: key.nameInFacts },
     { fact: 'passes', process: FRONT, key: key.nameInFacts },

@@ -139,5 +139,5 @@ export const sessionKeyFacts = ({ host }: Machine, facts: readonly Fact[]): read
     .map((accepts) => ({
       ...accepts,
       credential: SESSION_KEY,
-      basis: enforced('the front, which accepts every session that is derived from it', host),
+      basis: enforced('the API process, which accepts every session that is derived from it', host),
     }));
