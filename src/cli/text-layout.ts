@@ -24,6 +24,26 @@ export function textTable(
   });
 }
 
+/**
+ * Splits a table that is too wide into tables of similar size, so that its cells need not wrap. Each table
+ * repeats the first `labels` columns. Only the body counts, because a header may wrap.
+ */
+export function splitTable(
+  rows: readonly (readonly string[])[],
+  labels: number,
+  width: number,
+): readonly (readonly (readonly string[])[])[] {
+  const [head = [], ...body] = rows;
+  const widths = head.map((_, i) => body.reduce((max, row) => Math.max(max, row[i]?.length ?? 0), 0) + GAP);
+  const columns = widths.slice(labels);
+  const available = width - INDENT + GAP - sum(widths.slice(0, labels));
+  const count = Math.ceil(columns.length / Math.max(1, Math.floor(available / Math.max(...columns))));
+  const size = Math.ceil(columns.length / count);
+  return Array.from({ length: count }, (_, i) =>
+    rows.map((row) => [...row.slice(0, labels), ...row.slice(labels + i * size, labels + (i + 1) * size)]),
+  );
+}
+
 /** Longer words are identifiers, which may be split across lines. */
 const LONG_WORD = 26;
 

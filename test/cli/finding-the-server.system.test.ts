@@ -74,12 +74,15 @@ test('a command with invalid input creates nothing', async () => {
 
 test('a new key gets a custody verdict only once the hosting is declared', async () => {
   const undeclared = await run(0, 'key', 'create', 'undeclared');
-  assert.doesNotMatch(undeclared, /Can they read/);
+  assert.doesNotMatch(undeclared, /Can others read/);
   assert.match(undeclared, /access it: lockholm custody report alias\/undeclared/);
   writeFileSync(join(cwd, 'material'), Buffer.alloc(32, 1));
   assert.match(await run(0, 'key', 'import', 'imported', 'material'), /Keep your copy.*\n.*custody report/);
   await run(0, 'custody', 'declare', '--provider', 'nobody');
-  assert.match(await run(0, 'key', 'create', 'declared'), /^Can they read it without you\? Yes/m);
+  assert.match(
+    await run(0, 'key', 'create', 'declared'),
+    /^Can others read it without your cooperation\? Yes/m,
+  );
 });
 
 test('status names the version of an older server', async () => {

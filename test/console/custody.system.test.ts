@@ -79,13 +79,13 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   const page = await open(t, '/');
   const blocks = (level: string) => page.locator(`.ways td.${level}`);
   await answer(page, /^Yes, permanently\. The US government can order Example Cloud to copy the key/);
-  await page.getByText('without you, choose “Lockholm on your own machine”').waitFor();
+  await page.getByText('without your cooperation, choose “Lockholm on your own machine”').waitFor();
   await answer(page, /^Run Lockholm on your own machine.*becomes No\./);
-  await page.getByRole('definition').getByText('until that is cut off').waitFor();
+  await page.getByRole('definition').getByText('until their access is revoked').waitFor();
   // The exported key shares a cell with the other keys in KMS, and not with the custom key store.
   assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '4');
   await page.getByRole('row', { name: /custom key store.*AWS states.*hardware HSM/ }).waitFor();
-  await page.getByRole('rowheader', { name: /Software HSMs on this server.*\$2,337/ }).waitFor();
+  await page.getByRole('rowheader', { name: /Custom key store on this server.*\$2,337/ }).waitFor();
   await checkPage(page, 'home');
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm custody declare --self-hosted').waitFor();
@@ -96,21 +96,21 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   await checkPage(page, 'home-path');
 
   await choose(page, 'On whose machine?', 'Our own');
-  await page.getByText('These answers are not kept yet').waitFor();
-  await page.getByText('No provider or government can read new data without you').waitFor();
-  await answer(page, /^What if: An intruder/);
+  await page.getByText('This is a preview').waitFor();
+  await page.getByText('No provider or government can read new data without your cooperation').waitFor();
+  await answer(page, /^What if: Attacker with root/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();
   await page.getByRole('link', { name: 'Ask about others' }).click();
-  await heading(page, 'Can they read a new key without you?');
-  await party(page, 'Strangers').waitFor();
+  await heading(page, 'Who can read a new key without your cooperation?');
+  await party(page, 'External principals').waitFor();
 });
 
 test('the first screen fits a phone, with one party at a time', async (t) => {
   const page = await open(t, '/');
   await page.setViewportSize({ width: 375, height: 800 });
-  await choose(page, 'Who could read it', 'A thief');
-  await answer(page, /A thief of the machine can take the key/);
+  await choose(page, 'Who could read it', 'Stolen server');
+  await answer(page, /Someone who steals the machine can take the key/);
   assert.equal(await page.getByRole('columnheader').count(), 2);
   const parts = ['.conclusion', '.set-up', '.chosen', '.ways'];
   const tops = await Array.fromAsync(parts, async (part) => (await page.locator(part).boundingBox())?.y ?? 0);
@@ -139,13 +139,13 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   assert.deepEqual(await page.locator('.findings h3').allTextContents(), [
     'Public',
     'Not encrypted',
-    'Seal beside the data',
-    'Access key beside the data',
+    'Seal stored with the data',
+    'Access key stored with the data',
   ]);
   await checkPage(page, 'custody-subjects');
   await checkVerdictsOnPhone(page);
   await page.getByRole('link', { name: 'See the path' }).click();
-  await heading(page, 'Can they read alias/public without you?');
+  await heading(page, 'Who can read alias/public without your cooperation?');
   await page.locator('.node', { hasText: 'Call kms:Decrypt' }).getByText('Stop it here').waitFor();
   await checkPage(page, 'custody-public');
 });
@@ -162,7 +162,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await page.getByRole('button', { name: 'Another government' }).click();
   await page.keyboard.type('Switz');
   await page.getByRole('option', { name: 'Switzerland' }).click();
-  await answer(page, /^No\. The Swiss government can order nobody/);
+  await answer(page, /^No\. The Swiss government can order no one/);
   await checkLayout(page);
 
   await party(page, 'US government').press('Enter');
@@ -176,18 +176,18 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await checkLayout(page);
   await checkPage(page, 'custody-what-if');
   await page.getByRole('button', { name: 'Show everyone' }).click();
-  await party(page, 'A thief of the machine').click();
-  await answer(page, /^Only through you\. A thief of the machine can get a locked copy/);
+  await party(page, 'Someone who steals the machine').click();
+  await answer(page, /^Only through you\. Someone who steals the machine can get an encrypted copy/);
   await checkLayout(page);
   await checkPage(page, 'custody-all-parties');
   await page.getByLabel('Key exported to KMS').click();
-  await answer(page, /^Yes, permanently\. A thief of the machine/);
+  await answer(page, /^Yes, permanently\. Someone who steals the machine/);
   await page.goBack();
   await answer(page, /^Only through you\./);
 
   await goTo(page, '/custody');
   await page.getByRole('link', { name: 'Printable report' }).click();
-  await answer(page, /A thief of the machine can take the key/);
+  await answer(page, /Someone who steals the machine can take the key/);
   await page.getByRole('button', { name: 'Print' }).click({ trial: true });
   await checkPage(page, 'custody-report');
   await checkVerdictsOnPhone(page);
@@ -266,11 +266,11 @@ test('an earlier answer is not shown when the question now fails', async (t) => 
 
 test('a tenant records its own law', async (t) => {
   const page = await open(t, '/');
-  await page.getByRole('button', { name: 'Which law are you under?' }).click();
+  await page.getByRole('button', { name: 'Your jurisdiction' }).click();
   await page.keyboard.type('France');
   await page.getByRole('option', { name: 'French law' }).click();
-  await page.getByRole('button', { name: 'Keep only our law' }).click();
-  await page.getByText('These answers are not kept yet').waitFor({ state: 'detached' });
+  await page.getByRole('button', { name: 'Save jurisdiction' }).click();
+  await page.getByText('This is a preview').waitFor({ state: 'detached' });
   await page.getByRole('columnheader', { name: 'French government' }).waitFor();
   assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountLaw'), { Laws: ['FR'] });
 });

@@ -25,7 +25,7 @@ test('the first screen asks, and only the command on the server keeps the answer
     if (option.endsWith(' law')) await page.keyboard.type(option);
     await page.getByRole('option', { name: option }).first().click();
   }
-  await page.getByText('Who runs this server is not declared yet').waitFor();
+  await page.getByText('You have not yet declared who runs this server').waitFor();
   await page.getByText('Answer the questions at the top').waitFor();
   assert.doesNotMatch(
     await page.locator('.first-screen').innerText(),
@@ -36,7 +36,7 @@ test('the first screen asks, and only the command on the server keeps the answer
   const before = await declared();
   await choose('Who runs this server?', 'We do');
   await choose('On whose machine?', 'Our own');
-  await choose('Which law are you under?', 'German law');
+  await choose('Your jurisdiction', 'German law');
   await page.getByText('Move the seal to a key host').waitFor();
   assert.deepEqual(await declared(), before);
 
@@ -45,8 +45,8 @@ test('the first screen asks, and only the command on the server keeps the answer
   const env = { ...programEnvironment, LOCKHOLM_DATA: server.data };
   const { code, stderr } = await runShell(`${lockholmFunction}\n${shown}`, { cwd: folder.path, env });
   assert.equal(code, 0, stderr);
-  await page.getByRole('button', { name: 'I have run it' }).click();
-  await page.getByText('These answers are not kept yet').waitFor({ state: 'detached' });
-  await page.getByText('No provider or government can read new data without you').waitFor();
+  await page.getByRole('button', { name: 'I have run the command' }).click();
+  await page.getByText('This is a preview').waitFor({ state: 'detached' });
+  await page.getByText('No provider or government can read new data without your cooperation').waitFor();
   await page.getByRole('button', { name: /Who runs this server\?.*We do/ }).waitFor();
 });

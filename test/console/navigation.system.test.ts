@@ -80,8 +80,8 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'What to do first');
   await checkAccessibility(page);
   await goTo(page, `/custody?${question}&if=stopped`);
-  await sees(page, 'The US government can order the provider (law not declared) to');
-  await sees(page, 'What if: nothing has been changed');
+  await sees(page, 'The US government can order the provider (jurisdiction not declared) to');
+  await sees(page, 'This is a simulation. Nothing has been changed.');
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');
   await link(page, 'Your keys and data').first().dispatchEvent('click');

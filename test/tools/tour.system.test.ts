@@ -47,7 +47,7 @@ describe('npm run tour', () => {
     let said = '';
     child.stdout.on('data', (chunk) => {
       said += chunk;
-      if (said.includes('making a cluster')) child.kill('SIGINT');
+      if (said.includes('creating one CloudHSM cluster')) child.kill('SIGINT');
     });
     const [code] = await once(child, 'close');
     assert.equal(code, 130, said);

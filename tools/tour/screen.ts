@@ -1,6 +1,6 @@
 /** The output of the tour. */
 
-import { textTable, paragraph as wrapParagraph } from '../../src/cli/text-layout.ts';
+import { splitTable, textTable, paragraph as wrapParagraph } from '../../src/cli/text-layout.ts';
 
 const started = performance.now();
 /** The last table needs this width to keep each row on one line. */
@@ -17,8 +17,9 @@ export function title(text: string): void {
 }
 
 /** Prints a table whose first row is the header. */
-export function table(rows: readonly (readonly string[])[]): void {
-  for (const row of ['', ...textTable(rows, WIDTH), '']) line(row);
+export function table(rows: readonly (readonly string[])[], labels: number): void {
+  const parts = splitTable(rows, labels, WIDTH);
+  for (const row of ['', ...parts.flatMap((part) => [...textTable(part, WIDTH), ''])]) line(row);
 }
 
 export function paragraph(text: string, indent = ''): void {

@@ -6,7 +6,7 @@ import { addProfileOptions } from '../api-profile.ts';
 import { withTarget } from '../command-line.ts';
 import { print, printJson, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
-import { paragraph, textTable } from '../text-layout.ts';
+import { paragraph, splitTable, textTable } from '../text-layout.ts';
 import { nextParagraphs } from './ask.ts';
 import { type CustodyOptions, callCustody, isTenant } from './connection.ts';
 
@@ -27,8 +27,7 @@ export function registerCompare(custody: Command): void {
       ...(isTenant(options) ? [] : ['This is the first account. For another one, use its --profile.']),
       ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpWords(found.SetUp), width)),
       '',
-      ...textTable(comparisonRows(found), width),
-      '',
+      ...splitTable(comparisonRows(found), 2, width).flatMap((table) => [...textTable(table, width), '']),
       ...paragraph(found.Conclusion, width),
       '',
       ...(await nextStepLines(found, options, width)),

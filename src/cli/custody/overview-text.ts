@@ -10,10 +10,7 @@ import {
 } from '../../server/custody/report/overview.ts';
 import { shortName } from '../../server/custody/report/words.ts';
 import { namesOf } from '../../server/custody/words/party-names.ts';
-import { paragraph, section, textTable } from '../text-layout.ts';
-
-const LABEL_WIDTH = 8;
-const COLUMN_WIDTH = 15;
+import { paragraph, section, splitTable, textTable } from '../text-layout.ts';
 
 /** Returns the findings and a table of who has access. A table that is too wide continues below itself. */
 export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
@@ -26,10 +23,6 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
       cost,
     ]),
   ];
-  const tables = Math.ceil((columns.length + 1) / Math.floor((width - LABEL_WIDTH) / COLUMN_WIDTH));
-  const size = Math.ceil((columns.length + 1) / tables);
-  const part = (i: number) =>
-    cells.map(([name = '', ...rest]) => [name, ...rest.slice(i * size, (i + 1) * size)]);
   return [
     ...section(
       'FINDINGS',
@@ -43,7 +36,7 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
       rows.map((row, i) => `[${i + 1}] ${namesOf(row.subjects.map(shortName))} (${row.arrangement})`),
       width,
     ),
-    ...Array.from({ length: tables }, (_, i) => [...textTable(part(i), width), '']).flat(),
+    ...splitTable(cells, 1, width).flatMap((table) => [...textTable(table, width), '']),
     ...assumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
   ];
 }

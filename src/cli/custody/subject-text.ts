@@ -9,10 +9,7 @@ import { paragraph, textTable, wrapText } from '../text-layout.ts';
 
 export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
   textTable(
-    [
-      ['WHO', 'CAN READ IT WITHOUT YOUR HELP', 'HOW'],
-      ...answers.map(({ name, answer, how }) => [name, answer, how]),
-    ],
+    [['WHO', 'CAN READ IT', 'HOW'], ...answers.map(({ name, answer, how }) => [name, answer, how])],
     width,
   );
 
@@ -26,6 +23,7 @@ export const subjectText = (
   names = shortName(subject),
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutWords(subject).join(', ')}`, width),
+  ...wrapText('Who can read it without your cooperation?', width),
   '',
   ...answersText(shownAnswers(subject), width),
   '',

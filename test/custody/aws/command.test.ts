@@ -20,7 +20,7 @@ test('every output of the demo is marked, and a saved file gives the same report
   const demo = await offline('--demo', '--save', 'saved', '--html', 'page', '--csv', 'rows');
   assert.equal(demo.code, 0);
   for (const text of [demo.stdout, ...['page', 'rows'].map((file) => readFileSync(join(cwd, file), 'utf8'))])
-    assert.match(text, /DEMO: this account is made up/);
+    assert.match(text, /DEMO: this account is fictitious/);
   assert.equal(statSync(join(cwd, 'saved')).mode & 0o777, 0o600);
   assert.equal(
     (await offline('--from', 'saved', '--json')).stdout,
@@ -32,9 +32,9 @@ test('conditions and files are checked', async () => {
   writeFileSync(join(cwd, 'junk'), '{"calls":[]}');
   for (const [args, code, message] of [
     [
-      ['--demo', '--fail-if', 'cheap-way', '--fail-if', 'Yes, permanently'],
+      ['--demo', '--fail-if', 'cheap-way', '--fail-if', 'Yes, for ever'],
       3,
-      /A condition is met: cheap-way, Yes, permanently\./,
+      /A condition is met: cheap-way, Yes, for ever\./,
     ],
     [['--demo', '--fail-if', 'cheap'], 2, /--fail-if takes .* cheap-way/],
     [['--from', 'junk'], 2, /junk: It is not a file that/],

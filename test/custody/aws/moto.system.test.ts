@@ -92,13 +92,13 @@ test('policies, a grant, shared snapshots and a role let outsiders in', () => {
   assert.deepEqual(
     open.map(({ text }) => text.replace(/snap-\w+/, 'ID')).sort(),
     [
-      'EBS snapshot ID is open to everybody by sharing.',
-      'ECR repository owned-images is open to everybody by its policy.',
-      'S3 bucket owned-bucket is open to everybody by its policy.',
-      'SQS queue kms-queue is open to everybody by its policy.',
-      `Key alias/shop is open to account ${OTHER} by a grant.`,
-      `RDS snapshot none-snapshot is open to account ${OTHER} by sharing.`,
-      `Role vendor is open to account ${OTHER} by its policy.`,
+      'EBS snapshot ID is accessible to everyone through its sharing settings.',
+      'ECR repository owned-images is accessible to everyone through its policy.',
+      'S3 bucket owned-bucket is accessible to everyone through its policy.',
+      'SQS queue kms-queue is accessible to everyone through its policy.',
+      `Key alias/shop is accessible to account ${OTHER} through a grant.`,
+      `RDS snapshot none-snapshot is accessible to account ${OTHER} through its sharing settings.`,
+      `Role vendor is accessible to account ${OTHER} through its policy.`,
     ].sort(),
   );
 });

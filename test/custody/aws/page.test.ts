@@ -16,7 +16,7 @@ test('the demo uses each of the six ways, and no resource is counted twice', () 
 
 test('an account without data still sees all six ways with their prices', () => {
   const empty = { ...demo, resources: [], keys: [], findings: [] };
-  assert.equal(awsPage(empty).match(/None found here/g)?.length, 6);
+  assert.equal(awsPage(empty).match(/Not found in use/g)?.length, 6);
   assert.deepEqual(
     compareWays(empty).map(({ price }) => price.split(' ')[0]),
     ['Free', '$1', '$1', '$1', '$2,336', '$1'],
@@ -28,7 +28,7 @@ test('a key store that the partition lacks is compared, but has no price', () =>
   assert.equal(ways.filter(({ price }) => price.startsWith('Not offered')).length, 2);
 });
 
-test('only encrypting before AWS gets a green "No", and "for now" always says how it ends', async () => {
+test('only encrypting before AWS gets a green "No", and "until revoked" always says how it ends', async () => {
   const report = await reportWith({
     'lambda:ListFunctions': { Functions: [{ FunctionName: 'f', KMSKeyArn: 'alias/shop' }] },
   });
@@ -37,4 +37,13 @@ test('only encrypting before AWS gets a green "No", and "for now" always says ho
   assert.match(page, /class="on-trust"/);
   for (const { ifStatementsHold, protection } of report.resources)
     if (ifStatementsHold === 'for-now') assert.doesNotMatch(report.protections[protection].cutOff, /^No/);
+});
+
+test('resources that need the same step share one recommendation', () => {
+  const buckets = demo.plan.moves.filter(({ kind }) => kind === 'S3 bucket');
+  const [, recommendations = ''] = awsPage(demo).split('<h2 id="moves">');
+  const [table = ''] = recommendations.split('</table>');
+  assert.ok(buckets.length > 1);
+  assert.equal(table.split(buckets[0]?.step ?? assert.fail()).length - 1, 1);
+  for (const { name } of buckets) assert.ok(table.includes(name), name);
 });

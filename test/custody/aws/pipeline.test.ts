@@ -290,9 +290,9 @@ test('a baseline excuses neither new signs of the cheap way nor an earlier day o
   });
   const changesOf = (was: Partial<AwsFinding>, now: Partial<AwsFinding>) =>
     compareReports(having(was), having(now)).changes.map(({ change, text }) => `${change}: ${text}`);
-  assert.deepEqual(changesOf({ kind: 'imported' }, { kind: 'cheap-way' }), ['worse: These signs are new.']);
+  assert.deepEqual(changesOf({ kind: 'imported' }, { kind: 'cheap-way' }), ['worse: This evidence is new.']);
   assert.deepEqual(changesOf({ due: '2030-02-01' }, { due: '2030-01-01' }), [
-    'worse: The day was 2030-02-01.',
+    'worse: The previous date was 2030-02-01.',
   ]);
   assert.deepEqual(changesOf({ due: '2030-01-01' }, { due: '2030-02-01' }), []);
 });

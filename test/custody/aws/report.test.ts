@@ -165,7 +165,7 @@ test('one sign is enough to report the cheap way, and a key without any is repor
     await first({ ...noEvents, 'cloudhsm:DescribeClusters': { Clusters: [] } }),
     /payroll was imported within days/,
   );
-  assert.match(await first(running), /payroll was imported during the short life of an HSM/);
+  assert.match(await first(running), /payroll was imported while a short-lived HSM existed/);
   const report = await reportWith({ ...noEvents, ...running });
   assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
 });
@@ -210,7 +210,7 @@ test('a bucket that everybody can list or write is public, which also fails the 
         Policy: JSON.stringify({ Statement: { Effect: 'Allow', Principal: '*', Action } }),
       },
     });
-    assert.deepEqual(texts(report, 'public'), ['S3 bucket b is open to everybody by its policy.']);
+    assert.deepEqual(texts(report, 'public'), ['S3 bucket b is accessible to everyone through its policy.']);
     assert.equal(runAwsCheck(report, { finding: 'other-accounts' }), 3);
   }
 });
@@ -285,13 +285,13 @@ test('grants, ACLs, replication and shared HSM backups are findings, and an unse
   });
   assert.deepEqual(texts(report, 'public'), []);
   assert.deepEqual(report.findings.find(({ arn }) => arn === keyArn('k'))?.evidence, [
-    'It is open to account 777788889999 by a grant.',
+    'It is accessible to account 777788889999 through a grant.',
   ]);
   assert.deepEqual(texts(report, 'other-accounts'), [
-    `Key k is open to account ${OTHER} by a grant.`,
-    `S3 bucket b is open to account ${OTHER} by replication.`,
-    `HSM backup backup-1 is open to account ${OTHER} by its policy.`,
-    `Role vendor-support is open to account ${OTHER} by its policy.`,
+    `Key k is accessible to account ${OTHER} through a grant.`,
+    `S3 bucket b is accessible to account ${OTHER} through replication.`,
+    `HSM backup backup-1 is accessible to account ${OTHER} through its policy.`,
+    `Role vendor-support is accessible to account ${OTHER} through its policy.`,
   ]);
   assert.deepEqual(
     report.gaps.map(({ reason }) => reason),

@@ -63,11 +63,11 @@ aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,Se
   // All Regions of one server share its rate limits, so asking all at once would be throttled.
   const summary = await run('lockholm custody aws --region us-east-1 --save saved', auditor);
   assert.equal(summary.code, 3, summary.stderr);
-  assert.match(summary.stdout, /^NOT AWS: 127\.0\.0\.1 is judged as if it were/);
+  assert.match(summary.stdout, /^NOT AWS: 127\.0\.0\.1 is evaluated as if it were/);
   const [, findings = ''] = summary.stdout.split('\n\n');
   assert.match(
     findings.replaceAll(/\s+/g, ' '),
-    /^Signs of keys exported from CloudHSM \(1\): Key alias\/archive was imported .* Under it: S3 bucket payroll\./,
+    /^- Keys possibly exported from CloudHSM \(1\): Key alias\/archive was imported .* Affected data: S3 bucket payroll\./,
   );
   assert.ok(findings.includes(cluster), `${cluster} is not in:\n${summary.stdout}`);
 

@@ -6,7 +6,7 @@ import { awsPage } from '../../../src/custody/aws/render/page.ts';
 import { MOVES_TITLE } from '../../../src/custody/aws/render/plan.ts';
 import { reportWith } from './support.ts';
 
-test('the summary fits 24 lines of 80 columns, with every finding, long names and a baseline', async () => {
+test('the summary fits 80 columns and cuts off no sentence, with every finding, long names and a baseline', async () => {
   const demo = await reportWith({
     'kms:ListAliases': {
       Aliases: [
@@ -27,7 +27,10 @@ test('the summary fits 24 lines of 80 columns, with every finding, long names an
   for (const report of [demo, crowded, { ...crowded, baseline: { at: demo.at, changes } }])
     for (const level of ['for-ever', 'for-now', 'not-known'] as const) {
       const lines = awsSummary({ ...report, level }, 80);
-      assert.ok(lines.length < 24 && lines.every(({ length }) => length <= 80), lines.join('\n'));
+      assert.ok(
+        lines.every((line) => line.length <= 80 && !line.endsWith('…')),
+        lines.join('\n'),
+      );
       if (!report.baseline)
         assert.match(lines.join(' ').replaceAll(/ +/g, ' '), /all that data then depends/);
     }

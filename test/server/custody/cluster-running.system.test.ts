@@ -254,8 +254,8 @@ test('a key imported into HSMs is judged separately, as if only its importer had
   await objects.get(read, 'VALUE');
   const later = (await server.report(id)).subjects;
   for (const [each, material, note] of [
-    [inClear, /^O or T\.$/, /imported into the HSMs in clear/],
-    [read, /not known/, /not sensitive.*gave the key to its owner in clear/],
+    [inClear, /^O or T\.$/, /imported into the HSMs unencrypted/],
+    [read, /not known/, /not sensitive.*gave the key to its owner unencrypted/],
   ] as const) {
     const subject = later.find(({ name }) => name === `${id}/0x${each}`);
     assert.match(reportedCells(subject, ['staff'])[0]?.material ?? '', material);

@@ -30,7 +30,7 @@ const level = async (who: string, given?: Given) => (await ask(who, given)).leve
 const notes = async (given?: Given) => (await reporterOf(kms, given).about(arn)).custodians.join('\n');
 
 test('a server without custodians says so', async () => {
-  assert.match(await notes(), /no custodians/);
+  assert.match(await notes(), /no multi-party approval/);
   assert.equal(await level('staff'), 'for-now');
 });
 
@@ -38,7 +38,7 @@ test('confined staff need the weakest quorum, and those with access to the machi
   await setRules();
   assert.match((await ask('staff')).answer, /^Only through a custodian/);
   assert.equal(await level('ana'), 'only-through');
-  assert.match(await notes(), /2 of 3 custodians together.*still acts alone.*cannot be delayed/s);
+  assert.match(await notes(), /2 of 3 custodians together.*still needs no approval.*cannot be delayed/s);
   for (const who of ['root', 'service account', 'operator']) assert.equal(await level(who), 'for-ever', who);
   assert.equal(await level('staff', { declared: [] }), 'for-ever');
   assert.doesNotMatch(await notes({ declared: [] }), /together/);

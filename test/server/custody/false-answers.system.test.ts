@@ -106,7 +106,7 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
     const { level: now, next, after, steps } = await thief(withSlots(seal, kind));
     assert.deepEqual(
       [now, next, after?.level],
-      ['for-ever', 'Make the seal need two people.', 'only-through'],
+      ['for-ever', 'Require two people to unseal the server.', 'only-through'],
     );
     assert.ok(steps.includes(`lockholm seal remove ${kind}`), steps.join('\n'));
     assert.match(steps.join(), /After every reboot, the server serves nothing until/);
@@ -120,8 +120,8 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
     [
       'only-through',
       [
-        'This assumes that the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an intruder.',
-        'This assumes that the seal’s other machine refuses a thief.',
+        'This assumes that the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.',
+        'This assumes that the machine that unseals the server refuses a stolen server.',
       ],
     ],
   );

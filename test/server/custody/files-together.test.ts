@@ -75,7 +75,7 @@ test('the thief of a backup has a seal that is on its disk, also through a link'
   const { next, after: promised } = await server.ask('thief of a backup', arn);
   assert.deepEqual([next, promised?.level], ['Keep the seal apart from the backup.', 'only-through']);
   const titles = findingsOf((await server.about(arn)).subjects).map(({ title }) => title);
-  assert.deepEqual(titles, ['Secrets beside a backup', 'Seal opens unattended']);
+  assert.deepEqual(titles, ['Secrets stored with a backup', 'Server unseals automatically']);
 });
 
 test('a recovery folder on the disk of the backup gives away the seal', { skip }, async () => {

@@ -119,7 +119,7 @@ test('an abandoned HSM still counts as having the keys, and its exports count as
   );
   assert.equal(afterErasure?.mayHaveUnknownExports, true);
   const [subject] = (await reporterOf(kms, { hsm, declared }).about(ID)).subjects;
-  assert.match(subject?.notes.join() ?? '', /hsm-on-partners was given up/);
+  assert.match(subject?.notes.join() ?? '', /hsm-on-partners was marked as lost/);
 });
 
 test('an image under a recovery key changes no answer, even if the unlock code was saved on the server', async (t) => {

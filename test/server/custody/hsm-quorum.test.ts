@@ -180,7 +180,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     {
       declared: [person('Dana', 'crypto-user'), declare('keeper', { party: 'Dana', secret: `unlock:${ID}` })],
     },
-    /declared keeper/,
+    /declared holder/,
     false,
   ],
 };

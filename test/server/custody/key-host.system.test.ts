@@ -30,7 +30,7 @@ const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMet
 const KEY = await newKey();
 
 const KEY_HOST = '10.0.0.2';
-const KEEPS = 'What it has read or unwrapped, it keeps.';
+const KEEPS = 'They keep any data or data keys that they have decrypted.';
 const remote = { host: KEY_HOST, isLocal: false };
 const onKeyHost = { ...machine.seal, inDataFolder: false, isOnKeyHost: true } as const;
 const byQuorum = { needsQuorum: true, slots: ['quorum-1'], heldSlots: ['quorum-1'] };
@@ -90,7 +90,7 @@ test('each such "for now" says what the party keeps, and what is assumed', async
     const { level, caveats, how, noticed } = await reporter.ask(who, KEY);
     assert.deepEqual([level, caveats[0], noticed], ['for-now', KEEPS, 'You would not notice.'], who);
     assert.match(caveats[1] ?? '', /neither stolen nor broken into.*tampered.*created or imported/);
-    assert.match(how, /keeps what it has read or unwrapped/);
+    assert.match(how, /keeps what it has read or decrypted/);
     assert.ok((await reporter.explain(KEY, who)).answer.includes(KEEPS));
   }
   const { subjects, warnings } = await reporter.about(KEY);
@@ -293,7 +293,10 @@ test('the next step against an intruder is a key host, unless only the operator 
   const { next, steps, after } = await ask({ declared: rented }, 'intruder');
   assert.equal(next, 'Move the seal to a key host and encrypt the data again under a new key.');
   assert.equal(after?.level, 'for-now');
-  assert.match(steps.join('\n'), /^Consider the cost.*A thief.*seal move.*declare.*rotate --yes.*NEW_KEY/s);
+  assert.match(
+    steps.join('\n'),
+    /^Consider the cost.*Someone who steals.*seal move.*declare.*rotate --yes.*NEW_KEY/s,
+  );
   assert.equal(
     (await ask({ declared: rented }, 'intruder', 'way:default-key')).next,
     'Move the seal to a key host.',

@@ -99,13 +99,12 @@ test('the main parties hide nobody who can read, and every answer is well formed
 });
 
 test('a level is parsed from its name or its words, and Not known fails every check', () => {
-  assert.deepEqual(['for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(parseLevel), [
-    'for-now',
-    'for-ever',
-    'only-through',
-    undefined,
-    undefined,
-  ]);
+  assert.deepEqual(
+    ['Yes, for ever', 'Yes, for now', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(
+      parseLevel,
+    ),
+    ['for-ever', 'for-now', 'for-now', 'for-ever', 'only-through', undefined, undefined],
+  );
   assert.deepEqual(
     levels.filter((level) => failsLimit(level, 'for-ever')),
     ['for-ever', 'not-known'],
@@ -157,6 +156,6 @@ test('a government that can order you only because your law is undeclared leads 
     assert.equal(standing.through, 'order');
     return answerOf(standing, []).next;
   };
-  assert.match(next(), /^Your own law is not declared/);
+  assert.match(next(), /^Your own jurisdiction is not declared/);
   assert.match(next({ fact: 'law', party: 'you', law: 'US' }), /^No change would improve this/);
 });

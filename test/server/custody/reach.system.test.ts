@@ -26,7 +26,7 @@ async function bucketWith(name: string, object: string, statement?: object, head
 test('with nothing shared, outsiders get "No", and unclear declarations get "Not known"', async () => {
   const { arn } = await firm.key();
   for (const who of ['US authority', 'USA authority', 'authority under the law of Japan'])
-    assert.equal((await firm.ask(who, arn)).How, 'can order nobody who can read it');
+    assert.equal((await firm.ask(who, arn)).How, 'can order no one who can read it');
   for (const who of ['partner', 'anybody', 'hosting company'])
     assert.equal(await firm.verdict(who, arn), 'No', who);
   assert.equal(await firm.verdict('misspelled', arn), 'Not known');

@@ -83,11 +83,11 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
   for (const shown of [stdout, text])
     for (const wanted of [
       /^alias\/payroll: customer managed key, enabled$/m,
-      /^ {2}WHO +CAN READ IT WITHOUT YOU +HOW$/m,
-      /^ {2}The provider +Yes, permanently +can take the key, unseen$/m,
+      /^ {2}WHO +CAN READ IT +HOW$/m,
+      /^ {2}The provider +Yes, permanently +can obtain the key undetected$/m,
       /^ {2}A government in the EU /m,
-      /^ {2}Strangers +No /m,
-      /^Not fully declared, .*^To declare more: lockholm custody declare --law LAW --provider NAME$/ms,
+      /^ {2}External principals +No /m,
+      /^The report makes assumptions about: .*^To declare more: lockholm custody declare --law LAW --provider NAME$/ms,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.
@@ -103,10 +103,10 @@ test('on request the report shows the details behind its verdicts', async () => 
     /^ {2}release +Yes, permanently /m,
     /^ {2}authority:EU /m,
     /two HSMs for a year/,
-    /arn:aws:iam::000000000000:root: 1 data keys in clear, 0 plaintexts/,
+    /arn:aws:iam::000000000000:root: 1 plaintext data keys, 0 plaintexts/,
     /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
     /^To get a more exact answer, declare$/m,
-    /who rents the machine out: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
+    /who the hosting provider is: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
     /Valid at 20.* audit log: \d+ entries, head/,
   ])
     assert.match(stdout, wanted);
@@ -129,7 +129,7 @@ test('the HTML page is complete, escapes every name, and loads no external resou
     '@page { size: A4',
     'prefers-color-scheme: dark',
     'Common claims',
-    'no legal advice',
+    'not legal advice',
     'Lockholm on your own machine',
   ])
     assert.ok(page.includes(wanted), wanted);
@@ -206,7 +206,10 @@ test('a cell is explained by rules and facts, each with its basis', async () => 
     server.custody('ask', who, 'alias/payroll', ...args);
   const { stdout, code } = await explain('service-account', '--question', 'material');
   assert.equal(code, 3);
-  assert.match(stdout, /^arn:.*: service-account, material: Yes, permanently: can take the key, unseen\.$/m);
+  assert.match(
+    stdout,
+    /^arn:.*: service-account, material: Yes, permanently: can obtain the key undetected\.$/m,
+  );
   assert.match(
     stdout,
     /1\. They can read the memory of the server’s process that holds the keys\. \[rule 4\]/,
@@ -223,10 +226,10 @@ test('every format states and applies the assumption that the machine is off', a
   const { stdout, code } = await server.custody('report', arn, '--stopped', '--html', page);
   assert.equal(code, 0);
   assert.match(stdout, /^As if the server and the HSMs on .* were stopped/);
-  assert.match(stdout, /^ {2}A thief +Yes, permanently/m);
+  assert.match(stdout, /^ {2}Stolen server +Yes, permanently/m);
   assert.match(
     await readFile(page, 'utf8'),
-    /<h1>Can they read alias\/payroll without you, once the server is stopped\?<\/h1>.*As if the server/s,
+    /<h1>Who can read alias\/payroll without your cooperation, once the server is stopped\?<\/h1>.*As if the server/s,
   );
 
   const now = await server.report(arn);
@@ -241,7 +244,7 @@ test('every format states and applies the assumption that the machine is off', a
   const why = (await server.custody(...asked)).stdout;
   assert.match(
     why,
-    /, once it is stopped: service-account, M: Yes, permanently: can take the key, unseen\.$/m,
+    /, once it is stopped: service-account, M: Yes, permanently: can obtain the key undetected\.$/m,
   );
   assert.match(why, /\[rule 10\]/);
   assert.doesNotMatch(why, /\[rule 8\]/, 'no memory');
@@ -257,9 +260,9 @@ test('an answer has the level, the path, who would notice, and one next step', a
   const { code, lines, stderr } = await ask('our hosting company', arn);
   assert.deepEqual([code, stderr], [3, '']);
   assert.deepEqual(lines, [
-    'Yes, permanently. The hosting company can copy the key from this server’s memory. You would not notice.',
+    'Yes, permanently. The hosting provider can copy the key from this server’s memory. You would not notice.',
     '',
-    'This assumes that a provider runs the server. If you run it, say so with lockholm custody declare.',
+    'This assumes that a provider runs the server. If you run it yourself, declare that with lockholm custody declare.',
     '',
     'If the assumption is correct, run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
   ]);
@@ -268,7 +271,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
   for (const [who, start] of [
     [
       'a thief',
-      'Yes, permanently. A thief of the machine can take the key from the data folder, and open it with the seal beside it.',
+      'Yes, permanently. Someone who steals the machine can take the key from the data folder, and decrypt it with the seal, which is stored in the same place.',
     ],
     ['staff', 'Yes, until revoked. The operator’s staff can use the key through this server.'],
     [
@@ -276,13 +279,16 @@ test('an answer has the level, the path, who would notice, and one next step', a
       'Yes, permanently. Release can change the software of this server, and take the key at the next start.',
     ],
     ['EU government', 'Yes, permanently. A government in the EU can order '],
-    ['strangers', 'No. Strangers can neither get the key nor have it used.'],
+    ['strangers', 'No. External principals can neither obtain the key nor use it.'],
   ] as const) {
     const [first = ''] = (await ask(who)).lines;
     assert.ok(first.startsWith(start), first);
   }
   const [assumed = ''] = (await ask('US government')).lines;
-  assert.match(assumed, /^Yes, permanently\. The US government can order .* \(law not declared\) to /);
+  assert.match(
+    assumed,
+    /^Yes, permanently\. The US government can order .* \(jurisdiction not declared\) to /,
+  );
 });
 
 test('a question that cannot be answered is never answered with No', async () => {

@@ -96,7 +96,7 @@ test('the seal is a finding only for keys that it opens', async () => {
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
   for (const [name, expected] of [
     [FIRST, 'HSM secrets on disk'],
-    [Arn, 'Seal beside the data'],
+    [Arn, 'Seal stored with the data'],
   ])
     assert.deepEqual(
       findingsOf((await reporter().about(name)).subjects).map(({ title }) => title),

@@ -123,7 +123,7 @@ test('a tenant gets the operator’s answers about its own data', async () => {
   assert.equal((await remote('ask', ids.rival, 'private')).code, 0);
   assert.match(
     (await remote('ask', 'hosting company', 'payroll', '--why')).stdout,
-    /^1\. They can .*\n.*Hosting Inc is the hosting company of the machine/ms,
+    /^1\. They can .*\n.*Hosting Inc is the hosting provider of the machine/ms,
   );
 });
 
@@ -243,7 +243,7 @@ test('the overview opens with ranked findings, and has the parties, their laws a
   const { stdout } = await server.custody('report');
   assert.match(
     stdout,
-    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under BR law.*Seal beside the data/s,
+    /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under BR law.*Seal stored with the data/s,
   );
   assert.match(stdout, /would\s+cost\s+\$8\.00/);
   const report = await server.report();
@@ -252,7 +252,7 @@ test('the overview opens with ranked findings, and has the parties, their laws a
     assert.ok(columns.includes(column), column);
   assert.match(
     reportPage(report),
-    /<ol class="path"><li class="end for-now"><strong>Strangers.*s3:GetObject/,
+    /<ol class="path"><li class="end for-now"><strong>External principals.*s3:GetObject/,
   );
 });
 
@@ -355,7 +355,7 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
   assert.equal((await remote('ask', role, 'for-role')).code, 0);
   assert.match(
     (await remote('report', 'for-role')).stdout,
-    /^Declare your own law with .*ask the operator/ms,
+    /^Declare your own jurisdiction with .*ask the operator/ms,
   );
 });
 

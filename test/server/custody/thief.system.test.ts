@@ -64,11 +64,14 @@ test('the steps against a thief give the promised levels, and let no government 
     assert.equal(answer.Level, After.Level, Next);
   }
   assert.deepEqual(seen, [
-    ['for-ever', 'Make the seal need two people.'],
+    ['for-ever', 'Require two people to unseal the server.'],
     ['for-now', 'Move the credentials file off the machine.'],
   ]);
   assert.deepEqual([answer.Level, (await ask('US government')).Level], ['only-through', 'no']);
-  assert.match(answer.Caveats.join(), /the machine is off.*running or asleep, ask about an intruder/);
+  assert.match(
+    answer.Caveats.join(),
+    /the machine is off.*running or asleep, ask about an attacker with root/,
+  );
 });
 
 test('init declares like the command, and offers a seal that needs people', async (t) => {

@@ -167,7 +167,7 @@ test('a diagram shows the step that the advice removes', async () => {
   });
   assert.deepEqual(
     Diagrams?.[0]?.Nodes.flatMap(({ Label, CutBy }) => (CutBy ? [Label, CutBy] : [])),
-    ['Get the seal', 'Make the seal need two people'],
+    ['Get the seal', 'Require two people to unseal the server'],
   );
 });
 

@@ -270,7 +270,7 @@ test('with custodians every change needs approval, and the report follows the ro
   await assert.rejects(site.operator('RotateSeal'), { code: 'ApprovalRequiredException' });
   const report = await run('custody', 'report', '--json');
   assert.match(report, /With a seal from before its rotation, a backup from before the custodians/);
-  assert.match(report, /opens no later secret.*access keys/);
+  assert.match(report, /cannot decrypt any later secret.*access keys/);
 });
 
 test('the authority of --tls auto is restored after a rotation', async () => {

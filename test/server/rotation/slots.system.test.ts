@@ -133,7 +133,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
   assert.match(
     await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} --steps || true`),
-    /leave nothing on the machine that opens the seal.*mv DATA_FOLDER\/seal\.generation-1 /s,
+    /remove everything from the machine that can unseal the server.*mv DATA_FOLDER\/seal\.generation-1 /s,
   );
   const moved = join(folder, 'moved-seal');
   const open = async () => {

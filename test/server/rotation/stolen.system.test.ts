@@ -181,7 +181,7 @@ test('each tenant is told by its check and in the console', async () => {
     warnings.push(...page.Warnings);
     After = page.Next;
   } while (After !== undefined);
-  assert.match(warnings.join(), /were stolen.*lockholm account secure.*exposed for ever/);
+  assert.match(warnings.join(), /were stolen.*lockholm account secure.*exposed permanently/);
   const report = await shell(`${asOther} lockholm custody report ${target}`);
   assert.deepEqual(report.match(/owner of account \d+/g), [`owner of account ${OTHER}`]);
 });
@@ -290,7 +290,7 @@ test('a tenant without a confirmed recipient gets its new key from the operator'
 });
 
 test('once the list is empty the thief reads nothing new, and what it stole stays exposed', async () => {
-  assert.match((await printedList()).replace(/\s+/g, ' '), /exposed for ever.*Nothing remains to be done/);
+  assert.match((await printedList()).replace(/\s+/g, ' '), /exposed permanently.*Nothing remains to be done/);
   // The copy of the existing volume still has content from before the theft.
   assert.deepEqual(await attackAndAsk(), { files: [], live: [], api: [], unsafe: ['existing-volume'] });
 
@@ -301,7 +301,7 @@ test('once the list is empty the thief reads nothing new, and what it stole stay
     const { Level, Next } = await ask(subject);
     assert.deepEqual(
       [Level, Next],
-      ['for-ever', 'Nothing is left to do. What was stolen stays exposed for ever.'],
+      ['for-ever', 'Nothing is left to do. What was stolen stays exposed permanently.'],
     );
   }
   mounted[Symbol.dispose]();

@@ -61,7 +61,7 @@ test('every command on the page works', async () => {
   );
   assert.match(
     await readFile(join(folder, 'report.html'), 'utf8'),
-    /<h1>Can they read your data without you\?<\/h1>.*Default encryption/s,
+    /<h1>Who can read your data without your cooperation\?<\/h1>.*Default encryption/s,
   );
   assert.match(stdout, /^"for-ever"$/m);
   assert.match(stdout, /thief-of-disk, material: Yes, permanently/);

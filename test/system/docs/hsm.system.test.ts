@@ -125,5 +125,5 @@ test('a key is imported from an HSM into KMS, and again from its backup', () => 
   assert.match(shown, /^backup-\w+\tREADY$/m);
   assert.match(shown, /^PendingImport$/m);
   assert.equal([...shown.matchAll(/alice +RSA_AES_KEY_WRAP_SHA_256 /g)].length, 2, 'both receipts came back');
-  assert.match(shown, /: HSM key exported to KMS, enabled$/m);
+  assert.match(shown, /: key exported from CloudHSM to KMS, enabled$/m);
 });

@@ -50,7 +50,7 @@ test('the tour gives the documented results, and leaves only an HTML page', {
   );
   assert.match(
     stdout,
-    /The HSM stops her.*tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only way 8/s,
+    /The HSM refuses until.*tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only option 8/s,
   );
   assert.doesNotMatch(stdout, /Exception|Error/);
 

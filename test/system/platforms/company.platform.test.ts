@@ -60,7 +60,7 @@ part('it asks about its AWS account, and gets "Yes, permanently"', async () => {
     `--profile old ${ONE_REGION}`,
   );
   const answer = await ana.type(ask, 3);
-  assert.match(answer, /^Yes, permanently\. AWS has the key/m);
+  assert.match(answer, /^Yes, permanently\. For .* the key is in systems that AWS operates/m);
 });
 
 part('it sets up a server on its own machine, with its identity provider', async () => {

@@ -8,14 +8,23 @@ import type { Result } from './check.ts';
 
 export function showObtained(results: readonly Result[]): void {
   const word = (isObtained: boolean) => (isObtained ? 'OBTAINED' : 'no');
-  table([
-    ['', 'Encryption option', 'The key', 'The file', 'How'],
-    ...results.map((result) => {
-      const { arrangement, obtained } = result;
-      const number = String(wayIdValues.indexOf(arrangement.way) + 1);
-      return [number, wayNames[arrangement.way], word(obtained.material), word(obtained.use), howOf(result)];
-    }),
-  ]);
+  table(
+    [
+      ['', 'Encryption option', 'The key', 'The file', 'How'],
+      ...results.map((result) => {
+        const { arrangement, obtained } = result;
+        const number = String(wayIdValues.indexOf(arrangement.way) + 1);
+        return [
+          number,
+          wayNames[arrangement.way],
+          word(obtained.material),
+          word(obtained.use),
+          howOf(result),
+        ];
+      }),
+    ],
+    4,
+  );
   paragraph(
     'The tour did not read memory or change software. A real provider could do both, and would then also obtain the key of option 5.',
   );
@@ -40,14 +49,17 @@ export function showComparison({ Parties, Ways }: CompareEncryptionResponse): vo
   );
   const merged = [...columns.values()];
   const heads = merged.map((same) => same.map(({ Name }) => Name.replace(/^The /, '')).join(', '));
-  table([
-    ['', 'Encryption option', ...heads.map((head) => head.charAt(0).toUpperCase() + head.slice(1))],
-    ...Ways.map(({ Name }, row) => [
-      String(row + 1),
-      Name,
-      ...merged.map(([first]) => first?.answers[row] ?? ''),
-    ]),
-  ]);
+  table(
+    [
+      ['', 'Encryption option', ...heads.map((head) => head.charAt(0).toUpperCase() + head.slice(1))],
+      ...Ways.map(({ Name }, row) => [
+        String(row + 1),
+        Name,
+        ...merged.map(([first]) => first?.answers[row] ?? ''),
+      ]),
+    ],
+    2,
+  );
   const price = ways['key-store'].usd.toLocaleString('en');
   paragraph(
     `Options 1 to 5 all leave the key with the provider, although option 5 costs $${price} a month on AWS.`,

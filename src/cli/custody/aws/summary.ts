@@ -61,23 +61,28 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
   ];
 }
 
-const statedAccess: Readonly<Record<Level, string>> = {
+const statedAccess: Readonly<Record<Exclude<Level, 'not-known'>, string>> = {
   'for-ever': 'permanent access',
   'for-now': 'revocable access',
-  'not-known': 'possible access (not known)',
+
   'only-through': 'access only through you',
   no: 'no access',
 };
 
 /** Counts the resources by the answer that they get if AWS's statements about its operators are true. */
 function statedText({ resources }: AwsReport): string {
-  const counts = levels.flatMap((level) => {
-    const n = resources.filter(({ ifStatementsHold }) => ifStatementsHold === level).length;
-    return n === 0 ? [] : `${statedAccess[level]} to ${count(n, 'resource')}`;
-  });
+  const at = (level: Level) => resources.filter(({ ifStatementsHold }) => ifStatementsHold === level).length;
+  const known = levels.flatMap((level) =>
+    level === 'not-known' || at(level) === 0
+      ? []
+      : `${statedAccess[level]} to ${count(at(level), 'resource')}`,
+  );
+  const unknown =
+    at('not-known') > 0 ? [`the answer is not known for ${count(at('not-known'), 'resource')}`] : [];
+  const access = known.length > 0 ? [`AWS has ${new Intl.ListFormat('en').format(known)}`] : [];
   return (
     'AWS says that its staff have no access to KMS, Lambda, EKS or Nitro. If you accept that, and AWS does not ' +
-    `change its software, AWS has ${new Intl.ListFormat('en').format(counts)}.`
+    `change its software, ${[...access, ...unknown].join('; ')}.`
   );
 }
 
@@ -90,7 +95,7 @@ function recommendations(report: AwsReport): readonly string[] {
       const names = moves.map(({ name }) => name);
       return [
         costText(plan),
-        `Start with ${count(moves.length, 'resource')} of the type ${kind} (${some(names, MOST_NAMES)}). ${step}`,
+        `Start with ${count(moves.length, kind)} (${some(names, MOST_NAMES)}). ${step}`,
       ];
     });
   return [migrationText(report) ?? [], first, unmovedTexts(plan)].flat();

@@ -8,7 +8,7 @@ import type { AwsReport } from '../judge/report.ts';
 export const QUESTION = 'Can AWS, or a government through AWS, read your data?';
 
 export const count = (n: number, noun: string): string =>
-  `${n.toLocaleString('en-US')} ${noun}${n === 1 ? '' : 's'}`;
+  `${n.toLocaleString('en-US')} ${n === 1 ? noun : `${noun.replace(/ry$/, 'rie')}s`}`;
 
 /** Joins the first `most` names, and counts the others. */
 export const some = (names: readonly string[], most: number): string =>

@@ -164,7 +164,7 @@ test('no key keeps the provider out of a volume, so the advice is the guest or a
     assert.match(Steps.join(), /LUKS.*Wait until/);
     assert.doesNotMatch(Steps.join(), /copy-snapshot|key-store|prune|storage erase/);
   }
-  assert.match((await ask('intruder', VolumeId)).Next, /^Only encryption in the guest/);
+  assert.match((await ask('intruder', VolumeId)).Next, /^Only encryption inside the guest/);
   await ec2('DetachVolume', { VolumeId });
   await site.settled(VolumeId);
 });
