@@ -1,6 +1,6 @@
 /**
- * The five levels of an answer to "Can they read it without you?" (docs/audit/custody-report.md, "Levels").
- * The API, the command line, the console and the reports all use them.
+ * The five levels of an answer to "Who can read it without your cooperation?" (docs/audit/custody-report.md,
+ * "Answers and exit codes"). The API, the command line, the console and the reports all use them.
  */
 
 import type { CompareEncryptionResponse, EncryptionWay, Level, WayId } from '../base/aws/shapes/lockholm.ts';

@@ -7,7 +7,7 @@ import { askBucket } from './order/ask-bucket.ts';
 import { Order } from './order/order.ts';
 import { searchFolder } from './order/search-folder.ts';
 import { followWarrant } from './order/warrant.ts';
-import { line, step, title } from './screen.ts';
+import { line, paragraph, step, title } from './screen.ts';
 import { lockholm, type Server } from './server.ts';
 import { startOwnServer, startProvider, startProviderWithOwnHsms } from './set-ups.ts';
 import { storeAtProvider, storeInOwnHsms, storeOnOwnServer, type Tenant } from './tenant/tenant.ts';
@@ -25,7 +25,7 @@ export interface TourOptions {
 }
 
 export async function tour({ folder, pages, hasConsole }: TourOptions) {
-  line(
+  paragraph(
     'Who can read your data without your cooperation? In this demo, you are a German customer of a US provider, and store one file under each of eight encryption options.',
   );
   const file = newFile();

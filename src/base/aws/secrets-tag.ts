@@ -8,7 +8,7 @@ export type SecretsLocation = (typeof secretsLocations)[number];
 
 /**
  * A further value, for a cluster with a quorum. Like `elsewhere`, and the unlock code has been replaced with
- * one that only a keeper has: docs/audit/custody-report.md, "A quorum of administrators".
+ * one that only a keeper has: docs/audit/custody-report.md, "HSM quorum authentication".
  */
 export const WITH_KEEPER = 'keeper';
 

@@ -1,6 +1,6 @@
 /**
  * Converts the answers of `lockholm custody declare` into facts. `lockholm init` has the same options, and
- * declares through the same function. docs/audit/custody-report.md, "What only people know".
+ * declares through the same function. docs/audit/custody-report.md, "Declare your deployment".
  *
  * The server cannot see who administers its machine, or which laws bind them, so the operator declares that.
  * If answers were only added, a corrected one would leave the wrong facts in the report. So each topic is a

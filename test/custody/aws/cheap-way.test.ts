@@ -18,5 +18,8 @@ test('an event that names no cluster does not hide a call from the same second',
     target,
     by: 'ana',
   }));
-  assert.match(cheapWayFinder([], events)({ arn } as AwsKey)?.summary ?? '', /an HSM of cluster-example$/);
+  assert.match(
+    cheapWayFinder([], events)({ arn } as AwsKey)?.summary ?? '',
+    /HSM existed in cluster-example$/,
+  );
 });

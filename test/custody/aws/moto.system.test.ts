@@ -92,12 +92,12 @@ test('policies, a grant, shared snapshots and a role let outsiders in', () => {
   assert.deepEqual(
     open.map(({ text }) => text.replace(/snap-\w+/, 'ID')).sort(),
     [
-      'EBS snapshot ID is accessible to everyone through its sharing settings.',
-      'ECR repository owned-images is accessible to everyone through its policy.',
-      'S3 bucket owned-bucket is accessible to everyone through its policy.',
-      'SQS queue kms-queue is accessible to everyone through its policy.',
+      'EBS snapshot ID is accessible to everybody through sharing.',
+      'ECR repository owned-images is accessible to everybody through its policy.',
+      'S3 bucket owned-bucket is accessible to everybody through its policy.',
+      'SQS queue kms-queue is accessible to everybody through its policy.',
       `Key alias/shop is accessible to account ${OTHER} through a grant.`,
-      `RDS snapshot none-snapshot is accessible to account ${OTHER} through its sharing settings.`,
+      `RDS snapshot none-snapshot is accessible to account ${OTHER} through sharing.`,
       `Role vendor is accessible to account ${OTHER} through its policy.`,
     ].sort(),
   );
@@ -164,7 +164,7 @@ lockholm() { case "$*" in *--demo*|*--from*|*--print*) whole "$@";; *) whole "$@
     stderr,
   );
   const [, sample = ''] =
-    /^```\n(DEMO.*?)^```$/ms.exec(
+    /^```text\n(DEMO.*?)^```$/ms.exec(
       readFileSync(join(import.meta.dirname, '../../../docs/audit/aws-account.md'), 'utf8'),
     ) ?? assert.fail();
   assert.equal(stdout.slice(0, sample.length), sample);

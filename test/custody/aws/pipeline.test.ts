@@ -132,10 +132,13 @@ test('a pipeline is red, green after one bucket has moved, and red after a key i
   assert.equal(red.code, 3);
   assert.match(
     red.stdout.replace(/\s+/g, ' '),
-    /On AWS, moving it to "Yes, until revoked" needs a server of your own.* depends\. AWS charges \$1 a month for 1 key.* S3 bucket payroll: Make an XKS key/,
+    /On AWS, moving 1 resource .* "Yes, until revoked"\. This requires your own server.* depends\. AWS charges \$1 a month for 1 key.* S3 bucket \(payroll\)\. Set the default encryption to an XKS key/,
   );
   for (const text of [red.stdout, ...['page', 'rows'].map((file) => readFileSync(join(cwd, file), 'utf8'))])
-    assert.match(text, /Selected 1 of 3 resources: only tag:data=secret\.[\s\S]*Make an XKS key its default/);
+    assert.match(
+      text.replace(/\s+/g, ' '),
+      /Selected 1 of 3 resources: only tag:data=secret\..*default encryption to an XKS key/,
+    );
 
   writeFileSync(join(cwd, 'before'), await save());
   assert.equal((await guard({ payroll: 'xks' })).code, 0);
@@ -143,7 +146,8 @@ test('a pipeline is red, green after one bucket has moved, and red after a key i
   for (const more of [[], ['--baseline', 'before']]) {
     const { code, stderr, stdout } = await guard({ payroll: 'xks', keys: withImport }, ...more);
     assert.deepEqual([code, stderr.trim().endsWith(': imported.')], [3, true]);
-    if (more.length > 0) assert.match(stdout, /1 new, 1 better\.\n {2}New: Key imported is imported/);
+    if (more.length > 0)
+      assert.match(stdout, /1 new, 1 better\.\n- New: Key imported has imported key material/);
   }
 });
 

@@ -210,7 +210,7 @@ test('a bucket that everybody can list or write is public, which also fails the 
         Policy: JSON.stringify({ Statement: { Effect: 'Allow', Principal: '*', Action } }),
       },
     });
-    assert.deepEqual(texts(report, 'public'), ['S3 bucket b is accessible to everyone through its policy.']);
+    assert.deepEqual(texts(report, 'public'), ['S3 bucket b is accessible to everybody through its policy.']);
     assert.equal(runAwsCheck(report, { finding: 'other-accounts' }), 3);
   }
 });

@@ -64,10 +64,10 @@ aws iam create-access-key --user-name auditor --query 'AccessKey.[AccessKeyId,Se
   const summary = await run('lockholm custody aws --region us-east-1 --save saved', auditor);
   assert.equal(summary.code, 3, summary.stderr);
   assert.match(summary.stdout, /^NOT AWS: 127\.0\.0\.1 is evaluated as if it were/);
-  const [, findings = ''] = summary.stdout.split('\n\n');
+  const findings = summary.stdout.split('\n\n').find((block) => block.startsWith('Findings')) ?? '';
   assert.match(
     findings.replaceAll(/\s+/g, ' '),
-    /^- Keys possibly exported from CloudHSM \(1\): Key alias\/archive was imported .* Affected data: S3 bucket payroll\./,
+    /^Findings - Keys possibly exported from CloudHSM \(1\): Key alias\/archive was imported .* Affected data: S3 bucket payroll\./,
   );
   assert.ok(findings.includes(cluster), `${cluster} is not in:\n${summary.stdout}`);
 

@@ -117,7 +117,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     /another one chose/,
     true,
   ],
-  'unattended mode': [{ cluster: { start: 'unattended' } }, /is unattended/, true],
+  'unattended mode': [{ cluster: { start: 'unattended' } }, /unlocks automatically/, true],
   'a restored cluster without the quorum': [
     { restored: {} },
     /second22222 has the same keys and no quorum/,

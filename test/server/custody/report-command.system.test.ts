@@ -308,7 +308,7 @@ test('the answer is available as JSON, including for a machine assumed to be off
 
 test('an unknown actor or subject is refused with the valid choices', async () => {
   for (const [who, what, said] of [
-    ['hostng company', 'payroll', /called "hostng company"\. Did you mean "hosting company"\?/],
+    ['hostng provider', 'payroll', /called "hostng provider"\. Did you mean "hosting provider"\?/],
     ['Zoe', 'payroll', /called "Zoe"\. Ask about .*the operator’s staff.* such as "US government"/],
     ['staff', 'payrol', /no key and no bucket payrol\. Did you mean alias\/payroll\?/],
     ['staff', 'salaries', /no key and no bucket salaries\. There is alias\/payroll\./],

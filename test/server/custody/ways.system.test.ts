@@ -36,7 +36,10 @@ function row(text: string): readonly string[] {
 const PROVIDER = row('ever ever now you No');
 const HOME = row('you you you you you');
 const NEVER = row('No No No No No');
-const always = { 'An intruder': row('ever ever now you ever'), 'A thief': row('ever now now you ever') };
+const always = {
+  'Attacker with root': row('ever ever now you ever'),
+  'Stolen server': row('ever now now you ever'),
+};
 const SELF_HOSTED = ['--self-hosted', '000000000000', '--law', 'owner=Germany'];
 const noLaws = { OperatorLaws: [], HostLaws: [], YourLaws: [] };
 

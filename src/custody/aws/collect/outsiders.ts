@@ -45,7 +45,7 @@ export interface Opening {
 
 export const toEverybody = (by: string, doubt?: string): Opening => ({
   isPublic: true,
-  to: 'everyone',
+  to: 'everybody',
   by,
   ...(doubt && { doubt }),
 });
@@ -67,8 +67,8 @@ export const toAccounts = (
 
 /** Returns the openings of a snapshot that is shared with these accounts, or with `all`. */
 export const bySharing = (scope: Scope, accounts: readonly (string | undefined)[]): readonly Opening[] => [
-  ...(accounts.includes('all') ? [toEverybody('its sharing settings')] : []),
-  ...toAccounts(scope, accounts, 'its sharing settings'),
+  ...(accounts.includes('all') ? [toEverybody('sharing')] : []),
+  ...toAccounts(scope, accounts, 'sharing'),
 ];
 
 const accountIn = (name: string): string | undefined =>

@@ -1,6 +1,6 @@
 /**
- * The data model of the report (docs/audit/custody-report.md, "Report"). `--json` prints it in the form
- * defined in packed.ts.
+ * The data model of the report (docs/audit/custody-report.md, "Generate a report"). `--json` prints it in the
+ * form defined in packed.ts.
  */
 
 import type { PartyGroup, TheftItemKind } from '../../../base/aws/shapes/lockholm.ts';

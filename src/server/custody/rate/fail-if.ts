@@ -1,6 +1,6 @@
 /**
- * The conditions of `--fail-if`: `PARTY LEVEL` (docs/audit/custody-report.md, "Checks"). A condition holds if
- * the party's answer is that level or a worse one, or is not known.
+ * The conditions of `--fail-if`: `PARTY LEVEL` (docs/audit/custody-report.md, "Check the answers in CI"). A
+ * condition holds if the party's answer is that level or a worse one, or is not known.
  */
 
 import type { Actor } from '../../../custody/actors.ts';

@@ -1,5 +1,5 @@
 /**
- * The facts of a server whose seal and engines are on a key host: docs/audit/custody-report.md, "A key host".
+ * The facts of a server whose seal and engines are on a key host: docs/audit/custody-report.md, "Key hosts".
  *
  * A key host takes two things off the server's machine: the engines' memory, and the seal. `machineFacts`
  * omits those only if `hasEnginesElsewhere`. Everything in this file adds access, so it applies to an

@@ -1,4 +1,4 @@
-/** The effect of custodians on who can read: docs/audit/custody-report.md, "Custodians". */
+/** The effect of custodians on who can read: docs/audit/custody-report.md, "Multi-party approval". */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import {
