@@ -267,7 +267,10 @@ test('an answer has the level, the path, who would notice, and one next step', a
     'If the assumption is correct, run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
-  assert.match(full, /\d\. On your own machine, .*They can control the machine.*what is possible/s);
+  assert.match(
+    full,
+    /\d\. On your own machine, .*They can control the machine.*what is technically possible/s,
+  );
   for (const [who, start] of [
     [
       'a thief',

@@ -123,7 +123,7 @@ test('a tenant gets the operator’s answers about its own data', async () => {
   assert.equal((await remote('ask', ids.rival, 'private')).code, 0);
   assert.match(
     (await remote('ask', 'hosting company', 'payroll', '--why')).stdout,
-    /^1\. They can .*\n.*Hosting Inc is the hosting provider of the machine/ms,
+    /^1\. They can .*\n.*Hosting Inc hosts the machine/ms,
   );
 });
 
@@ -248,7 +248,7 @@ test('the overview opens with ranked findings, and has the parties, their laws a
   assert.match(stdout, /would\s+cost\s+\$8\.00/);
   const report = await server.report();
   const { columns } = overviewOf(report.subjects);
-  for (const column of ['The provider', 'US government', 'Strangers'])
+  for (const column of ['The provider', 'US government', 'External principals'])
     assert.ok(columns.includes(column), column);
   assert.match(
     reportPage(report),

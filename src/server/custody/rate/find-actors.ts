@@ -211,11 +211,13 @@ function supposition(
 function unknownActor(who: string, all: readonly Actor[]): SubjectError {
   const names = [...new Set([...all.map(actorWords), partyWords('host-provider')])];
   // Short names get no suggestion, because changing two letters gives an unrelated name.
-  const [near] = who.length < 4 ? [] : nearest(normalizeName(who), names.map(normalizeName));
+  // The documentation uses the short names of the groups, so a misspelling may be one of those.
+  const known = [...jointGroups, ...names];
+  const [near] = who.length < 4 ? [] : nearest(normalizeName(who), known.map(normalizeName));
   const law = parseLaw(normalizeName(who));
   const best = law
     ? `${law} government`
-    : names.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
+    : known.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
   if (best !== undefined)
     return new SubjectError(
       `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,

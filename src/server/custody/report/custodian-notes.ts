@@ -22,7 +22,7 @@ export async function custodianNotes(
 ): Promise<readonly string[]> {
   const sealed = sealNotes(machine, theft !== undefined);
   if (custodians === undefined)
-    return ['This server has no multi-party approval, so its staff can act alone.', ...sealed];
+    return ['This server has no multi-party approval, so its staff need no approvals.', ...sealed];
   const isOlder = ({ created }: { readonly created: number }) => created <= custodians.established;
   const actions = await approvedActions();
   return [

@@ -141,7 +141,7 @@ function factWords(fact: Fact): string {
     case 'root':
       return `${who} is root on ${fact.host}`;
     case 'provider':
-      return `${who} is the hosting provider of the machine named ${fact.host}`;
+      return `${who} hosts the machine named ${fact.host}`;
     case 'account':
       return `${who} can act as the user ${fact.user}`;
     case 'net':
