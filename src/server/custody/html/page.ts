@@ -62,6 +62,8 @@ ${list(
   'Not evaluated',
   omitted.map(({ name, reason }) => `${name}: ${reason}`),
 )}
+<h2>Definitions</h2>
+<table class="legend"><tbody>${legend.map(([word, meaning]) => html`<tr><th scope="row">${word}</th><td>${meaning}</td></tr>\n`)}</tbody></table>
 <section class="rest">
 ${folded('Common claims, and what applies here', crosswalkTable(report))}
 ${folded(
@@ -72,10 +74,6 @@ ${folded(
       ({ what, usd, per, read, source }) => `$${usd} a ${per}: ${what}; read ${read}, ${source}`,
     ),
   )}`,
-)}
-${folded(
-  'Definitions',
-  html`<table class="legend"><tbody>${legend.map(([word, meaning]) => html`<tr><th scope="row">${word}</th><td>${meaning}</td></tr>\n`)}</tbody></table>`,
 )}
 ${folded(
   'Declared facts and assumptions',

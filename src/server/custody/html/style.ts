@@ -36,6 +36,7 @@ summary { cursor: pointer; padding: .5rem 0; } details { border-bottom: 1px soli
 .path li { position: relative; display: grid; grid-template-columns: 14rem 1fr; gap: .2rem 1rem; padding: .45rem .7rem; border: 1px solid var(--line); border-radius: .4rem; }
 .path li + li { margin-top: 1.2rem; } .path li + li::before { content: '↓'; position: absolute; left: 1.5rem; top: -1.25rem; color: var(--ink); }
 .path .end { display: block; border-color: currentColor; } .path .note { grid-column: 2; font-size: .85rem; }
+.legend th { width: 12rem; }
 footer { margin-top: 1.5rem; }
 @media (min-width: 40.01rem), print { .answers th:first-child { width: 40%; } .questions th:first-child { width: 40%; } }
 @media (max-width: 40rem) {
