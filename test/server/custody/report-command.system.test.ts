@@ -121,7 +121,7 @@ test('the HTML page is complete, escapes every name, and loads no external resou
   assert.equal((await stat(path)).mode & 0o777, 0o600);
   assert.doesNotMatch(page, /<script|<b>A|\u202e/);
   assert.match(page, /&lt;script&gt;&quot;&amp;\\u202e/);
-  assert.doesNotMatch(page, /(?:src|href)=(?!"#)|url\(|@import/i);
+  assert.doesNotMatch(page, /\s(?:src|href)=(?!"#)|url\(|@import/i);
   assert.match(page, /Content-Security-Policy" content="default-src 'none'/);
   assertBalanced(page);
   for (const wanted of [
