@@ -223,7 +223,13 @@ const commands = new Map<string, Register>([
   ['policy', async (program) => (await import('./cli/policy.ts')).registerPolicy(program)],
   [
     'admin',
-    async (program) => program.command('admin').description('settings, upgrades, limits and the scrub'),
+    async (program) =>
+      program
+        .command('admin')
+        .summary('Configure, upgrade and maintain the server')
+        .description(
+          'Change settings, upgrade the database, set storage limits, and check stored data for damage. Run these commands on the server, as the operator.',
+        ),
   ],
   ['admin wait', async (program) => (await import('./cli/wait.ts')).registerWait(program, settingsFor)],
   ['admin set', async (program) => (await import('./cli/set.ts')).registerSet(program)],

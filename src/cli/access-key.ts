@@ -6,19 +6,20 @@ import { registerStatusChange } from './access-key/status-change.ts';
 export function registerAccessKey(program: Command): void {
   const accessKey = program
     .command('access-key')
+    .summary('List, rename, activate and deactivate access keys')
     .description(
-      'list, rename, activate and deactivate access keys; to create one: lockholm account create-access-key',
+      'List, rename, activate and deactivate access keys. To create a root access key, use lockholm account create-access-key.',
     );
   registerList(accessKey);
   registerRename(accessKey);
   registerStatusChange(accessKey, {
     name: 'deactivate',
     status: 'Inactive',
-    description: 'deactivate an access key: requests that it signs are refused',
+    description: 'Deactivate an access key, so that requests signed with it are refused',
   });
   registerStatusChange(accessKey, {
     name: 'activate',
     status: 'Active',
-    description: 'activate an access key again',
+    description: 'Activate a deactivated access key',
   });
 }

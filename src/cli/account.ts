@@ -10,7 +10,12 @@ import { registerResume } from './account/resume.ts';
 import { registerSecure } from './account/secure.ts';
 
 export function registerAccount(program: Command): void {
-  const account = program.command('account').description('manage accounts and their access keys');
+  const account = program
+    .command('account')
+    .summary('Manage accounts and their access keys')
+    .description(
+      'Manage accounts and their access keys. Each account is an isolated tenant with its own keys, buckets, users and roles, as on AWS.',
+    );
   registerCreate(account);
   registerList(account);
   registerResume(account);

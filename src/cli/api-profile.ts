@@ -65,9 +65,9 @@ export interface Profile {
 /** Adds the options of `ProfileOptions`, except `--data`. */
 export const addProfileOptions = optionGroup((command) =>
   command
-    .option('--profile <name>', 'call the server with this profile of the AWS config and credentials files')
-    .option('--endpoint-url <url>', "the server's address (default: the profile's endpoint_url)")
-    .option('--region <name>', "the region (default: the profile's)"),
+    .option('--profile <name>', 'the profile to use from your AWS config and credentials files')
+    .option('--endpoint-url <url>', 'the server URL (default: the profile’s endpoint_url)')
+    .option('--region <name>', 'the Region (default: the profile’s Region)'),
 );
 
 export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;

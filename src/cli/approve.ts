@@ -13,11 +13,16 @@ import { runSigned } from './run.ts';
 export function registerApprove(program: Command): void {
   const command = program
     .command('approve')
-    .description('read a request or a finding and add your signature to it; only --run needs a server')
-    .argument('<file>', 'the file, or - for standard input and output', parsePath)
-    .requiredOption('--key <file>', 'your SSH key; its .pub file if ssh-agent has the key', parsePath)
-    .option('--run', 'then carry it out on the server, because yours is the last signature that it needs')
-    .option('--yes', 'do not ask');
+    .summary('Review and sign a request or a finding')
+    .description('Review and sign a request or a finding. This needs no server, unless you add --run.')
+    .argument('<file>', 'the request or finding, or - to use standard input and output', parsePath)
+    .requiredOption(
+      '--key <file>',
+      'your SSH private key, or its .pub file if the key is in ssh-agent',
+      parsePath,
+    )
+    .option('--run', 'also run the request on the server, if yours is the last required signature')
+    .option('--yes', 'do not ask for confirmation');
   addServerOptions(command).action(async (path, options) => {
     const { key, yes, run, json } = options;
     if (run && path === '-')

@@ -11,8 +11,10 @@ import { registerWho } from './audit/who.ts';
 export function registerAudit(program: Command): void {
   const audit = program
     .command('audit')
-    .summary('read and verify the audit log')
-    .description('read the audit log from the data folder, or your own account’s log with --profile');
+    .summary('Read and verify the audit log')
+    .description(
+      'Read and verify the audit log, which records API calls in CloudTrail’s format. The operator reads the whole log from the data folder. A tenant adds --profile to read the log of one account.',
+    );
   registerTail(audit);
   registerShow(audit);
   registerWho(audit);

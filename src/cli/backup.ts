@@ -22,8 +22,10 @@ export function registerBackup(
 ): void {
   const backup = program
     .command('backup')
-    .summary('test and restore backups, and get deleted objects back')
-    .description('make backups of a running server, check them, restore them, delete them');
+    .summary('Create, verify and restore backups')
+    .description(
+      'Create, verify and restore backups. A server backs up continuously to a repository, which holds recovery points for point-in-time restore. You can also create on-demand backups. See docs/operations/backup-and-restore.md.',
+    );
   registerInit(backup, settings);
   registerCreate(backup);
   registerList(backup);

@@ -2,6 +2,11 @@ import type { Command } from 'commander';
 import { registerAcknowledge } from './clock/acknowledge.ts';
 
 export function registerClock(program: Command): void {
-  const clock = program.command('clock').description('confirm the clock, if the audit log contradicts it');
+  const clock = program
+    .command('clock')
+    .summary('Confirm the server’s clock after a time jump')
+    .description(
+      'Confirm the server’s clock after a time jump. If the clock contradicts the audit log, the server pauses jobs that destroy data.',
+    );
   registerAcknowledge(clock);
 }

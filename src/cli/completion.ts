@@ -6,7 +6,10 @@ import { print } from './output.ts';
 export function registerCompletion(admin: Command, loadAll: () => Promise<Command>): void {
   admin
     .command('completion')
-    .description('print the completion script for bash and zsh: source <(lockholm admin completion)')
+    .summary('Print the completion script for bash and zsh')
+    .description(
+      'Print the completion script for bash and zsh. To load it, run: source <(lockholm admin completion)',
+    )
     .action(async () => print(scriptFor(await loadAll())));
 }
 

@@ -10,9 +10,12 @@ import { addTaskOptions } from './task.ts';
 export function registerConsole(program: Command): void {
   const command = program
     .command('console')
-    .summary('open the web console')
-    .description('print a link that signs you in to the web console, once, within five minutes')
-    .option('--open', 'also open it in the browser; other users of this machine can see it until it is used');
+    .summary('Open the web console')
+    .description('Print a sign-in link for the web console. The link works once, within five minutes.')
+    .option(
+      '--open',
+      'also open the link in a browser; other users of this machine can see the link until it is used',
+    );
   addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const created = await api.call(model, 'CreateSignInLink', {});
@@ -21,7 +24,7 @@ export function registerConsole(program: Command): void {
     const link = { ...created, Url };
     if (options.open) openBrowser(link.Url);
     if (options.json) return printJson({ ...link, Expiration: new Date(link.Expiration).toISOString() });
-    printNotice('This link signs in with your rights. It works once, within five minutes:');
+    printNotice('This link signs in with your permissions. It works once, within five minutes:');
     print(link.Url);
     if (isLoopback(URL.parse(link.Url)?.hostname ?? '') && !isLoopback(api.endpoint.hostname))
       printNotice(

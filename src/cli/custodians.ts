@@ -10,13 +10,19 @@ import { addServerOptions } from './program.ts';
 export function registerCustodians(program: Command): void {
   const custodians = program
     .command('custodians')
-    .description('require several people for an operator’s action');
+    .summary('Require multi-party approval for operator actions')
+    .description(
+      'Require multi-party approval for operator actions. Custodians are the people who approve sensitive actions by signing requests with their SSH keys. See docs/audit/multi-party-approval.md.',
+    );
   const set = custodians
     .command('set')
-    .description('request new rules; everyone in the first rules must sign those')
+    .summary('Request new approval rules')
+    .description(
+      'Request new approval rules. The first set of rules must be signed by everyone that it names.',
+    )
     .argument(
       '<rules>',
-      'a YAML file, or - for standard input: docs/audit/multi-party-approval.md',
+      'a YAML file with the rules, or - for standard input; see docs/audit/multi-party-approval.md',
       parsePath,
     );
   addServerOptions(withRequestOptions(set)).action(async (path, options) => {

@@ -10,8 +10,10 @@ import { registerVerify } from './custody/verify.ts';
 export function registerCustody(program: Command): void {
   const custody = program
     .command('custody')
-    .summary('can they read it without you?')
-    .description('who could read what a key protects, by which path, and what would stop them');
+    .summary('Report who can read your data, and how')
+    .description(
+      'Report who can read your data without your cooperation, how they could do it, and what would stop them. See docs/audit/custody-report.md.',
+    );
   registerCompare(custody);
   registerAsk(custody);
   registerReport(custody);

@@ -6,6 +6,9 @@ export type StoreSettings = (flags: Flags) => Readonly<Record<'store' | 'storePa
 
 export const addStoreOptions = optionGroup((command) =>
   command
-    .option('--store <url>', 'the database, postgres://USER@HOST/DATABASE (LOCKHOLM_STORE)')
-    .option('--store-password-file <file>', 'a file with its password (LOCKHOLM_STORE_PASSWORD_FILE)'),
+    .option('--store <url>', 'the PostgreSQL database: postgres://USER@HOST/DATABASE (LOCKHOLM_STORE)')
+    .option(
+      '--store-password-file <file>',
+      'a file with the database password (LOCKHOLM_STORE_PASSWORD_FILE)',
+    ),
 );

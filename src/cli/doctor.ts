@@ -50,16 +50,19 @@ function addAccepted(name: string, earlier: readonly string[] | undefined): read
 /** Registers `lockholm doctor`: docs/deployment/production-setup.md. */
 export function registerDoctor(program: Command, parts: DoctorParts): void {
   addServerOptions(program.command('doctor'))
-    .summary('check that this machine is fit for real data')
+    .summary('Check that this machine is ready for production')
     .description(
-      'check that a server, or a machine that works for one, is fit for real data, also while it is down; changes nothing',
+      'Check that a server, or a key, HSM or volume host, is ready for production. This changes nothing, and also works while the service is stopped.',
     )
     .option(
       '--accept <problems...>',
-      'do not fail for these intentional problems, by the names that it prints for them',
+      'do not fail for these intentional problems; use the names that doctor prints',
       addAccepted,
     )
-    .option('--another-node', 'expect no record of a drill, because drills run on the first node')
+    .option(
+      '--another-node',
+      'do not expect a restore drill on this node, because drills run on the first node',
+    )
     .addHelpText(
       'after',
       '\nIt exits with 0 if it finds no problem, 1 if it finds one, and 2 if the settings are invalid.',

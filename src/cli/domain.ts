@@ -5,7 +5,10 @@ import { registerRotate } from './domain/rotate.ts';
 export function registerDomain(program: Command): void {
   const domain = program
     .command('domain')
-    .description('rotate the domain key, which encrypts all stored keys; end all sessions');
+    .summary('Rotate the domain key, or revoke all sessions')
+    .description(
+      'Rotate the domain key, or revoke all sessions. The domain key encrypts all stored key material.',
+    );
   registerRotate(domain);
   registerRevokeSessions(domain);
 }

@@ -19,12 +19,12 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       : [`  certificate until ${cluster.CertificateExpires}`]),
     ...cluster.UnerasedHsms.map((id) =>
       cluster.GivenUpHsms.includes(id)
-        ? `  ${id}: given up. Its machine may still have the keys.`
+        ? `  ${id}: marked as lost. Its machine may still have the keys.`
         : `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
     ),
     ...(cluster.Device === undefined
       ? []
-      : [`  keys in the device ${cluster.Device}, and in no backup of Lockholm`]),
+      : [`  keys in the hardware HSM ${cluster.Device}, and in no backup of Lockholm`]),
     ...(cluster.NotSent === undefined ? [] : [`  NOT BACKED UP off its machine. ${cluster.NotSent}`]),
     ...backupText(cluster).map((line) => `  ${line}`),
   ]);

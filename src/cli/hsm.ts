@@ -52,9 +52,9 @@ import { registerZeroize } from './hsm/zeroize.ts';
 export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
-    .summary('manage and use HSMs')
+    .summary('Manage CloudHSM clusters, their users and keys')
     .description(
-      'activate, unlock and use HSMs, over TLS that terminates inside them: docs/kms/cloudhsm-clusters.md',
+      'Manage CloudHSM clusters, their users and their keys, as cloudhsm-cli does on AWS. Connections use TLS that terminates inside the HSM. See docs/kms/cloudhsm-clusters.md.',
     )
     .hook('preAction', (_, command) => {
       applyCloudHsmVariables(command);
@@ -65,14 +65,23 @@ export function registerHsm(program: Command): void {
   registerReplace(
     hsm
       .command('unlock-code')
-      .description('the unlock code, which opens stopped HSMs of an attended cluster'),
+      .summary('Manage the unlock code')
+      .description(
+        'Manage the unlock code. In manual unlock (attended) mode, an HSM needs this code after each restart.',
+      ),
   );
   registerClusterKeyReplace(
-    hsm.command('cluster-key').description('the key that certifies the HSMs, which clients pin'),
+    hsm
+      .command('cluster-key')
+      .summary('Manage the cluster key')
+      .description('Manage the cluster key. The cluster key certifies each HSM, and clients pin it.'),
   );
   const certificate = hsm
     .command('certificate')
-    .description('the certificate that your CA signed for the cluster');
+    .summary('Show or renew the cluster certificate')
+    .description(
+      'Show or renew the cluster certificate. Your CA signs this certificate, and clients use it to authenticate the cluster.',
+    );
   registerShow(certificate);
   registerRenew(certificate);
   registerBackup(hsm);
@@ -81,24 +90,53 @@ export function registerHsm(program: Command): void {
   registerTamperAnswer(hsm);
   registerQuorum(hsm);
   registerApprove(hsm);
-  const device = hsm.command('device').description('PKCS#11 devices that hold the keys of a cluster');
+  const device = hsm
+    .command('device')
+    .summary('Use a hardware HSM (PKCS#11 token) to store a cluster’s keys')
+    .description(
+      'Use a hardware HSM (PKCS#11 token) to store a cluster’s keys. See docs/kms/hardware-hsms.md.',
+    );
   registerDeviceCheck(device);
   registerDeviceLogin(device);
-  registerUsers(hsm.command('user').description('administrators and crypto users'));
-  registerMembers(hsm.command('member').description('list and approve the HSMs of a cluster'));
-  registerKeys(hsm.command('key').description('the keys of a crypto user'));
-  const crypto = hsm.command('crypto').description('encrypt, decrypt, sign and verify inside an HSM');
+  registerUsers(
+    hsm
+      .command('user')
+      .summary('Manage HSM users')
+      .description(
+        'Manage HSM users. Administrators manage users and approve HSMs. Crypto users own and use keys.',
+      ),
+  );
+  registerMembers(
+    hsm
+      .command('member')
+      .summary('List and approve the HSMs of a cluster')
+      .description(
+        'List and approve the HSMs of a cluster. Each member of a cluster holds the same keys and users.',
+      ),
+  );
+  registerKeys(
+    hsm
+      .command('key')
+      .summary('Manage keys in the HSMs')
+      .description('Manage keys in the HSMs. A key belongs to the crypto user who created it.'),
+  );
+  const crypto = hsm.command('crypto').description('Encrypt, decrypt, sign and verify inside an HSM');
   registerEncrypt(crypto);
   registerDecrypt(crypto);
   registerPkcs11(hsm);
   registerSignatures(crypto);
-  registerReceiptVerify(hsm.command('receipt').description('read and verify receipts, which HSMs sign'));
-  const audit = hsm.command('audit').description('read the signed audit log of an HSM');
+  registerReceiptVerify(
+    hsm
+      .command('receipt')
+      .summary('Verify HSM receipts')
+      .description('Verify HSM receipts. An HSM signs a receipt when it exports or deletes a key.'),
+  );
+  const audit = hsm.command('audit').description('Read and verify the signed audit log of an HSM');
   registerAuditList(audit);
   registerSave(audit);
   registerAuditVerify(audit);
   registerZeroize(hsm);
-  const cluster = hsm.command('cluster').description('all HSMs of a cluster at once');
+  const cluster = hsm.command('cluster').description('Activate or zeroize a whole cluster');
   registerActivate(cluster);
   registerClusterZeroize(cluster);
 }
@@ -130,13 +168,13 @@ function registerKeys(key: Command): void {
   registerSharing(key, {
     name: 'share',
     message: 'shareKey',
-    description: 'let another crypto user use a key, but not delete, wrap or share it',
+    description: 'Allow another crypto user to use a key, but not to delete, wrap or share it',
     done: 'may use',
   });
   registerSharing(key, {
     name: 'unshare',
     message: 'unshareKey',
-    description: 'revoke the permission of another crypto user to use a key',
+    description: 'Revoke another crypto user’s permission to use a key',
     done: 'may no longer use',
   });
 }

@@ -6,7 +6,7 @@ import type { Target } from './command-line.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import type * as operatorClient from './operator-client.ts';
 
-export const ACCOUNT_HELP = 'its name, or its id of twelve digits';
+export const ACCOUNT_HELP = 'the account’s name or 12-digit ID';
 
 /** main.ts supplies this, so that a command without an account does not load the client. */
 type LoadClient = () => Promise<typeof operatorClient>;

@@ -22,6 +22,7 @@ import {
   planAdmissions,
 } from './init/admissions.ts';
 import { completeAnswers, readAnswers } from './init/answers.ts';
+import { groupOptions } from './init/help-groups.ts';
 import { checkIssuer } from './init/issuer-check.ts';
 import { lifeCycles } from './init/kinds.ts';
 import { type Layout, layoutFor } from './init/layout.ts';
@@ -64,27 +65,34 @@ import { givenFlags } from './program.ts';
 export function registerInit(program: Command): void {
   const withOwn = program
     .command('init')
-    .summary('set up or replace a server or another machine')
+    .summary('Set up or restore a production server or host')
     .description(
-      'set up a server for real data; it asks unless --law and --provider are given, and never overwrites',
+      'Set up a production server, or a key, HSM or volume host. With --restore, replace a lost one. The command prompts for its answers unless you give --law and --provider. It never overwrites existing files.',
     )
-    .option('--answers <file>', 'answers as YAML, by the names of these flags')
-    .option('--another-node', 'set up a further node, from copies of the first one’s settings and seal')
+    .option(
+      '--answers <file>',
+      'read the answers from this YAML file, whose keys are the names of these options',
+    )
+    .option(
+      '--another-node',
+      'set up an additional node, from copies of the first node’s configuration file and seal',
+    )
     .addOption(
-      new Option('--as <kind>', 'set up a machine that works for a server: docs/deployment/hosts.md').choices(
-        kindNames,
-      ),
+      new Option(
+        '--as <kind>',
+        'set up a host of this kind instead of a server; see docs/deployment/hosts.md',
+      ).choices(kindNames),
     )
     .addOption(new Option('--as-key-host').hideHelp().conflicts('as'))
     .option(
       '--machine <codes>',
-      'admit the machines that have printed these codes, separated by commas; - reads them from standard input, which is safer',
+      'enroll the hosts that printed these codes, separated by commas; - reads the codes from standard input, which is safer',
     )
-    .option('--key-file <file>', 'with one code: where to keep the pre-shared key', parsePath)
-    .option('--at <time>', 'with --restore: go back to the last point up to this time', parseInstant)
+    .option('--key-file <file>', 'with a single --machine code: where to store the pre-shared key', parsePath)
+    .option('--at <time>', 'with --restore: use the last recovery point at or before this time', parseInstant)
     .addHelpText(
       'after',
-      '\nThe other settings of lockholm serve can be given too. See docs/deployment/production-setup.md.',
+      '\nYou can also give any other setting of lockholm serve. See docs/deployment/production-setup.md.',
     )
     .allowExcessArguments();
   const command = addMachineOptions(addShareOption(withOwn));
@@ -94,6 +102,7 @@ export function registerInit(program: Command): void {
   }
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
   for (const { former } of renamings) command.addOption(new Option(`--${former.key} <value>`).hideHelp());
+  groupOptions(command.options);
   command.action(async (options) => {
     const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
     refuseArguments(command.args);
@@ -238,7 +247,7 @@ async function addNode({ folder, ...others }: Answers, codes: Codes, isDryRun: b
   const known = hostsIn(site.settings);
   const { entries, admissions } = planAdmissions(codes, layout, known);
   if (!isDeepStrictEqual(entries, known))
-    throw misuse(`admits only the machines that ${layout.settings} names`);
+    throw misuse(`enrolls only the machines that ${layout.settings} names`);
   const secret = site.settings.keyHost === null ? 'first node’s seal' : 'key host’s pre-shared key';
   if (!existsSync(sealOrKey(site.settings)) && !admitsKeyHost(admissions))
     throw misuse(`needs a copy of the ${secret} in ${sealOrKey(site.settings)}`);

@@ -9,8 +9,10 @@ import { registerRestore } from './key-store/restore.ts';
 export function registerKeyStore(program: Command): void {
   const keyStore = program
     .command('key-store')
-    .summary('keep KMS keys in HSMs or behind a proxy')
-    .description('keep KMS keys in HSMs or behind a proxy: docs/kms/custom-key-stores.md');
+    .summary('Manage custom key stores (CloudHSM or external)')
+    .description(
+      'Manage custom key stores. A custom key store keeps the material of KMS keys in a CloudHSM cluster, or behind an external key store (XKS) proxy. See docs/kms/custom-key-stores.md.',
+    );
   registerCreate(keyStore);
   registerConnect(keyStore);
   registerDisconnect(keyStore);

@@ -7,7 +7,10 @@ import { registerList } from './key/list.ts';
 export function registerKey(program: Command): void {
   const key = program
     .command('key')
-    .description('create, import, rotate and delete KMS keys, and rekey buckets');
+    .summary('Manage KMS keys, and re-encrypt buckets')
+    .description(
+      'Manage KMS keys, and re-encrypt buckets. These commands cover common tasks with customer managed keys. For all other KMS operations, use aws kms. See docs/kms/customer-managed-keys.md.',
+    );
   registerCreate(key);
   registerImport(key);
   registerList(key);

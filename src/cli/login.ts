@@ -11,18 +11,18 @@ const defineCommand = (program: Command) =>
   addJoinOptions(
     program
       .command('login')
-      .summary('get a profile for aws and lockholm')
+      .summary('Sign in and create AWS CLI profiles')
       .description(
         'get profiles for aws and lockholm: sign in at your company’s identity provider for a self-renewing ' +
           'profile of each of your roles, or use a join file from the operator',
       )
       .argument(
         '[url|file]',
-        'the server, such as https://keys.example.com:4566; or a join file, or - for standard input (default: repeat the last sign-in)',
+        'the server URL, such as https://keys.example.com:4566; or a join file, or - for standard input (default: repeat the last sign-in)',
       )
       .option(
         '--profile <name>',
-        'name the profiles NAME-ROLE (default: the host’s first label), or that of a join file NAME (default: its account)',
+        'the prefix of the profile names, as in NAME-ROLE (default: the first label of the host name); with a join file, the profile name (default: the account)',
         requireProfileName,
       )
       .optionsGroup('With a URL:')
@@ -31,14 +31,17 @@ const defineCommand = (program: Command) =>
         'trust the server’s private CA if it has this fingerprint',
         toFingerprint,
       )
-      .option('--account <number>', 'get the roles of this account (default: the company’s)')
+      .option(
+        '--account <number>',
+        'create profiles for the roles of this account (default: the company’s account)',
+      )
       .option('--device', 'show a code to enter in a browser on another machine')
       .addOption(
-        new Option('--port <number>', 'the port of localhost to which the browser returns (default: 4568)')
+        new Option('--port <number>', 'the localhost port for the browser’s redirect (default: 4568)')
           .argParser(toPort)
           .conflicts('device'),
       )
-      .option('--yes', 'at the first login, accept the provider and client that the server names')
+      .option('--yes', 'at the first login, accept the identity provider and client that the server names')
       .addOption(
         new Option('--credentials <role>', 'print the credentials of ACCOUNT/ROLE for a profile').hideHelp(),
       ),

@@ -8,9 +8,11 @@ import { print, printNotice } from './output.ts';
 export function registerLogout(program: Command): void {
   program
     .command('logout')
-    .summary('end your login on this machine')
-    .description('revoke and delete the tokens of lockholm login; the profiles work again after the next one')
-    .argument('[url]', 'the server (default: all)')
+    .summary('Sign out on this machine')
+    .description(
+      'Revoke and delete the tokens saved by lockholm login. The profiles work again after your next login.',
+    )
+    .argument('[url]', 'the server to sign out of (default: all)')
     .action(async (url) => {
       const origins =
         url === undefined ? (await listLogins()).map(({ server }) => server.origin) : [originOf(url)];

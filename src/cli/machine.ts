@@ -7,9 +7,9 @@ import { registerRemove } from './machine/remove.ts';
 export function registerMachines(program: Command): void {
   const machine = program
     .command('machine')
-    .summary('add, list, give up and cut off machines')
+    .summary('Manage key hosts, HSM hosts and volume hosts')
     .description(
-      'the machines for keys, HSMs and volumes; with --profile, those of your account: docs/deployment/hosts.md',
+      'Manage the separate machines that run keys, HSMs and volumes for a server. With --profile, manage the HSM hosts of your own account. See docs/deployment/hosts.md.',
     );
   registerList(machine);
   registerGiveUp(machine);

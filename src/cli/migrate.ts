@@ -5,7 +5,7 @@ import { addMigrateOptions } from './migrate/options.ts';
 export function registerMigrate(program: Command): void {
   const command = program
     .command('migrate')
-    .summary('bring an account over from AWS or MinIO')
+    .summary('Migrate an account from AWS or MinIO')
     .description(
       'Copy users, roles, keys and buckets from AWS or another Lockholm, or buckets from any S3 store, and make old ciphertexts open here. It only reads the source, and shows a plan first. Each run updates a closed mirror of the source, including deletions. Then stop the applications, and open the mirror with --cutover. It exits with 3 if something is missing or differs.',
     );

@@ -55,7 +55,7 @@ export async function callUnchecked<Output>(
     throw error instanceof Failure ? error : unreachable(data, error as NodeJS.ErrnoException);
   });
   if (status === 200) return JSON.parse(body) as Output;
-  const { code, message = `The server answered ${status} to ${operation}: see its output.` } =
+  const { code, message = `The server answered ${status} to ${operation}: see the server log.` } =
     refusalOf(body);
   // The server reports only the part that gave up first, which is usually the audit log.
   const outage = status >= 500 && code !== HELD ? await findKeyHostOutage(data) : undefined;
@@ -221,7 +221,7 @@ const notRunning = (data: string): Failure =>
 const silent = (ms: number): Failure =>
   new Failure(
     `The server has not responded for ${ms / 1000} seconds. Is it suspended (Ctrl-Z), or the machine overloaded? A part of ` +
-      'it that hangs is started again within seconds: try again, and look at its output. Whether the command took effect is ' +
+      'it that hangs is started again within seconds: try again, and check the server log. Whether the command took effect is ' +
       'in its audit log: lockholm audit tail',
   );
 

@@ -8,7 +8,12 @@ import { registerRequest } from './orders/request.ts';
 import { registerShow } from './orders/show.ts';
 
 export function registerOrders(program: Command): void {
-  const orders = program.command('orders').description('follow or reject legal orders');
+  const orders = program
+    .command('orders')
+    .summary('Record and respond to legal orders')
+    .description(
+      'Record and respond to legal orders. Content is disclosed only after the custodians approve the order. See docs/audit/legal-orders.md.',
+    );
   registerOpen(orders);
   registerRequest(orders);
   registerReject(orders);

@@ -8,8 +8,10 @@ import { registerWhoCan } from './policy/who-can.ts';
 export function registerPolicy(program: Command): void {
   const policy = program
     .command('policy')
-    .summary('explain and test policies')
-    .description('explain, reset and test policies, and list who can use a key');
+    .summary('Explain and test key, bucket and IAM policies')
+    .description(
+      'Explain why a request was denied, list who has access to a resource, and test or repair policies. To edit policies, use the AWS CLI or the web console.',
+    );
   registerWhoCan(policy);
   registerExplain(policy);
   registerRemoveStatement(policy);

@@ -15,7 +15,7 @@ export type Flags = Readonly<Record<string, string | undefined>>;
 export function newProgram(): Command {
   return new Command('lockholm')
     .description(
-      'A server with the APIs of AWS KMS, CloudHSM, S3, EBS, IAM and STS.\nThe --help of each command ends with an example.',
+      'A self-hosted server with the APIs of AWS KMS, CloudHSM, S3, EBS, IAM and STS.\nRun lockholm COMMAND --help for a command’s options and examples.',
     )
     .showHelpAfterError('(--help lists them)')
     .configureOutput({ outputError: (text, write) => write(NO_PROFILE.test(text) ? NOT_FOR_TENANTS : text) })
@@ -99,8 +99,11 @@ export const withDataFolder = setElsewhere<{ data: string }>();
 export const addServerOptions = optionGroup((command) =>
   withDataFolder(
     command
-      .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
-      .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+      .option('--data <folder>', 'the server’s data folder (LOCKHOLM_DATA; default: ./data)')
+      .option(
+        '--config <file>',
+        'the server’s configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+      )
       .option('--json', 'print JSON'),
   ),
 );

@@ -17,11 +17,13 @@ import { addDecisionOptions, findSteps } from './recover/steps.ts';
 export function registerRecover(program: Command, settings: BackupSettings): void {
   const command = program
     .command('recover')
-    .summary('bring a held server back into service')
-    .description('say what a server has lost or refuses, and bring it back into service')
-    .option('--yes', 'do what is shown; without this, it is only shown');
+    .summary('Bring a server out of recovery mode')
+    .description(
+      'Show what data a server has lost or refuses to use, and bring the server back into service. A server enters recovery mode if its data may have been rolled back. See docs/operations/rollback-recovery.md.',
+    )
+    .option('--yes', 'apply the proposed step; without this option, the step is only shown');
   const withOwn = withRequestOptions(addDecisionOptions(command))
-    .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
+    .option('--data <folder>', 'the server’s data folder (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
   addSealOptions(addBucketOptions(withDataFolder(withOwn), settings), settings).action(
     async (options, self) => {
@@ -43,7 +45,7 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
       if (steps.length > 0 && !yes && options.request === undefined) throw stop();
       if (hold !== undefined && options.request === undefined && steps.some((step) => !step.isAnnounced))
         throw new Failure(
-          'The hold has ended, and more needs your decision. To continue, run lockholm recover again.',
+          'Recovery mode has ended, but another step needs your decision. To continue, run lockholm recover again.',
         );
       // Each request is approved and run separately.
       for (const step of steps) {

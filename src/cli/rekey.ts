@@ -26,18 +26,22 @@ const defineCommand = (program: Command) =>
       program
         .command('rekey')
         .argument('<bucket>', 'BUCKET, or part of one: s3://BUCKET/FOLDER/ or s3://BUCKET/OBJECT')
+        .summary('Re-encrypt the objects of a bucket under another key')
         .description(
-          'move a bucket to another key: re-encrypt every version in place; if interrupted, run it again',
+          'Re-encrypt the objects of a bucket under another key. Every version is re-encrypted in place. If the command is interrupted, run it again.',
         )
         .option(
           '--key <key>',
-          `${KEY_HELP} to move to (default: the newest material of each version’s key)`,
+          `${KEY_HELP} to re-encrypt under (default: the newest material of each version’s current key)`,
           parseKeyArgument,
         )
-        .option('--yes', 'do not ask if a principal loses access, or a custody answer gets worse')
+        .option(
+          '--yes',
+          'do not ask for confirmation, even if a principal loses access or the custody report gets worse',
+        )
         .option(
           '--despite-backup',
-          'do not pause for the backup, which may then lack any account’s new objects',
+          'do not wait for the backup to catch up; new objects of any account may then be missing from it',
         )
         .addHelpText('after', '\nExit code 3 means that some versions were not re-encrypted.'),
     ),

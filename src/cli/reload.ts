@@ -12,8 +12,9 @@ import { findSettingsFile, isSameFile } from './settings-file.ts';
 export function registerReload(program: Command): void {
   const command = program
     .command('reload')
+    .summary('Reload the configuration of a running server')
     .description(
-      'reload the settings of a running server, and list those that need a restart; --request asks the custodians for those that a reload or restart has held back',
+      'Reload the configuration of a running server. The output lists the changed settings that need a restart. With --request, ask the custodians to approve the changes that are waiting for approval.',
     );
   addServerOptions(withRequestOptions(command)).action(async ({ data, config, json, ...options }) => {
     if (await writeRequest(data, 'ApproveSettings', {}, options)) return;
@@ -24,7 +25,7 @@ export function registerReload(program: Command): void {
       if (status?.SettingsFile !== undefined) await requireSameFile(file, status.SettingsFile);
     }
     const reloaded = await callOperator(data, 'ReloadSettings', {});
-    if (reloaded.Changed.includes('lone-snapshots')) await awaitSandbox(data);
+    if (reloaded.Changed.includes('on-demand-backups')) await awaitSandbox(data);
     if (json) printJson(reloaded);
     else print(textOf(reloaded));
     await requireSameFile(file, reloaded.SettingsFile);
@@ -38,9 +39,9 @@ async function awaitSandbox(data: string): Promise<void> {
   const deadline = performance.now() + RESTART_WAIT_MS;
   const requireCovered = async () => {
     const { Sandbox } = await callOperator(data, 'GetStatus', {});
-    const refused = Sandbox?.Refused.find(({ Setting }) => Setting === 'lone-snapshots');
+    const refused = Sandbox?.Refused.find(({ Setting }) => Setting === 'on-demand-backups');
     if (refused)
-      throw new Failure(`The sandbox refuses ${refused.Path}, which the setting lone-snapshots names.`);
+      throw new Failure(`The sandbox refuses ${refused.Path}, which the setting on-demand-backups names.`);
   };
   await retry(requireCovered, { isTransient: () => performance.now() < deadline, pauseMs: 200 });
 }
@@ -49,7 +50,7 @@ async function awaitSandbox(data: string): Promise<void> {
 async function requireSameFile(ours: string | undefined, servers: string): Promise<void> {
   if (ours === undefined || (await isSameFile(ours, servers))) return;
   throw new Failure(
-    `${await realpath(ours)} was not applied: the server reads ${servers || 'no settings file'}. To use it, restart the server with --config.`,
+    `${await realpath(ours)} was not applied: the server reads ${servers || 'no configuration file'}. To use it, restart the server with --config.`,
   );
 }
 

@@ -17,19 +17,24 @@ const defineCommand = (program: Command) =>
   addServerOptions(
     program
       .command('review')
-      .description('list the approved actions that await review, show one, or sign a finding on it')
-      .argument('[action]', 'its id')
-      .option('--all', 'list reviewed actions too')
-      .addOption(new Option('--verdict <verdict>', 'your finding').choices(['justified', 'unjustified']))
-      .option('--note <text>', 'what you checked; the affected tenants read it')
+      .summary('Review approved actions')
+      .description(
+        'Review approved actions. Without arguments, list the actions that await review. With an action ID, show the action or sign a finding on it.',
+      )
+      .argument('[action]', 'the action ID')
+      .option('--all', 'also list the actions that have been reviewed')
+      .addOption(
+        new Option('--verdict <verdict>', 'the result of your review').choices(['justified', 'unjustified']),
+      )
+      .option('--note <text>', 'what you checked; the affected tenants can read this text')
       .option('--key <file>', 'sign the finding with this SSH key, and record it')
       .addOption(
         new Option(
           '--finding <file>',
-          'write it to this file, or - for stdout, to sign it elsewhere',
+          'write the finding to this file (- for standard output), to sign it elsewhere',
         ).conflicts('key'),
       )
-      .option('--yes', 'do not ask'),
+      .option('--yes', 'do not ask for confirmation'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;

@@ -72,8 +72,8 @@ const ROTATE_NEXT =
 export function registerRun(program: Command): void {
   const command = program
     .command('run')
-    .description('carry out an approved request, or record a signed finding')
-    .argument('<file>', 'the file, or - for standard input', parsePath);
+    .description('Run an approved request, or record a signed finding')
+    .argument('<file>', 'the signed request or finding, or - for standard input', parsePath);
   addServerOptions(command).action(async (path, options) =>
     runSigned(parseSignedFile(await readText(path)), path, options),
   );

@@ -17,11 +17,17 @@ const defineCommand = (admin: Command) =>
   addServerOptions(
     admin
       .command('scrub')
-      .description('check rows, objects, audit log and backup for damage now, and repair it')
-      .option('--report', 'check nothing, and show what the server has found so far')
-      .option('--acknowledge', 'check nothing, and end the alert for repaired rows that affect authorization')
-      .option('--background', 'do not wait, and check at the gentle pace of the background job')
-      .option('--read-all', 'read everything in buckets, also beyond the setting scrub-budget'),
+      .summary('Check stored data for damage, and repair it')
+      .description(
+        'Check stored data for damage, and repair it. The scrub covers the database, objects, the audit log and the backup.',
+      )
+      .option('--report', 'show what the server has found so far, without starting a scrub')
+      .option(
+        '--acknowledge',
+        'clear the alert for repaired rows that affect authorization, without starting a scrub',
+      )
+      .option('--background', 'return immediately, and scrub at the slower pace of the background job')
+      .option('--read-all', 'read all content in external buckets, ignoring the scrub-budget setting'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -99,7 +105,7 @@ function show(
     ]);
   for (const [heading, items] of Map.groupBy(damage, ({ State, Place }) => `${HEADINGS[State]} in ${Place}:`))
     printLines([heading, ...items.map(({ Name, Reason }) => `  ${Name}${Reason ? `: ${Reason}` : ''}`)]);
-  if (Unlisted > 0) print(`${Unlisted} more are not listed. The server’s output names all.`);
+  if (Unlisted > 0) print(`${Unlisted} more are not listed. The server log names all.`);
 }
 
 const HEADINGS = {
@@ -112,10 +118,10 @@ const HEADINGS = {
 async function findProblems(found: ScrubDescription, { data, report }: Options): Promise<readonly string[]> {
   const recover = commandLine({ data }, 'recover');
   const steps: Record<Damage['Kind'], string> = {
-    row: `To look for the damaged rows in the backup, or to give them up: ${recover}`,
+    row: `To look for the damaged rows in the backup, or to discard them: ${recover}`,
     content:
       'Have the owners upload or delete the damaged objects, or copy them from an older restored backup.',
-    log: `To keep the damaged entries, restore the backup (docs/operations/backup-and-restore.md). To give them up: ${recover}`,
+    log: `To keep the damaged entries, restore the backup (docs/operations/backup-and-restore.md). To discard them: ${recover}`,
     tiles: `Older checkpoints may no longer verify. To begin a new log: ${recover}`,
     backup: 'The backup is whole again once those items are deleted or replaced on the server.',
   };

@@ -9,8 +9,10 @@ import { registerShow } from './seal/show.ts';
 export function registerSeal(program: Command, create: CreateSeal): void {
   const seal = program
     .command('seal')
-    .summary('choose what opens the data')
-    .description('choose what opens the data: a file, a program, a device or a quorum');
+    .summary('Unseal the server and manage unseal methods')
+    .description(
+      'Unseal the server and manage unseal methods. The seal protects the root key. Each of its slots is one way to unseal: a key file, a command, a PKCS#11 token, or a quorum of Shamir shares. See docs/deployment/seal-and-auto-unseal.md.',
+    );
   for (const register of [registerShow, registerAdd, registerRemove, registerRotate, registerShare])
     register(seal);
   registerCreate(seal, create);

@@ -38,17 +38,17 @@ export interface ServeParts {
 export function registerServe(program: Command, { flags, start, findMachine, check }: ServeParts): void {
   const command = program
     .command('serve')
-    .summary('run what this machine was set up as')
+    .summary('Start the server or host service')
     .description(
-      'start the server, or the machine that --as names; at SIGTERM or Ctrl-C a server finishes running requests and its backup, and stops',
+      'Start the server, or the host service that --as names. On SIGTERM or Ctrl-C, the server finishes its running requests and its backup, and then stops.',
     )
     .option(
       '--config <file>',
-      'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+      'the YAML configuration file, whose keys are the names of these options (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
     )
     .option(
       '--check',
-      'start nothing: check the settings, and the seal, certificates and init file that they name',
+      'validate the configuration, the seal, the certificates and the init file, without starting the server',
     );
   addSettingFlags(command, flags);
   hideRareFlags(command, flags);
@@ -114,7 +114,7 @@ export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): 
 
 /** Returns the advice that a machine of the operator prints at its start. */
 export const howToAdmit = (data: string): string =>
-  `To admit a server: lockholm machine code --data ${quoteForShell(data)}`;
+  `To enroll this host on a server: lockholm machine code --data ${quoteForShell(data)}`;
 
 function showReady(served: ServerSummary): void {
   const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;

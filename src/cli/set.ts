@@ -20,9 +20,15 @@ import { asUsageError, DEFAULT_FILE, findSettingsFile } from './settings-file.ts
 export function registerSet(admin: Command): void {
   admin
     .command('set')
-    .description('change settings in the settings file, if the result is valid')
-    .argument('<name=value...>', 'such as log-level=debug; paths are relative to the file')
-    .option('--config <file>', 'the settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .summary('Change settings in the configuration file')
+    .description(
+      'Change settings in the configuration file. The file is written only if the new configuration is valid.',
+    )
+    .argument(
+      '<name=value...>',
+      'the settings to change, such as log-level=debug; paths are relative to the configuration file',
+    )
+    .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .action(async (pairs, { config }) => {
       const path = resolve(findSettingsFile(config) ?? DEFAULT_FILE);
       const file = await DeclarationsFile.open(path);
@@ -41,7 +47,7 @@ export function registerSet(admin: Command): void {
       if (file.has('machines')) foldIntoMachines(file, settings, changes);
       await file.write();
       const isMove = changes.some(({ name }) =>
-        ['data', 'hsmFiles', 'seal', 'backup', 'loneSnapshots'].includes(name),
+        ['data', 'hsmFiles', 'seal', 'backup', 'onDemandBackups'].includes(name),
       );
       const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
       // systemd builds the sandbox at a start, so a reload cannot open a folder.

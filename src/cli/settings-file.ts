@@ -40,15 +40,15 @@ export function findSettingsFile(flag: string | undefined, env = process.env): s
   if (named !== undefined || !isOwnFile(DEFAULT_FILE)) return named;
   if (!isInFolderOfFront(env)) return DEFAULT_FILE;
   throw new Failure(
-    `${resolve(DEFAULT_FILE)} is in a folder that the server writes to, so an intruder could have put it there. ` +
+    `${resolve(DEFAULT_FILE)} is in a folder that the server writes to, so an attacker could have put it there. ` +
       'Run this command in another folder. If you wrote that file, move it elsewhere and name it with --config.',
     EXIT_USAGE,
   );
 }
 
 /**
- * Whether the current folder is in a server's `data`, `backup` or `lone-snapshots`. The front could remove
- * any mark from those, so this asks the settings that it cannot write: the environment, the files of
+ * Whether the current folder is in a server's `data`, `backup` or `on-demand-backups`. The front could
+ * remove any mark from those, so this asks the settings that it cannot write: the environment, the files of
  * `lockholm init`, and files in the folders above.
  */
 function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
@@ -62,6 +62,7 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
     machines: env.LOCKHOLM_MACHINES,
     data: env.LOCKHOLM_DATA,
     backup: env.LOCKHOLM_BACKUP,
+    'on-demand-backups': env.LOCKHOLM_ON_DEMAND_BACKUPS,
     'lone-snapshots': env.LOCKHOLM_LONE_SNAPSHOTS,
   });
   const ofFiles = files.map(realPathOf).filter((file) => dirname(file) !== here && isOwnFile(file));
@@ -74,7 +75,8 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
  */
 function frontFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
   if (!settings.seal && !settings['key-host'] && !settings.machines) return [];
-  return [settings.data ?? 'data', settings.backup, settings['lone-snapshots']].flatMap((path) =>
+  const onDemand = [settings['on-demand-backups'], settings['lone-snapshots']];
+  return [settings.data ?? 'data', settings.backup, ...onDemand].flatMap((path) =>
     typeof path === 'string' && path !== '' ? realPathOf(resolve(base, path)) : [],
   );
 }

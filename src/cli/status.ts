@@ -22,11 +22,11 @@ const defineCommand = (program: Command) =>
   addServerOptions(
     program
       .command('status')
-      .summary('show the server and its problems')
+      .summary('Show the server’s status and problems')
       .description(
-        'show the status of a server, and what its operator has to do; exit with 1 if that is critical',
+        'Show the server’s status, its problems, and how to fix them. The exit code is 1 if a problem is critical.',
       )
-      .option('--check', 'show only the problems, and exit with 1 for warnings too'),
+      .option('--check', 'show only the problems, and also exit with 1 for warnings'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -182,7 +182,7 @@ function backupText({ Backup }: Status): readonly string[] {
   const withAge = (time: string) =>
     `${time} (${duration(Math.max(0, Date.now() - Date.parse(time)) / 1000)} ago)`;
   return [
-    NewestPoint ? `${Repository}, newest point ${withAge(NewestPoint)}` : Repository,
+    NewestPoint ? `${Repository}, newest recovery point ${withAge(NewestPoint)}` : Repository,
     ...(VolumesAsOf === undefined ? [] : [`volumes as of ${withAge(VolumesAsOf)}`]),
     ...(Problem === undefined ? [] : [`FAILING: ${Problem}`]),
     ...(IncompletePoints === 0
@@ -191,7 +191,7 @@ function backupText({ Backup }: Status): readonly string[] {
     ...(Backup.BulkSpace === undefined
       ? []
       : [
-          `space for rekeys and migrations: ${readableSize(Backup.BulkSpace)} (docs/operations/backup-and-restore.md)`,
+          `space for re-encryption and migrations: ${readableSize(Backup.BulkSpace)} (docs/operations/backup-and-restore.md)`,
         ]),
     ...NotBackedUp.map((what) => `in no backup: ${what}`),
   ];
@@ -203,7 +203,7 @@ const keyHostText = ({ SealState: { KeyHost } }: Status): readonly string[] =>
 function sealText({ Seal, Sealed, SealState: { Slots } }: Status): string {
   const danger = Slots.some(({ Kind }) => Kind === 'file')
     ? ', beside the data: anyone with both can read everything'
-    : '; an earlier seal with the slot file still opens the data';
+    : '; an earlier seal with the slot file can still decrypt the data';
   return `${Sealed ? 'SEALED' : 'open'}, a ${Seal.Kind} (${Seal.Path}${Seal.BesideData ? danger : ''})`;
 }
 
@@ -218,7 +218,7 @@ function sandboxText({ Sandbox }: Status): readonly string[] {
     ...ExposedHsms.map((path) => `can REACH the HSMs in ${path}`),
   ].join(', ');
   return [
-    `Landlock ABI ${Abi}: the front ${gaps || 'cannot read the seal, or write the settings or the program'}`,
+    `Landlock ABI ${Abi}: the API process ${gaps || 'cannot read the seal, or write the settings or the program'}`,
     ...Refused.map(({ Setting, Path }) => `REFUSED: ${Path}, which the setting ${Setting} names`),
   ];
 }
@@ -245,7 +245,7 @@ function journalText({
 
 function jobsText({ Jobs }: Status): readonly string[] {
   const failing = Jobs.Failing
-    ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the server’s output)`
+    ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the server log)`
     : '';
   const running = `${Jobs.Running} running${failing}`;
   const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm admin clock acknowledge`;

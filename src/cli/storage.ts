@@ -4,7 +4,9 @@ import { registerLimit } from './storage/limit.ts';
 import { registerUsage } from './storage/usage.ts';
 
 export function registerStorage(program: Command): void {
-  const storage = program.command('storage').description('show how much is stored in S3, and limit accounts');
+  const storage = program
+    .command('storage')
+    .description('Show storage usage, set account limits, and erase the keys of deleted objects');
   registerUsage(storage);
   registerLimit(storage);
   registerErase(storage);

@@ -19,10 +19,13 @@ const WITH_AGE = 'lockholm seal share NAME | age --decrypt -i KEY-FILE | lockhol
 export function registerUnseal(program: Command): void {
   const command = program
     .command('unseal')
-    .description('send your share of the seal, to open a sealed server or to prove a new quorum')
+    .summary('Submit your Shamir share to unseal the server')
+    .description(
+      'Submit your Shamir share to unseal the server. This also verifies a newly added quorum slot.',
+    )
     .option(
       '--identity <file>',
-      'your age key (default: a decrypted share on standard input, or else that of login --new-key)',
+      'your age private key (default: read a decrypted share from standard input, or else use the key created by login --new-key)',
       parsePath,
     );
   addServerOptions(command).action(async ({ data, json, identity }) => {
@@ -38,7 +41,7 @@ export function registerUnseal(program: Command): void {
     }
     if (json) printJson(state);
     else if (state.Sealed) print(`The share is right. ${waitingFor(state)}`);
-    else print(before.Sealed ? 'The seal is open, and the server is starting.' : proofText(state));
+    else print(before.Sealed ? 'The server is unsealed, and is starting.' : proofText(state));
   });
 }
 

@@ -7,8 +7,9 @@ import { givenFlags } from './program.ts';
 
 export function registerUpgrade(program: Command, settings: StoreSettings): void {
   addStoreOptions(program.command('upgrade'))
-    .option('--config <file>', 'the nodes’ settings file (LOCKHOLM_CONFIG)')
-    .description('give the database of several nodes the schema of this release; older nodes then stop')
+    .option('--config <file>', 'the nodes’ configuration file (LOCKHOLM_CONFIG)')
+    .summary('Upgrade the PostgreSQL schema to this release')
+    .description('Upgrade the PostgreSQL schema to this release. Nodes that run an older release then stop.')
     .action(async (_, self) => {
       const { store, storePasswordFile } = settings(givenFlags(self));
       if (store === null)

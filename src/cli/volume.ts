@@ -5,8 +5,10 @@ import { registerRevoke } from './volume/revoke.ts';
 export function registerVolume(program: Command): void {
   const volume = program
     .command('volume')
-    .summary('use block volumes')
-    .description('use block volumes: docs/storage/ebs-volumes.md');
+    .summary('Connect to EBS volumes')
+    .description(
+      'Connect to EBS volumes over NBD, and revoke connections. To create, attach and snapshot volumes, use aws ec2. See docs/storage/ebs-volumes.md.',
+    );
   registerConnect(volume);
   registerRevoke(volume);
 }

@@ -38,9 +38,9 @@ const defineCommand = (program: Command) =>
     addServerOptions(
       program
         .command('wait')
-        .description('wait until a server is ready, for scripts')
+        .description('Wait until the server is ready')
         .addOption(new Option('--endpoint <url>').hideHelp())
-        .option('--timeout <seconds>', 'fail if the server is not ready by then', '60'),
+        .option('--timeout <seconds>', 'fail if the server is not ready within this time', '60'),
     ),
   );
 

@@ -8,8 +8,10 @@ import { registerList } from './xks/list.ts';
 export function registerXks(program: Command): void {
   const xks = program
     .command('xks')
-    .summary('hold the keys of AWS KMS')
-    .description('hold the keys of an external key store of AWS KMS: docs/kms/xks-proxy.md');
+    .summary('Act as an external key store (XKS) for AWS KMS')
+    .description(
+      'Act as an external key store (XKS) for AWS KMS. AWS KMS calls an XKS proxy on this server, so the external keys stay under your control. See docs/kms/xks-proxy.md.',
+    );
   registerCreate(xks);
   registerList(xks);
   registerKeys(xks);

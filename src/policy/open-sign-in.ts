@@ -31,7 +31,7 @@ const allowsToken = (statement: Statement, { provider }: SignInClaims): boolean 
 
 /** Returns the sentence that says how to mend such a statement. */
 export const adviceOnOpenSignIn = ({ provider }: SignInClaims): string =>
-  `The trust policy would admit everybody at ${provider}. Each statement that allows sts:AssumeRoleWithWebIdentity ` +
+  `The trust policy would allow everybody at ${provider}. Each statement that allows sts:AssumeRoleWithWebIdentity ` +
   `needs a condition such as ForAnyValue:StringEquals on ${provider}:groups, or on roles, hd, email or sub.`;
 
 const coversProvider = ({ principal }: Statement, provider: string): boolean =>

@@ -120,7 +120,7 @@ for (const [flags, code, message] of [
   });
 
 test('lone snapshots get a folder beside the backup, but not under custodians or for a bucket', async () => {
-  const folderOf = async (flags: Record<string, string>) => (await planOf(flags)).settings.loneSnapshots;
+  const folderOf = async (flags: Record<string, string>) => (await planOf(flags)).settings.onDemandBackups;
   assert.equal(await folderOf({ backup: at('backup/repository') }), at('backup/repository-snapshots'));
   assert.equal(await folderOf({ backup: at('backup') }), null, 'beside a whole disk is another disk');
   assert.equal(await folderOf({ 'lone-snapshots': at('stick/own') }), at('stick/own'));

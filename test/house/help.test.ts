@@ -6,6 +6,7 @@ import type { CommandUnknownOpts as Command } from 'commander';
 import { addExamples, examples } from '../../src/cli/help/add-examples.ts';
 import { GUESSES } from '../../src/cli/help/guesses.ts';
 import { FOR_PROVIDERS } from '../../src/cli/help/layout.ts';
+import { INIT_HEADINGS } from '../../src/cli/init/help-groups.ts';
 
 // Own process: it runs the entry point of the command line.
 
@@ -124,9 +125,48 @@ test('every example parses', () => {
 
 test('the first screen has its groups in order, with one line for each command', () => {
   const help = helpOf(program);
-  const groups = ['Start:', 'Use:', 'Ask:', 'Operate:', 'For HSMs and external keys:', FOR_PROVIDERS];
+  const groups = [
+    'Getting started:',
+    'Keys, volumes and policies:',
+    'Audit:',
+    'Operations:',
+    'HSMs and external key stores:',
+    FOR_PROVIDERS,
+  ];
   assert.deepEqual(help.match(/^\w.*:$/gm), ['Options:', ...groups]);
   assert.doesNotMatch(help, /^ {3}/m);
+});
+
+test('every summary and description begins with a capital letter', () => {
+  const texts = [...commands.values()].flatMap((command) => [
+    command.description(),
+    command.summary() || 'None',
+  ]);
+  assert.deepEqual(
+    texts.filter((text) => !/^[A-Z]/.test(text)),
+    [],
+  );
+});
+
+test('the former name of a command still works, but no help shows it', () => {
+  for (const [group, name, former] of [
+    ['key-store', 'drill', 'rehearse'],
+    ['machine', 'mark-lost', 'give-up'],
+    ['hsm', 'mark-lost', 'give-up'],
+  ] as const) {
+    const [parent, command] = [commands.get(group), commands.get(`${group} ${name}`)];
+    assert.ok(parent && command);
+    assert.deepEqual(command.aliases(), [former]);
+    assert.ok(!(helpOf(parent) + helpOf(command)).includes(former), former);
+  }
+});
+
+test('the help of init groups its options by task', () => {
+  const headings = commands
+    .get('init')
+    ?.helpInformation()
+    .match(/^\w.*:$/gm);
+  assert.deepEqual(headings, ['Options:', ...INIT_HEADINGS, FOR_PROVIDERS]);
 });
 
 test('what concerns only providers is the last list of a help', () => {

@@ -53,11 +53,11 @@ export interface ServerOptions {
 
 /** Servers that run side by side would compete for the console's default port. */
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
-let loneSnapshots = {};
+let onDemandBackups = {};
 
 /** Lets this file's servers write lone snapshots anywhere. Their sandboxes then hide no file. */
 export function allowLoneSnapshots(): void {
-  loneSnapshots = { LOCKHOLM_LONE_SNAPSHOTS: '/' };
+  onDemandBackups = { LOCKHOLM_ON_DEMAND_BACKUPS: '/' };
 }
 
 /** `npm run test:bucket` sets this to the endpoint and credentials file of a store, separated by a space. */
@@ -122,7 +122,7 @@ export async function startProcess(
         ...programEnvironment,
         ...WITHOUT_CONSOLE,
         // An earlier release refuses this setting.
-        ...(options.program === undefined && loneSnapshots),
+        ...(options.program === undefined && onDemandBackups),
         ...options.env,
       },
     },

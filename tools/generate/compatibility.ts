@@ -43,9 +43,9 @@ function operationLists({ model, operations: rows }: ServiceDefinition): string 
     refused.length === 0 ? [] : [`${asCode(refused)} of ${name}`],
   );
   return [
-    ...list('Built', names(true)),
-    ...list('Not built', names(false)),
-    ...list('Refused parameters', refusals, '; '),
+    ...list('Supported', names(true)),
+    ...list('Not supported', names(false)),
+    ...list('Unsupported parameters', refusals, '; '),
   ].join('\n');
 }
 
@@ -107,30 +107,30 @@ function summaryLines({ name, model, operations: rows }: ServiceDefinition): rea
 }
 
 const toolLine = ({ name, version, ran, test }: TestedTool): string =>
-  `| ${name} | ${version} | ${ran} | ${test === undefined ? 'by hand' : `[test](../../${test})`} |`;
+  `| ${name} | ${version} | ${ran} | ${test === undefined ? 'manually' : `[test](../../${test})`} |`;
 
 /** Returns the Markdown text of the page. */
 export function compatibility(): string {
   const kmsFirst = new Set([kmsService, ...services]);
-  return `# Compatibility
+  return `# AWS compatibility
 
-Lockholm implements the parts of AWS that encrypt data and control access to it. Any other service or operation gets an
-error with a message. S3's websites, replication, notifications and ACL grants are refused, as are IAM's passwords, MFA and SAML.
+Lockholm implements the parts of AWS that encrypt data and control access to it. This page lists the supported operations and the differences from AWS.
+Any other service or operation returns an error that says so. Lockholm does not support S3 websites, replication, notifications or ACL grants, nor IAM passwords, MFA or SAML.
 
-| service | operations here | operations on AWS |
+| Service | Operations in Lockholm | Operations in AWS |
 |---|---|---|
 ${[...kmsFirst].flatMap(summaryLines).join('\n')}
 
-AWS's numbers are those of botocore 1.45.2. Ours include the operations that report that a refused feature is not in use,
-such as \`ListMFADevices\`. \`npm run generate\` generates this page from the definitions of the services, and a test checks
+The AWS counts come from botocore 1.45.2. Lockholm's counts include operations that only report that an unsupported feature is not in use,
+such as \`ListMFADevices\`. \`npm run generate\` generates this page from the service definitions, and a test checks
 that it is up to date.
 
 ## Tested tools
 
-**An old client ignores the endpoint of a profile and \`AWS_ENDPOINT_URL\`, and sends its calls to AWS.** That is so for the \`aws\` command before 2.13 or 1.29,
-and for boto3 before 1.28, which includes those of Debian 12. Upgrade them, or name the endpoint with \`--endpoint-url\` or in the code.
+**An old client ignores the endpoint of a profile and \`AWS_ENDPOINT_URL\`, and sends its calls to AWS.** This affects the AWS CLI before 2.13 or 1.29,
+and boto3 before 1.28, including the versions in Debian 12. Upgrade them, or set the endpoint with \`--endpoint-url\` or in the code.
 
-| tool | version | what was run | how |
+| Tool | Version | What was tested | How |
 |---|---|---|---|
 ${testedTools.map(toolLine).join('\n')}
 
@@ -141,13 +141,13 @@ ${conditionKeySection()}`;
 function kmsSection(): string {
   return `## ${metadata.serviceFullName} (${metadata.apiVersion})
 
-A refused parameter returns \`UnsupportedOperationException\`. No parameter is silently ignored.
+An unsupported parameter returns \`UnsupportedOperationException\`. No parameter is silently ignored.
 
 ${operationLists(kmsService)}
 
 ### Keys
 
-| key spec | usages and their algorithms | built |
+| Key spec | Key usages and algorithms | Supported |
 |---|---|---|
 ${keySpecLines().join('\n')}
 
@@ -155,10 +155,10 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\`, \`AWS_CLOUDHSM\` and \`EXTE
 
 ### Multi-Region keys
 
-\`ReplicateKey\` creates a replica in any Region that the server serves. What differs from AWS:
+\`ReplicateKey\` creates a replica in any Region that the server serves. The differences from AWS are:
 
-- All Regions are in the one database of the server. A replica lets clients of another Region use the key; it does not
-  protect it from the loss of the server. [Backups](../operations/backup-and-restore.md) do.
+- All Regions share the server's database. A replica lets clients in another Region use the key, but does not
+  protect the key from the loss of the server. For that, use [backups](../operations/backup-and-restore.md).
 - A replica is usable as soon as \`ReplicateKey\` returns, although the response says \`Creating\` as on AWS.
   \`UpdatePrimaryRegion\` is complete when it returns, so no key is ever \`Updating\`.
 - \`ReplicateKey\` and the rotation of a primary key each write one audit log event, which names the related keys as
@@ -166,11 +166,11 @@ The supported origins are \`AWS_KMS\`, \`EXTERNAL\`, \`AWS_CLOUDHSM\` and \`EXTE
 
 ### Imported key material
 
-Keys of origin \`EXTERNAL\` accept imported material ([byok.md](../kms/importing-key-material.md)). Expiry, deletion, re-import, and on-demand
+Keys of origin \`EXTERNAL\` accept [imported key material (BYOK)](../kms/importing-key-material.md). Expiry, deletion, re-import, and on-demand
 rotation to new material are supported. Unsupported wrapping algorithms return \`UnsupportedOperationException\`; AWS
 itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 
-| wrapping | supported | not supported |
+| Wrapping | Supported | Not supported |
 |---|---|---|
 | algorithms | ${namesIn(wrappingAlgorithms, true)} | ${namesIn(wrappingAlgorithms, false)} |
 | key specs | ${namesIn(wrappingKeySpecs, true)} | ${namesIn(wrappingKeySpecs, false)} |
@@ -178,15 +178,15 @@ itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 ### Attested calls
 
 \`Decrypt\`, \`DeriveSharedSecret\`, \`GenerateDataKey\`, \`GenerateDataKeyPair\` and \`GenerateRandom\` take a \`Recipient\`: a
-signed attestation document of a Nitro enclave or of an instance with NitroTPM. The answer then has no plaintext, but
+signed attestation document of a Nitro enclave or of an instance with NitroTPM. The response then has no plaintext. It has
 \`CiphertextForRecipient\`, which only the enclave or instance can decrypt. Policies can test its measurements
 (\`kms:RecipientAttestation:ImageSha384\`, \`:PCR1\`, \`:NitroTPMPCR4\`). Documents must chain to AWS's root certificate, or to
 one that the setting \`attestation-roots\` names. The recipient's RSA key may have 2048, 3072 or 4096 bits.
 
 ### Custom key stores
 
-Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../kms/external-key-stores.md#what-differs-from-aws). Stores of type
-\`AWS_CLOUDHSM\` need a cluster in the same account and Region. What differs from AWS:
+For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/external-key-stores.md#what-differs-from-aws). Stores of type
+\`AWS_CLOUDHSM\` need a cluster in the same account and Region. The differences from AWS are:
 
 - On disconnect, the HSMs discard the password of \`kmsuser\` and sign a receipt. To reconnect, have a cluster
   administrator set a new password, and pass it to \`UpdateCustomKeyStore\`. Until then, connecting fails with
@@ -198,13 +198,13 @@ Stores of type \`EXTERNAL_KEY_STORE\` have [a page of their own](../kms/external
 - \`CreateKey\` in a store requires two active HSMs in different availability zones, and all members of the cluster
   must be reachable.
 
-### What differs
+### Differences from AWS
 
 - A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
   is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
   caller's permissions.
-- Policies are evaluated as on AWS ([policy-decide.md](../identity/policy-testing.md)).
+- Policies are evaluated as on AWS. See [how to test policies](../identity/policy-testing.md).
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
   \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
 - A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.
@@ -231,12 +231,12 @@ function conditionKeySection(): string {
 A test compares the condition keys that a running server supplies with AWS's service authorization reference. The keys
 below have no value here. Policies may name them, but **a Deny that requires one of them to match has no effect**.
 
-| condition keys | actions | reason |
+| Condition keys | Actions | Reason |
 |---|---|---|
 ${lines.join('\n')}
 
 The test does not cover \`s3:BypassGovernanceRetention\`, nor the keys that only users, chained
-sessions and services have, such as \`kms:ViaService\`. [decisions/condition-keys.md](../internals/decisions/condition-keys.md) lists the
+sessions and services have, such as \`kms:ViaService\`. [The design note on condition keys](../internals/decisions/condition-keys.md) lists the
 values that are not confirmed on AWS.
 `;
 }
@@ -245,7 +245,7 @@ function plainSection(service: ServiceDefinition): string {
   const { model, errors } = service;
   return `## ${model.metadata.serviceFullName} (${model.metadata.apiVersion})
 
-What is not built or is refused returns \`${errors.unsupported('').code}\`. An operation that is not listed is refused as unknown.
+An unsupported operation or parameter returns \`${errors.unsupported('').code}\`. An operation that is not listed is refused as unknown.
 
 ${operationLists(service)}
 `;
@@ -254,31 +254,31 @@ ${operationLists(service)}
 function cloudHsmSection(): string {
   return `## ${cloudHsm.metadata.serviceFullName} (${cloudHsm.metadata.apiVersion})
 
-Clients speak AWS JSON or Smithy RPC v2 CBOR. See [the guide](../kms/cloudhsm-clusters.md).
+Clients can use AWS JSON or Smithy RPC v2 CBOR. See [CloudHSM clusters](../kms/cloudhsm-clusters.md).
 
 ${operationLists(cloudHsmService)}
 
-### What differs
+### Differences from AWS
 
-- HSMs are virtual: one process each. Nothing here is validated under FIPS 140: \`Mode\` and \`HsmType\` are
-  checked, shown and compared as AWS does, and make no other difference. \`ModifyCluster\` refuses \`HsmType\`.
-- There is no network to place HSMs in. \`SubnetIds\` are taken as they are, the first for zone \`a\` of the Region, the second
+- HSMs are virtual: each is a process. They are not validated under FIPS 140: \`Mode\` and \`HsmType\` are
+  checked, shown and compared as AWS does, and have no other effect. \`ModifyCluster\` refuses \`HsmType\`.
+- There is no network to place HSMs in. \`SubnetIds\` are accepted as given. The first stands for zone \`a\` of the Region, the second
   for \`b\`, and so on; \`VpcId\` and \`SecurityGroup\` are fixed placeholders. \`EniIp\` is an address of 127.0.0.0/8, on
   whose port 2223 the HSM really listens; \`IpAddress\` chooses it. \`NetworkType\` \`DUALSTACK\` is refused.
 - \`AwsHardwareCertificate\` and \`ManufacturerHardwareCertificate\` are absent, because there is no hardware.
   \`PreCoPassword\` is absent too, because activation creates the first administrator.
-- The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects how HSMs start.
+- The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects manual or automatic unlock.
   After that, the tag is read-only and shows the mode that the HSMs report.
 - The tag \`lockholm:client-networks\` of a cluster [takes the place of its security group](../deployment/hosts.md#client-networks).
-- The tag \`lockholm:device\` in \`CreateCluster\` keeps the cluster's keys in a [PKCS#11 device](../kms/hardware-hsms.md).
+- The tag \`lockholm:device\` in \`CreateCluster\` keeps the cluster's keys in a [hardware HSM (PKCS#11 token)](../kms/hardware-hsms.md).
 - A cluster's tag \`lockholm:secrets-on\` [informs the custody report](../kms/custom-key-stores.md#where-the-secrets-are), and cannot be removed.
-- A second HSM can be created only once the cluster is ACTIVE. In attended mode it stays CREATE_IN_PROGRESS until an
+- A second HSM can be created only once the cluster is ACTIVE. With manual unlock, it stays CREATE_IN_PROGRESS until an
   administrator approves it. An HSM restored from a backup stays in that state until it is unlocked.
-- If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` then refuses it, and so it does one
-  whose machine is lost. \`lockholm hsm give-up\` removes either.
+- If the last HSM of an active cluster is locked or halted, it cannot be backed up. \`DeleteHsm\` refuses to delete such an HSM, or an HSM
+  whose machine is lost. Use \`lockholm hsm mark-lost\` in both cases.
 - A cluster that loses its only HSM before activation returns to UNINITIALIZED.
 - There is no Resource Access Manager, so \`Shared\` lists the backups that \`PutResourcePolicy\` shared. A policy can have only
-  the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster with a device cannot be shared.
+  the actions \`cloudhsm:CreateCluster\` and \`cloudhsm:DescribeBackups\`. A backup of a cluster that uses a hardware HSM cannot be shared.
 - A copy in another Region is a second file on the same machines. An account can have 100 copies.
 - The parameters of a request are checked as in KMS, with \`ValidationException\`.
 - Deleted clusters and destroyed backups are listed only if a filter names their ids or states. An active cluster's destroyed backups are listed for 30 days, or for as long as a copy may exist.
@@ -291,7 +291,7 @@ function taggingSection(): string {
   return `## ${tagging.serviceFullName} (${tagging.apiVersion})
 
 \`GetResources\`, \`GetTagKeys\`, \`GetTagValues\`, \`TagResources\` and \`UntagResources\` work on ${types.map(({ type }) => `\`${type}\``).join(', ')}, over AWS JSON
-or Smithy RPC v2 CBOR. To tag a resource the caller needs the right to tag it in its own service, too.
+or Smithy RPC v2 CBOR. To tag a resource the caller also needs permission to tag it in the resource's own service.
 
 - \`GetResources\` leaves out resources that have lost their last tag, which AWS lists for a while.
 - There are no tag policies: with \`IncludeComplianceDetails\` every resource is compliant.
@@ -304,7 +304,7 @@ function cloudTrailSection(): string {
 \`LookupEvents\` reads [the account's log](../audit/audit-log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
 trails cannot be created. There are no Insights events.
 
-- Events are available at once, and for the audit log's retention period instead of 90 days.
+- Events are available immediately, and for the audit log's retention period instead of 90 days.
 - They are in the order in which calls finished. A page can be empty and still have a \`NextToken\`.
 - An account may run eight lookups at a time. AWS allows two per second.
 `;
@@ -332,39 +332,39 @@ function s3Lines(): readonly string[] {
 function s3Section(): string {
   return `## Amazon Simple Storage Service (2006-03-01)
 
-The operations below work in path style and, under \`localhost\` and the names of \`s3-domain\`, in virtual-host style. Everything else is answered with \`NotImplemented\` (501): other operations
+The operations below work in path style and, under \`localhost\` and the names of \`s3-domain\`, in virtual-host style. Everything else returns \`NotImplemented\` (501): other operations
 (such as those of access points), and every query parameter, condition and \`x-amz-\`
-header that is not in this table, unless it changes nothing. How to use them: [s3.md](../storage/s3-encryption.md).
+header that is not in this table, unless it changes nothing. For usage, see [S3 encryption](../storage/s3-encryption.md).
 
-- **Built:** ${s3Table
+- **Supported:** ${s3Table
     .map(({ name }) => name)
     .sort()
     .join(', ')}.
 
-| conditions, headers and \`?parameters\` | operations that support them |
+| Conditions, headers and \`?parameters\` | Operations that support them |
 |---|---|
 ${s3Lines().join('\n')}
 
 Every operation understands \`x-amz-date\`, \`x-amz-content-sha256\`, \`x-amz-expected-bucket-owner\`, \`x-amz-user-agent\` and
-\`x-amz-request-payer: requester\`. Signatures are of version 4, in the header or the query. Bodies of PutObject may be
+\`x-amz-request-payer: requester\`. Requests use Signature Version 4, in the header or the query string. Bodies of PutObject may be
 signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 (\`STREAMING-UNSIGNED-PAYLOAD-TRAILER\`, \`STREAMING-AWS4-HMAC-SHA256-PAYLOAD\`, \`STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER\`).
 
-### What differs
+### Differences from AWS
 
-- RekeyObjects is Lockholm's own operation, behind [\`lockholm key rekey\`](../storage/re-encrypting-a-bucket.md).
+- RekeyObjects is Lockholm's own operation, which is used by [\`lockholm key rekey\`](../storage/re-encrypting-a-bucket.md).
 - Settings that only concern AWS's bill or speed are validated, stored and returned, and **have no effect**: lifecycle transitions,
   Intelligent-Tiering, metrics, analytics and acceleration. No object changes its storage class, and no metric or export is written.
   The expiry in a rule with transitions works. A bucket's configurations of one kind can have 128 KiB in all.
-- Replication, access logging, notifications, websites, inventories and Requester Pays would mislead about protection or data. They are
-  refused by name (\`PutBucketLogging\` and so on). A request that only switches one off succeeds, except for inventories.
-- CORS: an answer has \`Vary: Origin\` only if the request has an origin, as on AWS.
+- Replication, access logging, notifications, websites, inventories and Requester Pays are not supported, because accepting their settings would suggest protection or data that does not exist. Their
+  operations are refused (\`PutBucketLogging\` and so on). A request that only switches one off succeeds, except for inventories.
+- CORS: a response has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
 - DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.
-- Under bucket keys the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
+- With S3 Bucket Keys, the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
 - AWS accepts SSE-KMS only over TLS. Lockholm also accepts it over plain HTTP, which is its default on 127.0.0.1.
-- Headers and \`x-amz-meta-\` of an object are encrypted on the disk; AWS keeps metadata in clear.
-- A checksum in the query of a presigned URL is not compared with the body, because SDKs put that of an empty body there. To bind a URL
+- Headers and \`x-amz-meta-\` of an object are encrypted on the disk; AWS stores metadata unencrypted.
+- A checksum in the query of a presigned URL is not compared with the body, because SDKs put the checksum of an empty body there. To bind a URL
   to its content, sign the checksum as a header.
 - Checksums \`SHA512\`, \`MD5\`, \`XXHASH64\`, \`XXHASH3\` and \`XXHASH128\` are refused.
 - One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.

@@ -8,6 +8,7 @@ import { stringify } from 'yaml';
 import { allProblems } from '../../src/server/operator/subsystems.ts';
 import { sharedAlerts } from '../../src/server/platform/service/alerts.ts';
 import type { ProblemText } from '../../src/server/platform/service/problems.ts';
+import { linkPages } from './parts/help-markdown.ts';
 
 const sumRate = (series: string, by: string, range = '$__rate_interval') =>
   `sum by (${by}) (rate(${series}[${range}]))`;
@@ -22,7 +23,7 @@ const causes: readonly (ProblemText & { readonly kind: string; readonly expr: st
     minutes: 1,
     summary: 'Prometheus cannot reach the server.',
     advice:
-      'If the server has stopped, the last line of its output gives the reason. If it runs, check `admin-listen`, ' +
+      'If the server has stopped, the last line of the server log gives the reason. If it runs, check `admin-listen`, ' +
       'the network, and that the scrape job is named `lockholm`.',
   },
   {
@@ -32,16 +33,16 @@ const causes: readonly (ProblemText & { readonly kind: string; readonly expr: st
     minutes: 0,
     summary: 'A process restarted at least three times in 15 minutes.',
     advice:
-      'Look for `child-restart` in the server’s output. `SIGKILL` there means that the process hung or ran out of memory.',
+      'Look for `child-restart` in the server log. `SIGKILL` there means that the process hung or ran out of memory.',
   },
   {
     kind: 'ServerErrors',
     expr: `${sumRate('lockholm_call_errors_total{fault="server"}', 'job, instance', '5m')} / ${sumRate(CALLS, 'job, instance', '5m')} > 0.01`,
     level: 'critical',
     minutes: 5,
-    summary: 'More than 1% of calls fail through a fault of the server.',
+    summary: 'More than 1% of calls fail with a server error.',
     advice:
-      'The dashboard shows their operations and error codes, and the server’s output has the cause of each. ' +
+      'The dashboard shows their operations and error codes, and the server log has the cause of each. ' +
       'If engine queues are long, the server is overloaded.',
   },
   ...allProblems.map((problem) => ({
@@ -60,7 +61,7 @@ const rules = causes.map(({ kind, alert, expr, level, minutes, summary, advice }
 }));
 
 const describe = ({ level, minutes, summary, advice }: ProblemText): string =>
-  `${summary} (Level \`${level}\`; fires ${minutes ? `after ${minutes} min` : 'at once'}.)\n\n${advice}\n`;
+  `${summary} (Level \`${level}\`; fires ${minutes ? `after ${minutes} min` : 'immediately'}.)\n\n${linkPages(advice)}\n`;
 
 const sections = [...Map.groupBy(causes, ({ kind, alert }) => alert ?? kind)].map(([name, all]) => {
   const alert = all[0]?.alert;
@@ -97,7 +98,7 @@ const panels = [
   ['Certificates expire in', 's', '{{use}}', `lockholm_certificate_expiry_timestamp_seconds${ONE} - time()`],
   ['HSMs', 'none', '{{state}}', `lockholm_hsms${ONE}`],
   ['Key stores', 'none', '{{state}}', `lockholm_key_stores${ONE}`],
-  ['Memory of the front', 'bytes', 'resident', `lockholm_resident_memory_bytes${ONE}`],
+  ['Memory of the API process', 'bytes', 'resident', `lockholm_resident_memory_bytes${ONE}`],
 ];
 const datasource = { type: 'prometheus', uid: '$datasource' };
 const dashboard = {
@@ -135,6 +136,6 @@ mkdirSync(join(root, 'packaging'), { recursive: true });
 for (const [path, text] of Object.entries({
   'packaging/prometheus-alerts.yaml': `# ${NOTE}\n${stringify({ groups: [{ name: 'lockholm', rules }] }, { lineWidth: 120 })}`,
   'packaging/grafana-dashboard.json': `${JSON.stringify(dashboard, null, 2)}\n`,
-  'docs/reference/alerts.md': `<!-- ${NOTE} -->\n# Alerts, and what to do\n\n[monitoring.md](../operations/monitoring.md) explains the levels and the setup. If an alert has several causes, its label \`cause\` names the one that fired.\n\n${sections.join('\n')}`,
+  'docs/reference/alerts.md': `<!-- ${NOTE} -->\n# Alert reference\n\nThis page explains each Prometheus alert and how to respond to it. The [monitoring guide](../operations/monitoring.md) explains the severity levels and how to install the rules. If an alert has several causes, its label \`cause\` names the one that fired.\n\n${sections.join('\n')}`,
 }))
   writeFileSync(join(root, path), text);

@@ -45,7 +45,7 @@ export function AccessKeys({ UserName }: UserProps) {
               command={iam.command('CreateAccessKey', { UserName })}
               onSubmit={async () => setCreated((await iam.call('CreateAccessKey', { UserName })).AccessKey)}
             >
-              The key has all rights of {UserName} until it is deleted, also after you sign out. The log
+              The key has all permissions of {UserName} until it is deleted, also after you sign out. The log
               records that you created it.
             </ConfirmButton>
           </Actions>

@@ -32,7 +32,7 @@ const columns: readonly Column<PersonSummary>[] = [
   },
   { header: 'Status', value: ({ Removed }) => (Removed === undefined ? 'Active' : 'Removed') },
   timeColumn('First sign-in', ({ FirstSignIn }) => FirstSignIn),
-  timeColumn('Last sign-in, to the day', ({ LastSignIn }) => LastSignIn),
+  timeColumn('Last sign-in date', ({ LastSignIn }) => LastSignIn),
   { header: 'Subject', value: ({ Subject }) => Subject },
 ];
 
@@ -44,7 +44,7 @@ export function PeoplePage() {
   return (
     <Page
       title="People"
-      description="Those who have signed in at your identity provider. A name leads to that person's log."
+      description="People who have signed in with single sign-on (SSO). Choose a name to see that person’s events."
     >
       <ResourceTable
         title="People"
@@ -132,13 +132,13 @@ function Effects({ Keys, Rights, OtherAccounts, kept, onKeep }: EffectsProps) {
     <SpaceBetween size="l">
       <Box>
         In the company's account, this ends all sessions of the person at once, and refuses new ones. In every
-        account, it deactivates the lasting keys that the person has created there. Credentials for an
-        external key store are deleted.
+        account, it deactivates the long-term access keys that the person has created there. Credentials for
+        an external key store are deleted.
       </Box>
       {active.length > 0 && (
         <FormField
           label="Keys to keep"
-          description="Keep a key only if a program needs it, and replace it soon: this person may know its secret. Its present sessions end, and it can no longer create keys."
+          description="Keep a key only if a program needs it, and replace it soon: this person may know its secret. Its current sessions end, and it can no longer create keys."
           stretch
         >
           {active.map(({ AccessKeyId: id, Principal, LastUsed }) => (
@@ -175,7 +175,7 @@ function Effects({ Keys, Rights, OtherAccounts, kept, onKeep }: EffectsProps) {
       {Rights.length > 0 && (
         <Alert
           type="warning"
-          header="Removal does not revoke the following. Check each that this person may know or control."
+          header="Removal does not revoke the following. Check each item that this person may know or control."
         >
           {Rights.map(({ Name, Why, Steps }) => (
             <div key={`${Name} ${Why}`}>

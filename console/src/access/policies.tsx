@@ -100,7 +100,9 @@ function DefaultVersion({ PolicyArn }: { readonly PolicyArn: string }) {
   const query = useCall(iam, 'GetPolicyVersion', { PolicyArn, VersionId }, { enabled: VersionId !== '' });
   if (VersionId === '') return null;
   return (
-    <Container header={<Header description={`Version ${VersionId} is in force.`}>Document</Header>}>
+    <Container
+      header={<Header description={`Version ${VersionId} is the default version.`}>Document</Header>}
+    >
       <Loaded query={query}>
         {({ PolicyVersion }) => <PolicyDocument encoded={PolicyVersion?.Document} />}
       </Loaded>

@@ -24,7 +24,7 @@ export function CreateGroupRole({ provider, onClose }: DialogProps & { readonly 
     iam,
     'CreateRole',
     { RoleName, AssumeRolePolicyDocument: document },
-    'The role was created. Now attach a policy. Its people get it when they next run lockholm login.',
+    'The role was created. Now attach a policy. The group’s members get the role when they next run lockholm login.',
   );
   return (
     <ActionModal
@@ -44,14 +44,14 @@ export function CreateGroupRole({ provider, onClose }: DialogProps & { readonly 
       />
       <TextField
         label="Group"
-        description={`Its name at ${new URL(provider.issuer).host}, exactly as tokens have it. All its members can assume the role.`}
+        description={`The group’s name at ${new URL(provider.issuer).host}, exactly as it appears in tokens. All its members can assume the role.`}
         errorText={problem}
         value={group}
         onChange={(group) => change({ group })}
       />
       <TextField
         label="Claim"
-        description="The claim that lists a person's groups. For Entra ID it is roles. To admit one person, give email, and her address as the group."
+        description="The claim that lists a person's groups. For Entra ID it is roles. To allow a single person, enter email here, and the person’s email address as the group."
         value={claim}
         onChange={(claim) => change({ claim })}
       />

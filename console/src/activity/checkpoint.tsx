@@ -14,7 +14,7 @@ export function Checkpoint() {
   return (
     <Container
       header={
-        <Header description="This is what the server says. To check it, run lockholm audit verify on your own machine. A witness that the operator runs proves nothing.">
+        <Header description="The server reports this checkpoint. To verify it, run lockholm audit verify on your own machine. A witness that the operator runs proves nothing.">
           Newest checkpoint of the log
         </Header>
       }

@@ -23,7 +23,7 @@ export type Range = (typeof ranges)[number];
 
 const kinds = [
   { value: 'changes', label: 'Changes', filter: { ReadOnly: false } },
-  { value: 'key-uses', label: 'Uses of keys', filter: { UsesKey: true } },
+  { value: 'key-uses', label: 'Key usage', filter: { UsesKey: true } },
   { value: 'failures', label: 'Failed calls', filter: { Failed: true } },
   { value: 'all', label: 'All events', filter: {} },
 ] as const;

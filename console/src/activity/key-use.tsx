@@ -139,7 +139,7 @@ function Chart({ counts, start, range: { ms, periodMs, label } }: ChartProps) {
   );
   return (
     <BarChart
-      ariaLabel={`Uses of keys by operation. ${label}.`}
+      ariaLabel={`Key usage by operation. ${label}.`}
       series={series}
       stackedBars
       hideFilter

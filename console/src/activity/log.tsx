@@ -131,7 +131,7 @@ function EventRecord({ event }: { readonly event: LogEvent }) {
   return (
     <>
       <Box variant="p">
-        This server did this itself. The record calls it AWS only because tools for CloudTrail expect that.
+        The server performed this action itself. The record names AWS because CloudTrail tools expect that.
       </Box>
       <ExpandableSection headerText="Record in CloudTrail's format">{record}</ExpandableSection>
     </>

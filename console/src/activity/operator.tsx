@@ -165,7 +165,7 @@ function ActionDetails({
       <SpaceBetween size="m">
         <KeyValuePairs
           items={[
-            { label: 'What the approvers read', value: Effects.join(' ') },
+            { label: 'Description shown to the approvers', value: Effects.join(' ') },
             { label: 'Signed by', value: Signatures.map(({ Name }) => Name).join(', ') },
             ...(Review ? [{ label: `Review by ${Review.By.Name}`, value: Review.Note }] : []),
           ]}

@@ -37,7 +37,7 @@ export function CreateBucketPage() {
   const [bucket, setBucket] = useState('');
   const [encryption, change] = useDraft(kmsEncryption);
   const problem = /[^a-z0-9.-]/.test(bucket)
-    ? 'A name cannot have capitals, spaces or other signs.'
+    ? 'A name cannot contain uppercase letters, spaces or special characters.'
     : undefined;
   const location = region === 'us-east-1' ? undefined : { LocationConstraint: region };
 

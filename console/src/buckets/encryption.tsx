@@ -79,7 +79,7 @@ export const EncryptionKey = ({ of }: { readonly of: Pick<Encryption, 'algorithm
       {of.key === undefined ? 'aws/s3' : <KeyLink name={of.key} />}
     </span>
   ) : (
-    'SSE-S3: a key of S3'
+    'SSE-S3: S3 managed key'
   );
 
 export const EncryptionFields = ({ draft, change }: DraftProps<Encryption>) => (

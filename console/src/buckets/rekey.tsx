@@ -72,7 +72,9 @@ function RekeyDialog({ name, needsKey, onClose }: RekeyProps & DialogProps) {
         to a key, that becomes its default. Closing this dialog stops the work, and starting again resumes it.
       </div>
       <KeyField
-        defaultLabel={needsKey ? 'Choose the new key' : 'The newest material of each version’s own key'}
+        defaultLabel={
+          needsKey ? 'Choose the new key' : 'The newest key material of each version’s current key'
+        }
         value={key}
         onChange={setKey}
       />

@@ -95,7 +95,7 @@ export async function download(object: ObjectName, transfer: Transfer): Promise<
     },
   });
   const content = await new Response(body?.pipeThrough(counter)).blob().catch((cause: unknown) => {
-    throw new Error('The download broke off. Try again, or use the aws command.', { cause });
+    throw new Error('The download was interrupted. Try again, or use the aws command.', { cause });
   });
   // The address of a blob has the console's origin, so its type must be one that no browser renders.
   const href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }));

@@ -15,7 +15,7 @@ const columns: readonly Column<Backup>[] = [
   timeColumn('Created', ({ CreateTimestamp }) => CreateTimestamp),
   {
     header: 'Retention',
-    value: ({ NeverExpires }) => (NeverExpires ? 'Never expires' : 'As set for the cluster'),
+    value: ({ NeverExpires }) => (NeverExpires ? 'Never expires' : 'Cluster’s retention policy'),
   },
 ];
 
@@ -37,7 +37,7 @@ export function Backups({ clusterId }: { readonly clusterId?: string }) {
   return (
     <ResourceTable
       title="Backups"
-      description="A backup outlives its cluster, and contains the keys that the HSMs stored at its time."
+      description="A backup outlives its cluster, and contains the keys that the HSMs stored when it was created."
       list={list}
       idOf={({ BackupId }) => BackupId}
       columns={columns}

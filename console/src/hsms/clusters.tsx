@@ -105,13 +105,13 @@ export function ClusterPage() {
 function UnlockButton({ clusterId }: { readonly clusterId: string }) {
   const hasStore = useKeyStores().items.some((store) => store.CloudHsmClusterId === clusterId);
   const command = hasStore
-    ? lockholmCommand('key-store restore', clusterId)
+    ? lockholmCommand('key-store unlock', clusterId)
     : `lockholm hsm unlock --cluster-id ${quote(clusterId)}`;
   return (
     <CommandButton text="Unlock" title="Unlock the HSMs" command={command}>
-      After a restart, attended HSMs wait for their unlock code, which never enters the browser.{' '}
+      After a restart, HSMs in manual unlock mode wait for their unlock code, which never enters the browser.{' '}
       {hasStore
-        ? 'If the key store’s file of secrets is not in ~/lockholm-secrets, add --secrets FILE.'
+        ? 'If the key store’s secrets file is not in ~/lockholm-secrets, add --secrets FILE.'
         : "Run this command on a machine that has the cluster's saved profile."}
     </CommandButton>
   );
@@ -131,7 +131,7 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
           HSMs: membersOf(cluster),
           Quorum: quorumOf(cluster),
           Created: <Time value={cluster.CreateTimestamp} />,
-          'Backups are kept for': `${cluster.BackupRetentionPolicy?.Value} days`,
+          'Backup retention': `${cluster.BackupRetentionPolicy?.Value} days`,
           'Restored from': cluster.SourceBackupId,
           Tags: TagList.map(({ Key, Value }) => `${Key} = ${Value}`).join(', '),
         }}

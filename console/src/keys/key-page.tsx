@@ -102,7 +102,7 @@ function Summary({ metadata }: KeyProps) {
       }
       items={{
         State: <State value={metadata.KeyState} />,
-        'Will be deleted': DeletionDate && <Time value={DeletionDate} />,
+        'Scheduled deletion': DeletionDate && <Time value={DeletionDate} />,
         ARN: <Copyable name="ARN">{Arn}</Copyable>,
         Created: <Time value={metadata.CreationDate} />,
         'Key spec': metadata.KeySpec,

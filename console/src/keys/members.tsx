@@ -75,7 +75,8 @@ function changing(
 function nameOf(arn: string, { AWSAccountId }: KeyProps['metadata']): string {
   const own = `arn:aws:iam::${AWSAccountId}:`;
   if (arn === '*') return 'Anybody (*)';
-  if (arn === `${own}root`) return 'This account: its root user, and all whom its IAM policies allow';
+  if (arn === `${own}root`)
+    return 'This account: its root user, and every principal that its IAM policies allow';
   return arn.startsWith(own) ? arn.slice(own.length) : arn;
 }
 
@@ -113,8 +114,8 @@ function Members(props: MembersProps) {
               {kept.length > 0 && <Alert type="warning">Another statement still allows {names(kept)}.</Alert>}
               {gained.length > 0 && (
                 <Alert type="warning">
-                  This list has narrowed rights, which end with its last member. Later {of} would also be
-                  allowed {gained.join(', ')}. To prevent that, add them first.
+                  This list has restricted permissions, which end with its last member. Later {of} would also
+                  be allowed {gained.join(', ')}. To prevent that, add them first.
                 </Alert>
               )}
             </ConfirmButton>
@@ -124,7 +125,7 @@ function Members(props: MembersProps) {
           </Actions>
         );
       }}
-      empty="None are listed. The other statements below may give the same rights."
+      empty="None are listed. The other statements below may give the same permissions."
     />
   );
 }
@@ -160,7 +161,7 @@ function OtherStatements({ metadata, list }: Pick<MembersProps, 'metadata' | 'li
   return (
     <ResourceTable
       title="Other statements"
-      description="These apply too, and so do grants. The lists never change them; the tab Key policy does."
+      description="These apply too, and so do grants. To change these statements, use the Key policy tab."
       list={{ ...list, items: list.items.filter((each) => roleOf(each, metadata) === undefined) }}
       idOf={(each) => `Statement ${list.items.indexOf(each) + 1}`}
       filter={false}

@@ -72,7 +72,8 @@ export async function acceptOffer({ token }: Offer, RoleArn: string): Promise<vo
 
 async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup: Window) {
   const provider = await fetchJson(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`);
-  if (provider.issuer !== issuer) throw new Error(`The provider does not call itself ${issuer}.`);
+  if (provider.issuer !== issuer)
+    throw new Error(`The identity provider’s metadata does not name the issuer ${issuer}.`);
   const state = randomText();
   const nonce = randomText();
   const code_verifier = randomText();
@@ -89,14 +90,16 @@ async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup
   };
   const url = new URL(String(provider.authorization_endpoint));
   if (!['https:', 'http:'].includes(url.protocol))
-    throw new Error('The provider has no web page to sign in on.');
+    throw new Error('The identity provider has no sign-in page.');
   for (const [name, value] of Object.entries({ ...request, ...challenge })) url.searchParams.set(name, value);
   popup.location.replace(url);
 
   const answer = await answerTo(state);
   const code = answer.get('code');
   if (code === null)
-    throw new Error(`The provider refused: ${answer.get('error_description') ?? answer.get('error')}`);
+    throw new Error(
+      `The identity provider refused: ${answer.get('error_description') ?? answer.get('error')}`,
+    );
   const body = new URLSearchParams({
     grant_type: 'authorization_code',
     code,
@@ -105,7 +108,8 @@ async function requestIdToken({ issuer, clientId: client_id }: OidcConfig, popup
     code_verifier,
   });
   const token = String((await fetchJson(String(provider.token_endpoint), { method: 'POST', body })).id_token);
-  if (claimsOf(token).nonce !== nonce) throw new Error('The provider returned the token of another sign-in.');
+  if (claimsOf(token).nonce !== nonce)
+    throw new Error('The identity provider returned the token of another sign-in.');
   return token;
 }
 
@@ -119,7 +123,7 @@ const answerTo = (state: string): Promise<URLSearchParams> =>
 
 function claimsOf(token: string): Readonly<Record<string, unknown>> {
   const [, payload] = token.split('.');
-  if (payload === undefined) throw new Error('The provider returned no ID token.');
+  if (payload === undefined) throw new Error('The identity provider returned no ID token.');
   return JSON.parse(new TextDecoder().decode(fromBase64(payload.replaceAll('-', '+').replaceAll('_', '/'))));
 }
 

@@ -92,7 +92,8 @@ export function CreateVolumePage() {
             disabled={forced !== undefined}
             onChange={({ detail }) => change({ wantsEncryption: detail.checked })}
             description={
-              forced ?? 'This cannot be changed later. Without it, the content is stored in clear.'
+              forced ??
+              'This cannot be changed later. If you turn this off, the content is stored unencrypted.'
             }
           >
             Encrypt this volume
@@ -101,7 +102,7 @@ export function CreateVolumePage() {
             <KeyField
               defaultLabel={
                 SnapshotId
-                  ? "The snapshot's key, or else the default key"
+                  ? "The snapshot's key, or the default key if it has none"
                   : "The account's default key for volumes"
               }
               value={draft.key}

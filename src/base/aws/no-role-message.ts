@@ -16,7 +16,7 @@ export function noRoleMessage(account: string, name: string, claims: Claims): re
   // Entra ID replaces the claim by one of these if the person is in too many groups.
   const hasOverage = claims.hasgroups !== undefined || 'groups' in Object(claims._claim_names);
   return [
-    `No role of account ${account} admits ${name}.`,
+    `No role of account ${account} trusts ${name}.`,
     ...(memberships.length === 0
       ? ['The ID token has no groups and no roles. The identity provider may need a setting to include them.']
       : ['The ID token has these groups and roles:', ...memberships]),

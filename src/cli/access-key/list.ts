@@ -6,7 +6,7 @@ import { addServerOptions } from '../program.ts';
 export function registerList(accessKey: Command): void {
   const command = accessKey
     .command('list')
-    .description('list access keys, without their secrets')
+    .description('List access keys, without their secrets')
     .option('--account <account>', 'list only the keys of this account');
   addServerOptions(command).action(async ({ data, json, account }) => {
     const listed = await callOperator(data, 'ListAccessKeys', { AccountId: account });

@@ -6,8 +6,9 @@ import { addServerOptions } from '../program.ts';
 export function registerRename(accessKey: Command): void {
   const command = accessKey
     .command('rename')
-    .description('set the name of an access key, which lists and `lockholm audit who` show')
-    .argument('<access-key>', 'its id: AKIA...')
+    .summary('Rename an access key')
+    .description('Rename an access key. The name appears in lists and in the output of `lockholm audit who`.')
+    .argument('<access-key>', 'the access key ID (AKIA...)')
     .argument('<name>', 'the new name, such as the application that uses the key');
   addServerOptions(command).action(async (AccessKeyId, Name, { data, json }) => {
     const updated = await callOperator(data, 'UpdateAccessKey', { AccessKeyId, Name });

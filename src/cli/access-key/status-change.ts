@@ -15,7 +15,7 @@ export function registerStatusChange(accessKey: Command, { name, status, descrip
   const command = accessKey
     .command(name)
     .description(description)
-    .argument('<access-key>', 'its id: AKIA...');
+    .argument('<access-key>', 'the access key ID (AKIA...)');
   addServerOptions(onlyIf(status === 'Active', withRequestOptions)(command)).action(
     async (AccessKeyId, { data, json, ...options }) => {
       if (await writeRequest(data, 'UpdateAccessKey', { AccessKeyId, Status: status }, options)) return;

@@ -9,9 +9,12 @@ export function registerAnnounceRecipient(account: Command): void {
   const command = account
     .command('announce-recipient')
     .helpGroup(FOR_PROVIDERS)
-    .description('request a new age recipient for an account that lost its keys; it applies after seven days')
+    .summary('Request a new age recipient for an account that lost its keys')
+    .description(
+      'Request a new age recipient for an account that lost its keys. The change takes effect after seven days.',
+    )
     .argument('<account>', ACCOUNT_HELP)
-    .argument('<recipient>', 'age1...', parseRecipient);
+    .argument('<recipient>', 'the new age public key (age1...)', parseRecipient);
   addServerOptions(withRequestOptions(command)).action((AccountId, Recipient, options) =>
     requireRequest(options.data, 'AnnounceRootRecipient', { AccountId, Recipient }, options),
   );

@@ -11,7 +11,10 @@ import { addKeyOptions } from './key-options.ts';
 export function registerCreateAccessKey(account: Command): void {
   const command = account
     .command('create-access-key')
-    .description('create another root access key, to replace one or because one was lost')
+    .summary('Create another root access key for an account')
+    .description(
+      'Create another root access key for an account. Use it to rotate a root access key, or to replace a lost one.',
+    )
     .argument('<account>', ACCOUNT_HELP)
     .option('--name <name>', 'a name for the key, shown in lists and by `lockholm audit who`');
   addServerOptions(withRequestOptions(addKeyOptions(command))).action(

@@ -12,15 +12,16 @@ import { addKeyOptions, parseRecipient } from './key-options.ts';
 export function registerCreate(account: Command): void {
   const command = account
     .command('create')
+    .summary('Create an account')
     .description(
-      'create an account with access keys of an administrator and of its root; accounts are isolated from each other',
+      'Create an account. The account gets access keys for an administrator and for its root user. Accounts are isolated from each other.',
     )
-    .option('--name <name>', 'its display name (default: its id)')
-    .option('--id <account>', 'twelve digits (default: random)')
+    .option('--name <name>', 'the display name of the account (default: its ID)')
+    .option('--id <account>', 'the 12-digit account ID (default: random)')
     .addOption(
       new Option(
         '--recipient <age1...>',
-        "with --request: the owner's age recipient, to which the keys are encrypted",
+        'with --request: the owner’s age public key, to which the access keys are encrypted',
       )
         .argParser(parseRecipient)
         .helpGroup(FOR_PROVIDERS),

@@ -12,10 +12,17 @@ export function registerJoinCode(account: Command): void {
   const command = account
     .command('join-code')
     .helpGroup(FOR_PROVIDERS)
-    .description('as a custodian: show the code with which the owner checks its join file')
+    .summary('Show the code that verifies an account’s join file')
+    .description(
+      'Show the code that verifies an account’s join file. A custodian runs this command and gives the code to the account owner.',
+    )
     .argument('<account>', ACCOUNT_HELP)
-    .option('--url <url>', 'for an owner who joins with --url: that URL, which sees its data', parseEndpoint)
-    .option('--ca <file>', 'for an owner who joins with --ca: that CA', parsePath);
+    .option(
+      '--url <url>',
+      'the URL that the owner will pass to login --url; whatever serves that URL can see the account’s data',
+      parseEndpoint,
+    )
+    .option('--ca <file>', 'the CA certificate that the owner will pass to login --ca', parsePath);
   addServerOptions(command).action(async (AccountId, { data, url, ca, json }) => {
     const found = await fetchJoinCode(data, AccountId, url, ca && (await readCaBundle(ca)));
     if (json) printJson(found);

@@ -7,18 +7,21 @@ import { parsePath } from '../path-argument.ts';
 export const addKeyOptions = optionGroup((command) =>
   command
     .addOption(
-      new Option('--out <file>', 'write the file for the owner’s lockholm login, instead of showing the key')
+      new Option(
+        '--out <file>',
+        'write a join file for the owner’s lockholm login, instead of printing the access key',
+      )
         .argParser(parsePath)
         .conflicts(['request', 'profile', 'profileFile']),
     )
     .option(
       '--url <url>',
-      'for that file: where the owner reaches the server (default: its own name and port)',
+      'the server URL to put in the join file (default: the server’s own name and port)',
       parseEndpoint,
     )
     .option(
       '--ca <file>',
-      'for that file: the CA of that URL, if it is private and the server does not have it',
+      'the CA certificate to put in the join file, if the URL has a private CA that the server does not know',
       parsePath,
     )
     .addOption(
@@ -27,7 +30,10 @@ export const addKeyOptions = optionGroup((command) =>
       ),
     )
     .addOption(
-      new Option('--profile-file <file>', 'add the key to this file of AWS credentials instead of showing it')
+      new Option(
+        '--profile-file <file>',
+        'add the access key to this AWS credentials file, instead of printing it',
+      )
         .argParser(parsePath)
         .conflicts('request'),
     ),

@@ -4,7 +4,7 @@ import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
 export function registerList(account: Command): void {
-  const command = account.command('list').description('list all accounts');
+  const command = account.command('list').description('List all accounts');
   addServerOptions(command).action(async ({ data, json }) => {
     const listed = await callOperator(data, 'ListAccounts', {});
     if (json) printJson(listed);

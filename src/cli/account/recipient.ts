@@ -12,8 +12,15 @@ export function registerRecipient(account: Command): void {
   const command = account
     .command('recipient')
     .helpGroup(FOR_PROVIDERS)
-    .description('as a tenant: show or set the age recipient to which custodians encrypt your new root keys')
-    .argument('[recipient]', 'age1...; setting one also cancels an announced replacement', parseRecipient);
+    .summary('Show or set your account’s age recipient')
+    .description(
+      'Show or set your account’s age recipient. Custodians encrypt new root access keys for your account to this public key. Run this command as a tenant.',
+    )
+    .argument(
+      '[recipient]',
+      'the new age public key (age1...); setting it also cancels an announced replacement',
+      parseRecipient,
+    );
   addServerOptions(addProfileOptions(command)).action(async (Recipient, options) => {
     const client = await ApiClient.open(options);
     if (Recipient !== undefined) await client.call(model, 'PutRootRecipient', { Recipient });

@@ -26,13 +26,25 @@ const defineCommand = (account: Command) =>
     account
       .command('remove-person')
       .argument('<name>', 'the name under which the person signs in, such as an email address')
-      .description("end a leaver's sessions at once, and deactivate the access keys that they created")
-      .option('--subject <subject>', "the person's id at the identity provider, if two people had the name")
-      .option('--keep <ids>', 'access keys that applications still need, separated by commas')
-      .addOption(
-        new Option('--undo', 'let the person sign in again; their keys stay inactive').conflicts('keep'),
+      .summary('Offboard a person who signs in with SSO')
+      .description(
+        'Offboard a person who signs in with SSO. This ends the person’s sessions immediately, and deactivates the access keys that the person created.',
       )
-      .option('--yes', 'do not ask'),
+      .option(
+        '--subject <subject>',
+        'the person’s ID at the identity provider, if two people have had the same name',
+      )
+      .option(
+        '--keep <ids>',
+        'access keys to keep active because applications still need them, separated by commas',
+      )
+      .addOption(
+        new Option(
+          '--undo',
+          'allow the person to sign in again; deactivated access keys stay inactive',
+        ).conflicts('keep'),
+      )
+      .option('--yes', 'do not ask for confirmation'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;

@@ -18,8 +18,8 @@ export function registerResume(account: Command): void {
   const command = account
     .command('resume')
     .argument('<account>', ACCOUNT_HELP)
-    .description('end the suspension of an account after a restore')
-    .option('--yes', 'do not ask');
+    .description('Resume an account that was suspended by a restore')
+    .option('--yes', 'do not ask for confirmation');
   addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
     const facts = await previewResume(data, AccountId);
     const show = json || options.request ? printNotice : print;

@@ -36,16 +36,23 @@ const defineCommand = (account: Command) =>
   addTaskOptions(
     account
       .command('secure')
-      .description('after a theft of seal and data: replace your access keys, and rotate your KMS keys')
-      .option('--identity <file>', 'your age key (default: that of login --new-key)', parsePath)
-      .option('--keep-rights <code>', 'confirm that the rights which the last run listed are yours')
-      .option('--yes', 'do not ask'),
+      .summary('Secure your account after the server’s seal and data were stolen')
+      .description(
+        'Secure your account after the server’s seal and data were stolen. This replaces your access keys and rotates your KMS keys.',
+      )
+      .option(
+        '--identity <file>',
+        'your age private key (default: the key created by login --new-key)',
+        parsePath,
+      )
+      .option('--keep-rights <code>', 'confirm that you granted the permissions that the previous run listed')
+      .option('--yes', 'do not ask for confirmation'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
 
 const EFFECTS = [
-  'This deactivates every access key of the account that the thief may have, and ends its sessions.',
+  'This deactivates every access key of the account that the attacker may have, and ends its sessions.',
   'Profiles on this machine get new keys. Other applications stop until you give them new ones.',
   'Until it is finished, only the new keys can change anything in the account.',
 ];
@@ -91,7 +98,7 @@ const newKeyLines = (user: string, accessKeyId: string, options: Options) => [
 ];
 
 const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, options: Options) => [
-  'The account is not secured yet. The thief may have added these. Remove each that is not your doing:',
+  'The account is not secured yet. The attacker may have added these. Remove each one that you did not add:',
   ...Rights.flatMap(({ Name, Why, Steps }) => [
     `  - ${unpadded(`${Name}: ${Why}`)}`,
     ...Steps.map((step) => `      ${withTarget(step, options)}`),
@@ -130,7 +137,7 @@ async function endStolenAccess(options: Options) {
   const { files, isInDataFolder } = await findFiles(options, api.accessKeyId);
   if (isInDataFolder)
     throw new Failure(
-      `The access key is in the data folder, ${options.data}, where the thief could find the new one too. First:\n  ${MOVE_CREDENTIALS.join('\n  ')}`,
+      `The access key is in the data folder, ${options.data}, where the attacker could find the new one too. First:\n  ${MOVE_CREDENTIALS.join('\n  ')}`,
     );
   if (files.length === 0)
     throw new Failure(

@@ -8,7 +8,10 @@ import { addServerOptions } from '../program.ts';
 export function registerCheckpoint(audit: Command): void {
   const command = audit
     .command('checkpoint')
-    .description('sign a checkpoint of the log now, and show the key that witnesses and tenants need');
+    .summary('Sign a checkpoint of the audit log now')
+    .description(
+      'Sign a checkpoint of the audit log now. This also shows the verifier key that witnesses and tenants need.',
+    );
   addServerOptions(command).action(async ({ data, json }) => {
     const checkpoint = await callOperator(data, 'CreateCheckpoint', {});
     if (json) return printJson(checkpoint);

@@ -18,9 +18,12 @@ const defineCommand = (audit: Command) =>
       audit
         .command('export')
         .argument('<file>', 'the file to create')
-        .description('as a tenant, save your log with its checkpoint and proofs, for lockholm audit verify')
+        .summary('Export your account’s audit log, with its checkpoint and proofs')
+        .description(
+          'Export your account’s audit log, with its checkpoint and proofs. Run this command as a tenant, and check the file with lockholm audit verify.',
+        )
         .option('--state <file>', 'include the proof that the log extends the checkpoint in this file')
-        .option('--new', 'leave out the entries that the last check covered'),
+        .option('--new', 'leave out the entries that the last verification covered'),
     ),
   );
 

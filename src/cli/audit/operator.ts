@@ -11,8 +11,9 @@ export function registerOperator(audit: Command): void {
   const command = audit
     .command('operator')
     .helpGroup(FOR_PROVIDERS)
+    .summary('Show the operator’s approved actions on your account')
     .description(
-      "as a tenant, show the custodians' rules, the approved actions on your account, and legal orders",
+      'Show the operator’s approved actions on your account. This also shows the custodians’ rules and any legal orders. Run this command as a tenant.',
     );
   addServerOptions(addProfileOptions(command)).action(async (options) => {
     const client = await ApiClient.open(options);

@@ -38,9 +38,10 @@ const defineCommand = (audit: Command) =>
   addServerOptions(
     audit
       .command('repair')
-      .argument('[files...]', 'the damaged files; by default all segments are read')
-      .description('keep what is intact in damaged files of the audit log; the server must be stopped')
-      .option('--yes', 'replace the entries that cannot be recovered with placeholders'),
+      .argument('[files...]', 'the damaged files (default: check all segments)')
+      .summary('Recover the intact entries of damaged audit log files')
+      .description('Recover the intact entries of damaged audit log files. Stop the server first.')
+      .option('--yes', 'make the repair, and replace unrecoverable entries with placeholders'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;

@@ -16,8 +16,8 @@ import { TenantLog } from './tenant-log.ts';
 export function registerShow(audit: Command): void {
   const command = audit
     .command('show')
-    .argument('<id>', 'event id, or request id')
-    .description('show an event as a CloudTrail record, and its place in the audit log');
+    .argument('<id>', 'an event ID or a request ID')
+    .description('Show one event as a CloudTrail record, with its position in the audit log');
   addServerOptions(addProfileOptions(command)).action((id, options) => auditShow(id, options, print));
 }
 

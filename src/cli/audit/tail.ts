@@ -34,27 +34,30 @@ const defineCommand = (audit: Command) =>
     addProfileOptions(
       audit
         .command('tail')
-        .description(`show the last events: ${LIMIT}, or all since a time`)
-        .option('-f, --follow', 'continue with new events until interrupted')
-        .option('-n, --limit <count>', 'show at most this many events, the last ones')
-        .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
-        .option('--until <time>', 'the end of the period, in the same form as --since')
-        .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
-        .option('--account <account>', 'only events of this account')
-        .option('--key <id>', 'events on this key: its id or ARN, or an alias, now or at that time')
+        .description(`Show the last ${LIMIT} events, or all events since a given time`)
+        .option('-f, --follow', 'keep printing new events until interrupted')
+        .option('-n, --limit <count>', 'show at most this many of the most recent events')
         .option(
-          '--who <name>',
-          'calls of a person who signs in, of user/NAME or role/NAME, or from an account id',
+          '--since <time>',
+          'the start of the period: a time such as 2026-11-24T12:00:00Z, or an age such as 30s, 15m, 2h or 7d',
         )
-        .option('--event <name>', 'events of this name, such as Decrypt')
+        .option('--until <time>', 'the end of the period, in the same form as --since')
+        .option('--day <day>', 'show only this day: today, yesterday or a date such as 2026-11-24, in UTC')
+        .option('--account <account>', 'show only the events of this account')
+        .option(
+          '--key <id>',
+          'show only the events for this key: its ID, its ARN, or a current or former alias',
+        )
+        .option('--who <name>', 'show only the calls of this SSO user, user/NAME, role/NAME or account ID')
+        .option('--event <name>', 'show only events with this name, such as Decrypt')
         .option(
           '--operator-credential <id>',
-          'calls with this operator-created access key, or with credentials derived from it',
+          'show only calls made with this operator-created access key, or with credentials derived from it',
         )
         .addOption(
           new Option(
             '--cursor <file>',
-            'show all events after the position in this file, and update it',
+            'show all events after the position saved in this file, then update the file',
           ).conflicts(['limit', 'since', 'until', 'day', 'key']),
         ),
     ),

@@ -13,7 +13,7 @@ export const addTrustOptions = optionGroup((command) =>
   command
     .option(
       '--key <key>',
-      'the verifier key of the server’s log, NAME+ID+KEY (default: the saved one or the profile’s, or else the one that comes with the evidence)',
+      'the verifier key of the audit log, NAME+ID+KEY (default: the saved key or the profile’s key, or else the key that comes with the evidence)',
     )
     .option(
       '--witness <key>',

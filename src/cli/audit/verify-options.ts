@@ -8,18 +8,24 @@ import { addTrustOptions } from './trust.ts';
 
 export const addVerifyOptions = optionGroup((command) => {
   const withOwn = command
-    .option('--state <file>', 'the saved checkpoint (default: a file in ~/.local/state/lockholm)')
-    .option('--quiet', 'print only failures, warnings and, for a tenant, the operator’s new actions')
-    .option('--all', 'as the operator, without retention: fail if entries were removed or bodies erased')
-    .addOption(
-      new Option('--confined', 'as the operator, read the log in the kernel’s sandbox').conflicts('state'),
+    .option(
+      '--state <file>',
+      'the file with the saved checkpoint (default: a file in ~/.local/state/lockholm)',
     )
-    .option('--new', 'as a tenant, check only the entries since the last check')
+    .option('--quiet', 'print only failures, warnings and, for a tenant, the operator’s new actions')
+    .option(
+      '--all',
+      'for operators who set no retention period: fail if entries were removed or their bodies erased',
+    )
+    .addOption(
+      new Option('--confined', 'for operators: read the log inside the kernel’s sandbox').conflicts('state'),
+    )
+    .option('--new', 'for tenants: verify only the entries added since the last verification')
     .option(
       '--accept-loss',
-      'as a tenant, accept that entries may be lost: the server began a new log, or they expired unchecked',
+      'for tenants: accept that entries may be lost, because the server started a new log or the entries expired unverified',
     )
-    .option('--events', 'as a tenant, print the entries as CloudTrail records instead of the summary');
+    .option('--events', 'for tenants: print the entries as CloudTrail records instead of a summary');
   return addServerOptions(addProfileOptions(addTrustOptions(withOwn)));
 });
 

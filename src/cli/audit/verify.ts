@@ -31,9 +31,10 @@ const LIMITS =
 export function registerVerify(audit: Command): void {
   const command = audit
     .command('verify')
-    .argument('[export]', 'a file from lockholm audit export, to check instead of a server')
+    .argument('[export]', 'a file from lockholm audit export, to verify instead of a server')
+    .summary('Verify that the audit log has not been altered')
     .description(
-      'check the log against its checkpoint and the one saved last time; exit with 3 if it is wrong, and with 4 if a tenant’s check is incomplete',
+      'Verify that the audit log has not been altered. The log is checked against its checkpoint and against the checkpoint saved by the previous run. The exit code is 3 if verification fails, and 4 if a tenant’s verification is incomplete.',
     );
   addVerifyOptions(command).action(async (file, options) => {
     if (file !== undefined || isTenant(options)) {

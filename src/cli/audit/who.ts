@@ -45,12 +45,18 @@ const defineCommand = (audit: Command) =>
       audit
         .command('who')
         .argument('<subject>', SUBJECT_HELP)
-        .description('show who used a key, bucket or object: how often, from where, with which access key')
-        .option('--who <name>', `only the calls of a person who signs in, ${PERSON_HELP}`)
-        .option('--day <day>', 'today, yesterday or a date such as 2026-11-24, in UTC')
-        .option('--since <time>', 'a time such as 2026-11-24T12:00:00Z, or how long ago: 30s, 15m, 2h, 7d')
+        .summary('Show who used a key, bucket or object')
+        .description(
+          'Show who used a key, bucket or object. The output shows how often each caller used it, from which address, and with which access key.',
+        )
+        .option('--who <name>', `show only the calls of an SSO user, ${PERSON_HELP}`)
+        .option('--day <day>', 'show only this day: today, yesterday or a date such as 2026-11-24, in UTC')
+        .option(
+          '--since <time>',
+          'the start of the period: a time such as 2026-11-24T12:00:00Z, or an age such as 30s, 15m, 2h or 7d',
+        )
         .option('--until <time>', 'the end of the period, in the same form as --since')
-        .option('--account <account>', 'only calls of this account'),
+        .option('--account <account>', 'show only the calls of this account'),
     ),
   );
 

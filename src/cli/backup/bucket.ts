@@ -55,7 +55,7 @@ function addFlags(command: Command, { flags }: BackupSettings, keys: readonly st
 export const addBucketOptions = optionGroup((command, settings: BackupSettings) =>
   addFlags(command, settings, BUCKET_FLAGS).option(
     '--config <file>',
-    'the server’s settings file (LOCKHOLM_CONFIG)',
+    'the server’s configuration file (LOCKHOLM_CONFIG)',
   ),
 );
 
@@ -72,7 +72,7 @@ export const addSealOptions = optionGroup((command, settings: BackupSettings) =>
 export const addShareOption = optionGroup((command) =>
   command.option(
     '--share <file>',
-    'for a seal with a quorum, once per share holder: a decrypted share, or a key from age-keygen',
+    'a decrypted Shamir share, or a share holder’s key from age-keygen; repeat it for each share that the seal requires',
     (file: string, files: readonly string[] = []) => [...files, file],
   ),
 );

@@ -17,24 +17,25 @@ export function registerCreate(backup: Command): void {
     .command('create')
     .argument(
       '<folder>',
-      'the folder to create, or an existing one to create it in; below the server’s setting lone-snapshots',
+      'the folder to create, or an existing folder to create it in; it must be inside the folder set by on-demand-backups',
       parsePath,
     )
+    .summary('Create an on-demand backup of a running server')
     .description(
-      'write a lone snapshot of a running server: everything but its seal and the credentials file',
+      'Create an on-demand backup of a running server. The backup contains everything except the seal and the credentials file.',
     )
-    .option('--no-wait', 'return at once; `lockholm backup list` shows the progress')
+    .option('--no-wait', 'return immediately; `lockholm backup list` shows the progress')
     .addHelpText(
       'after',
-      '\nExit codes: 0 the backup holds everything it should; 1 there is no backup; 2 wrong arguments; 3 the backup was\n' +
-        'made and can be restored, but something may be missing from it: standard error names it.',
+      '\nExit codes: 0 the backup is complete; 1 no backup was created; 2 invalid arguments; 3 the backup\n' +
+        'can be restored, but may be incomplete (standard error lists what is missing).',
     );
   addServerOptions(command).action(async (folder, { data, json, wait: waits }) => {
     const begun = await callOperator(data, 'CreateBackup', { Path: resolve(folder) });
     if (!waits) return show(begun, json, `Backup ${begun.BackupId} is being written to ${begun.Path}.`);
     const done = await waitForBackup(data, begun.BackupId);
     if (done.Status === 'Failed')
-      throw new Failure(`Backup ${done.BackupId} failed: ${done.Failure ?? 'the server’s output says why'}`);
+      throw new Failure(`Backup ${done.BackupId} failed: ${done.Failure ?? 'the server log says why'}`);
     const lines = [
       `Backup ${done.BackupId} is in ${done.Path}.`,
       'The seal is not in it, and without the seal the backup is useless: keep a copy of the seal elsewhere.',
@@ -53,7 +54,7 @@ async function nameRemoteClusters(data: string): Promise<void> {
   const remote = status?.HsmClusters.filter(({ Elsewhere }) => Elsewhere).map(({ ClusterId }) => ClusterId);
   if (remote?.length === 0) return;
   printNotice(
-    `A lone snapshot has no keys of HSMs on other machines${remote ? `: ${remote.join(', ')}` : ''}.`,
+    `An on-demand backup has no keys of HSMs on other machines${remote ? `: ${remote.join(', ')}` : ''}.`,
   );
 }
 

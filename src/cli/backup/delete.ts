@@ -8,10 +8,11 @@ import { addServerOptions } from '../program.ts';
 export function registerDelete(backup: Command): void {
   const command = backup
     .command('delete')
-    .argument('<backup>', 'its id, as `lockholm backup list` shows it')
-    .description('remove the files of a backup; the server keeps a record of it')
-    .option('--yes', 'remove its files')
-    .option('--gone', 'remove nothing: declare that no copy of it is left anywhere');
+    .argument('<backup>', 'the backup ID, as shown by `lockholm backup list`')
+    .summary('Delete the files of a backup')
+    .description('Delete the files of a backup. The server keeps a record of the backup.')
+    .option('--yes', 'confirm the deletion')
+    .option('--gone', 'delete nothing, but record that no copy of the backup exists anywhere');
   addServerOptions(withRequestOptions(command)).action(async (id, { data, json, yes, gone, ...options }) => {
     const input = { BackupId: id, ...(gone === true && { Gone: true }) };
     if (await writeRequest(data, 'DeleteBackup', input, options)) return;

@@ -22,10 +22,21 @@ export type RunDrill = (flags: Flags, options: DrillOptions) => Promise<DrillRes
 export function registerDrill(backup: Command, settings: BackupSettings, run: RunDrill): void {
   const command = backup
     .command('drill')
-    .description('prove that the backup restores and decrypts, in a copy that is then removed')
-    .option('--data <folder>', 'the server’s data folder, which gets the record of the drill (LOCKHOLM_DATA)')
-    .option('--backup <repository>', 'a folder or s3://BUCKET/PREFIX (LOCKHOLM_BACKUP)', parsePath)
-    .option('--scratch <folder>', 'where to make the copy (default: the data folder)', toScratchFolder);
+    .summary('Run a restore drill to test the backup')
+    .description(
+      'Run a restore drill to test the backup. This restores the backup into a temporary copy, checks that its data can be decrypted, and removes the copy.',
+    )
+    .option('--data <folder>', 'the server’s data folder, where the result is recorded (LOCKHOLM_DATA)')
+    .option(
+      '--backup <repository>',
+      'the backup repository: a folder or s3://BUCKET/PREFIX (LOCKHOLM_BACKUP)',
+      parsePath,
+    )
+    .option(
+      '--scratch <folder>',
+      'the folder for the temporary copy (default: the data folder)',
+      toScratchFolder,
+    );
   addSealOptions(addBucketOptions(command, settings), settings)
     .option('--json', 'print JSON')
     .addHelpText(

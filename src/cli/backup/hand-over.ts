@@ -17,12 +17,21 @@ const defineCommand = (backup: Command) =>
   addServerOptions(
     backup
       .command('hand-over')
+      .summary('Stop serving and write a final recovery point, before moving the server')
       .description(
-        'before a move: make all nodes refuse calls, and end the repository with a point that lacks nothing',
+        'Stop serving and write a final recovery point, before moving the server. All nodes refuse requests from then on, so the final recovery point contains every change.',
       )
-      .option('--timeout <seconds>', 'fail, and serve again, if the backup takes longer', parseSeconds, 3600)
-      .option('--cancel', 'serve again, unless a successor was promoted')
-      .addHelpText('after', '\nExit code 3: handed over, but something is missing: standard error names it.'),
+      .option(
+        '--timeout <seconds>',
+        'fail and resume serving if the backup takes longer than this',
+        parseSeconds,
+        3600,
+      )
+      .option('--cancel', 'resume serving, unless a successor has been promoted')
+      .addHelpText(
+        'after',
+        '\nExit code 3: the server was handed over, but the backup is incomplete (standard error lists what is missing).',
+      ),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -47,7 +56,9 @@ async function handOver(options: Options): Promise<void> {
   for (const loss of Losses) printNotice(`NOT BACKED UP: ${printable(loss)}`);
   if (Losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
   if (json) return printJson({ LastPoint, Final: Losses.length === 0, Losses });
-  print(`The last point is of ${LastPoint}, and ${Losses.length === 0 ? 'lacks nothing' : 'is INCOMPLETE'}.`);
+  print(
+    `The last recovery point is from ${LastPoint}, and ${Losses.length === 0 ? 'is complete' : 'is INCOMPLETE'}.`,
+  );
   print('The server now refuses all calls, also after a restart. Stop it, and restore the repository.');
   print(`To use it again instead: lockholm backup hand-over --cancel --data ${quoteForShell(data)}`);
 }

@@ -24,10 +24,10 @@ export function registerInit(backup: Command, settings: BackupSettings): void {
   addBucketOptions(backup.command('init'), settings)
     .argument(
       '<repository>',
-      'a new or empty folder, best on another machine’s disk, or s3://BUCKET/PREFIX',
+      'a new or empty folder, preferably on another machine’s disk, or s3://BUCKET/PREFIX',
       parsePath,
     )
-    .description('create a repository for continuous backup')
+    .description('Create a repository for continuous backup')
     .action(async (given, _, self) => {
       const id = newBackupId(Date.now());
       const client = isBucketUrl(given) ? openClient(given, self, settings) : undefined;
@@ -36,7 +36,7 @@ export function registerInit(backup: Command, settings: BackupSettings): void {
         ? initBucketRepository(client, id)
         : initRepository(path, id, findServerUser(self, settings)));
       print(
-        `Created the repository ${path}. Start the server with --backup ${quoteForShell(path)}${repeatedFlags(self)}, or set \`backup\` in its settings file.\n` +
+        `Created the repository ${path}. Start the server with --backup ${quoteForShell(path)}${repeatedFlags(self)}, or set \`backup\` in its configuration file.\n` +
           'No backup holds the seal, and every restore needs it: keep a copy of the seal in a third place.',
       );
     });

@@ -5,7 +5,7 @@ import { print, printJson, printTable, quoteForShell } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
 export function registerList(backup: Command): void {
-  const command = backup.command('list').description('list the backups that the server made, oldest first');
+  const command = backup.command('list').description('List the server’s backups, oldest first');
   addServerOptions(command).action(async ({ data, json }) => {
     const listed = await callOperator(data, 'ListBackups', {});
     if (json) return printJson(listed);
@@ -42,7 +42,7 @@ const isPlaceholder = ({ Kind, Status }: BackupDescription): boolean =>
 
 function statusOf({ Kind, Status, Failure, FilesCopied, Losses }: BackupDescription): string {
   if (Failure !== undefined) return `Failed: ${Failure}`;
-  if (Kind === 'repository' && Losses.length > 0) return 'Has incomplete points';
+  if (Kind === 'repository' && Losses.length > 0) return 'Has incomplete recovery points';
   if (Status === 'Complete' && Losses.length > 0) return 'Complete, with losses';
   return FilesCopied === undefined ? Status : `${Status}, ${FilesCopied} files copied`;
 }

@@ -25,15 +25,15 @@ function requireBucketUrl(given: string): string {
 
 export const addObjectOptions = optionGroup((command) =>
   command
-    .option(
-      '--objects <url>',
-      'an unused s3://BUCKET/PREFIX to take the content of objects',
-      requireBucketUrl,
-    )
-    .option('--objects-endpoint <url>', 'the address of that bucket’s store')
+    .option('--objects <url>', 'restore object content into this unused s3://BUCKET/PREFIX', requireBucketUrl)
+    .option('--objects-endpoint <url>', 'the S3 endpoint for --objects')
     .addOption(new Option('--objects-region <name>').hideHelp())
-    .option('--objects-ca <file>', 'the certificates in PEM to trust for it', parsePath)
-    .option('--objects-credentials <file>', 'an AWS credentials file with its access key', parsePath),
+    .option('--objects-ca <file>', 'the CA certificates to trust for that endpoint (PEM)', parsePath)
+    .option(
+      '--objects-credentials <file>',
+      'an AWS credentials file with the access key for --objects',
+      parsePath,
+    ),
 );
 
 export type ObjectOptions = OptionsOf<typeof addObjectOptions>;

@@ -19,10 +19,13 @@ import { addServerOptions } from '../program.ts';
 export function registerPromote(backup: Command): void {
   const command = backup
     .command('promote')
-    .description('make a restored server the real one: it starts its HSMs and writes to its repository')
+    .summary('Promote a restored server to production')
+    .description(
+      'Promote a restored server to production. The server then starts its HSMs and writes to its backup repository.',
+    )
     .option(
       '--up-to-date',
-      'declare that no key or right was revoked after the restored time, and resume all accounts',
+      'confirm that no key or permission was revoked after the recovery point, and resume all accounts',
     )
     .addHelpText(
       'after',
@@ -57,7 +60,7 @@ export function describeAccountSteps(
   if (MayBeCompromised)
     return [
       'It was restored from an off-site copy. The accounts stay suspended, because an attacker may have their access keys.',
-      'If you are sure that there was no attacker, see "Going back in time" in docs/operations/backup-and-restore.md.',
+      'If you are sure that there was no attacker, see docs/operations/backup-and-restore.md.',
       'Otherwise record the compromise, and follow docs/operations/incident-response.md:',
       recordCompromise,
     ];
@@ -105,7 +108,7 @@ export async function showPromoted(promoted: Promoted, data: string, json = fals
  */
 export const UP_TO_DATE_ADVICE = [
   'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
-  'If it does, or if the log is incomplete, leave out --up-to-date: see "Going back in time" in docs/operations/backup-and-restore.md.',
+  'If it does, or if the log is incomplete, leave out --up-to-date: see docs/operations/backup-and-restore.md.',
   'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operations/incident-response.md.',
 ];
 

@@ -19,11 +19,11 @@ async function effectsOf(data: string, allowsIncomplete: boolean): Promise<reado
   // The record of a bucket keeps the time of its first point, even if that was pruned.
   const period = record === undefined || isInBucket ? '' : `, from ${record.Created} until now`;
   return [
-    `This takes a new snapshot, and erases all earlier restore points in ${Repository}${period}, for all accounts.`,
+    `This takes a new snapshot, and erases all earlier recovery points in ${Repository}${period}, for all accounts.`,
     'Keys and objects that were deleted or overwritten before now can then not be restored from it.',
     allowsIncomplete
       ? 'It does so even if the snapshot lacks content. The last good copy of a damaged key or object is then lost.'
-      : 'If old and new content do not fit together, the old goes first, and no point is complete until this ends.',
+      : 'If old and new content do not fit together, the old goes first, and no recovery point is complete until this ends.',
     ...(isInBucket ? ['A bucket with versioning or a lock keeps the erased files as earlier versions.'] : []),
   ];
 }
@@ -31,12 +31,16 @@ async function effectsOf(data: string, allowsIncomplete: boolean): Promise<reado
 export function registerPrune(backup: Command): void {
   const command = backup
     .command('prune')
+    .summary('Erase all earlier recovery points')
     .description(
-      'take a snapshot and erase all earlier points, with the keys and objects that only they hold',
+      'Erase all earlier recovery points. This takes a new snapshot first. Keys and objects that exist only in the earlier recovery points are permanently erased.',
     )
-    .requiredOption('--now', 'do not wait for --backup-days to pass')
-    .option('--yes', 'do not ask')
-    .option('--allow-incomplete', 'erase the last complete point even if the new snapshot lacks content');
+    .requiredOption('--now', 'prune now, instead of waiting for backup-days to pass')
+    .option('--yes', 'do not ask for confirmation')
+    .option(
+      '--allow-incomplete',
+      'erase the last complete recovery point even if the new snapshot is incomplete',
+    );
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, ...options }) => {
     const input = options.allowIncomplete ? { AllowIncomplete: true } : {};
     if (await writeRequest(data, 'PruneBackup', input, options)) return;

@@ -36,27 +36,33 @@ function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
     .argument(
       '<repository>',
-      'a folder with a repository or a lone snapshot, or s3://BUCKET/PREFIX',
+      'a folder with a backup repository or an on-demand backup, or s3://BUCKET/PREFIX',
       parsePath,
     )
     .requiredOption(
       '--data <folder>',
-      'the data folder to restore into, new or empty; with --store, that of the first node',
+      'the new or empty data folder to restore into; with --store, the data folder of the first node',
     )
     .option(
       '--at <time>',
-      'go back to the last point up to this time, such as 2026-11-24T15:45:00Z',
+      'restore the last recovery point at or before this time, such as 2026-11-24T15:45:00Z',
       parseInstant,
     );
   return addStoreOptions(addObjectOptions(command))
     .option(
       '--volume-data <folder>',
-      'with --store, a new or empty folder that takes the volumes, for a new volume host',
+      'with --store: a new or empty folder to restore the volumes into, for a new volume host',
       parsePath,
     )
     .option('--json', 'print JSON')
-    .description('restore a backup into a new data folder or an empty database, with all accounts suspended')
-    .addHelpText('after', '\nExit code 3: restored, but something is missing: standard error names it.');
+    .summary('Restore a backup into a new data folder or an empty database')
+    .description(
+      'Restore a backup into a new data folder or an empty database. All accounts of the restored server are suspended until you resume them.',
+    )
+    .addHelpText(
+      'after',
+      '\nExit code 3: the backup was restored, but is incomplete (standard error lists what is missing).',
+    );
 }
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -113,14 +119,15 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     }).finally(() => line.end());
     showLosses(losses);
     if (lastComplete !== undefined)
-      printNotice(`The last point with all its content: --at ${isoTime(lastComplete)}`);
+      printNotice(`The last recovery point with all its content: --at ${isoTime(lastComplete)}`);
     const Volumes = Object.entries(volumeTimes).map(([VolumeId, time]) => ({
       VolumeId,
       RestoredTo: isoTime(time),
     }));
     for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
       print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
-    if (isFinal && !json) print('The old server was handed over at this point, and left nothing behind.');
+    if (isFinal && !json)
+      print('The old server was handed over at this recovery point, so no changes were lost.');
     if (keepsVolumeHost)
       printNotice(
         'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
@@ -211,7 +218,7 @@ function nextSteps(
     ...(seal === undefined || existsSync(seal)
       ? []
       : [`Put your copy of the seal at ${seal}, with mode 600.`]),
-    ...(generation === undefined ? [] : [`It opens with generation ${generation} of the seal.`]),
+    ...(generation === undefined ? [] : [`It needs generation ${generation} of the seal.`]),
     'All accounts are suspended, so only new access keys work.',
     '',
   ];
@@ -223,7 +230,7 @@ function nextSteps(
     '',
     ...(newestPoint === null
       ? [
-          'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
+          'This is a point-in-time restore: revoked access and destroyed keys are back, and later keys and locks are gone.',
           'To keep it, stop the old server, start this one with a new repository (docs/operations/backup-and-restore.md), and run:',
           ...switchFolder,
           ...promote,

@@ -23,14 +23,15 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
   addSealOptions(addBucketOptions(backup.command('verify'), settings), settings)
     .argument(
       '<repository>',
-      'a folder with a repository or a lone snapshot, or s3://BUCKET/PREFIX',
+      'a folder with a backup repository or an on-demand backup, or s3://BUCKET/PREFIX',
       parsePath,
     )
-    .description('check every file of a backup; this needs neither its server nor its seal')
+    .summary('Verify every file of a backup')
+    .description('Verify every file of a backup. This needs neither the server nor its seal.')
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      '\nA bucket is encrypted. Without --seal or --key-host, its objects are checked, but not that none is missing.\n' +
+      '\nA backup in a bucket is encrypted. Without --seal or --key-host, damaged objects are detected, but missing ones are not.\n' +
         'Exit codes: 1 a file is damaged or missing; 3 the server could not back up something.',
     )
     .action(async (folder, { json, seal, keyHost }, self) => {
@@ -84,8 +85,8 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
 function refuseDamage(backup: string, damage: readonly string[]): void {
   if (damage.length === 0) return;
   const advice =
-    'If its server is running, lockholm admin scrub mends what the newest point needs.\n' +
-    'Files that only earlier points need stay damaged until those expire, or until lockholm backup prune --now erases all earlier points.';
+    'If its server is running, lockholm admin scrub repairs the files that the newest recovery point needs.\n' +
+    'Files that only earlier recovery points need stay damaged until those expire, or until lockholm backup prune --now erases all earlier recovery points.';
   throw new Failure(`${[`backup ${backup} is damaged:`, ...damage].join('\n  ')}\n${advice}`);
 }
 
@@ -94,7 +95,8 @@ function showCiphertext(
   { points, damage }: Pick<VerifyResult, 'points' | 'damage'>,
   json = false,
 ): void {
-  const limit = 'Add --seal or --key-host to find forged objects, and missing ones other than points.';
+  const limit =
+    'Add --seal or --key-host to find forged objects, and missing ones other than recovery points.';
   if (json) printJson({ Points: points, Damage: damage, Losses: [], Notices: [limit] });
   refuseDamage(url, damage);
   if (!json)

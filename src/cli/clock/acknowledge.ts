@@ -9,8 +9,8 @@ import { addServerOptions } from '../program.ts';
 export function registerAcknowledge(clock: Command): void {
   const command = clock
     .command('acknowledge')
-    .description('confirm that the server’s clock is right, so that destructive jobs resume')
-    .option('--yes', 'you compared the clock with another one, and it is right');
+    .description('Confirm that the server’s clock is correct, so that destructive jobs resume')
+    .option('--yes', 'confirm that you have compared the clock with another one, and that it is correct');
   addServerOptions(withRequestOptions(command)).action(async ({ data, json, yes, ...options }) => {
     const { Jobs } = await callOperator(data, 'GetStatus', {});
     if (Jobs.Clock === 'trusted' && Jobs.LockDelayHours === undefined) {

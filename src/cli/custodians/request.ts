@@ -18,10 +18,13 @@ export const withRequestOptions = optionGroup((command) =>
     .optionsGroup(FOR_PROVIDERS)
     .option(
       '--request <file>',
-      'change nothing: write a request for the custodians to this file, or - for stdout',
+      'make no change, but write an approval request for the custodians to this file (- for standard output)',
     )
-    .option('--by <name>', 'with --request: your name in the rules')
-    .option('--reason <text>', 'with --request: why; approvers, reviewers and the affected tenants read it')
+    .option('--by <name>', 'with --request: your name in the approval rules')
+    .option(
+      '--reason <text>',
+      'with --request: the reason, which approvers, reviewers and affected tenants can read',
+    )
     .optionsGroup('Options:'),
 );
 

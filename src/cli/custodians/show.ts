@@ -14,7 +14,8 @@ export const fetchCustodians = async (data: string): Promise<Custodians | null> 
 export function registerShow(custodians: Command): void {
   const command = custodians
     .command('show')
-    .description('show the rules in force; --json prints them as a rules file');
+    .summary('Show the current approval rules')
+    .description('Show the current approval rules. With --json, the output is a valid rules file.');
   addServerOptions(command).action(async ({ data, json }) => {
     const found = await fetchCustodians(data);
     if (json) return printJson(found?.rules ?? null);

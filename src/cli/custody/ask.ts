@@ -23,17 +23,23 @@ const defineCommand = (custody: Command) =>
       .command('ask')
       .argument(
         '<who>',
-        'provider, intruder, thief, strangers, such as "US government", or a declared name, account, user/NAME or role/NAME',
+        'the party: provider (the hosting provider), intruder (an attacker with root), thief (of the server), strangers (external principals), a government such as "US government", a declared name, an account, user/NAME or role/NAME',
       )
       .argument(
         '<what>',
-        'a key, a bucket, an object, a volume, a snapshot or an HSM cluster, or a way of custody compare',
+        'a key, bucket, object, volume, snapshot or HSM cluster, or an encryption option from custody compare',
       )
-      .description('can they read it without you? the answer, the path, who would notice, and one next step')
-      .option('--steps', 'also print the commands of the next step')
-      .option('--why', 'also print every path, with the facts that allow each step, and what is assumed')
+      .summary('Check whether one party can read one resource')
+      .description(
+        'Check whether one party can read one resource. The output gives the answer, the access path, who would notice the access, and a recommended next step.',
+      )
+      .option('--steps', 'also print the commands for the next step')
+      .option('--why', 'also print every access path, with the facts and assumptions behind each step')
       .addOption(
-        new Option('--question <question>', 'like --why, for this question in place of the easiest')
+        new Option(
+          '--question <question>',
+          'like --why, but for this question instead of the one with the easiest path',
+        )
           .choices(namesOf(QUESTIONS))
           .implies({ why: true })
           .conflicts('whatIf'),
@@ -41,7 +47,7 @@ const defineCommand = (custody: Command) =>
       .addOption(
         new Option(
           '--what-if <change...>',
-          'suppose a new key in HSMs on another machine, a disconnected key store, or an export to KMS',
+          'answer for a hypothetical change: a new key in HSMs on another machine, a disconnected key store, or an export to KMS',
         ).choices(whatIfValues),
       )
       .addHelpText(

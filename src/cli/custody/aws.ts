@@ -5,7 +5,7 @@ import { addAwsOptions } from './aws/options.ts';
 export function registerAws(custody: Command): void {
   const command = custody
     .command('aws')
-    .summary('who can read your data in real AWS accounts')
+    .summary('Report who can read the data in your AWS accounts')
     .description(
       'Report whether AWS, a government through AWS, or an outsider can read the data in your AWS accounts. It only reads settings, and needs no server. Unless --demo or --fail-if is given, it exits with 3 if AWS can read some data, and with 4 if that is not known.',
     );

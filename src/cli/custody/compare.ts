@@ -15,7 +15,10 @@ const PIPE_WIDTH = 120;
 export function registerCompare(custody: Command): void {
   const command = custody
     .command('compare')
-    .description('which way to encrypt keeps whom out: a new key of each kind, judged on this server');
+    .summary('Compare the encryption options by who can read the data')
+    .description(
+      'Compare the encryption options by who can read the data. Each option is evaluated for a new key on this server.',
+    );
   addServerOptions(addProfileOptions(command)).action(async (options) => {
     const found = await callCustody(options, 'CompareEncryption', {});
     if (options.json) return printJson(found);

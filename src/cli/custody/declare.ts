@@ -42,58 +42,72 @@ const defineCommand = (custody: Command) =>
     addProfileOptions(
       custody
         .command('declare')
-        .description('declare who runs the server, on whose machine, and under which laws')
+        .summary('Declare who operates and hosts the server, and in which jurisdictions')
+        .description(
+          'Declare who operates and hosts the server, and in which jurisdictions. The custody report relies on these facts, because the server cannot detect them.',
+        )
         .option(
           '--law <laws>',
-          'the law that you are under, such as DE; or NAME=LAW for somebody else',
+          'your jurisdiction, such as DE; or NAME=JURISDICTION for another party',
           repeated,
         )
-        .option('--provider <name>', `who rents the machine out, or ${OWN_HARDWARE} if it is your own`)
-        .option('--provider-law <laws>', 'the law of that company, such as US')
+        .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)
+        .option('--provider-law <laws>', 'the hosting provider’s jurisdiction, such as US')
         .option(
           '--machine <name>',
-          'which machine that is about (default: the server, or a tenant’s only one)',
+          'the machine that these facts describe (default: the server, or a tenant’s only machine)',
         )
         .addOption(new Option('--host <name>').hideHelp())
         .optionsGroup('For the operator only:')
-        .option('--self-hosted <yes|no>', 'whether the first account is your own; or a list of such accounts')
+        .option(
+          '--self-hosted <yes|no>',
+          'whether the first account belongs to the operator; or a list of the accounts that do',
+        )
         .option(
           '--issuer <url=name>',
-          `who runs an identity provider: a company, an account, or ${OURSELVES}`,
+          `who operates an identity provider: a company, an account, or ${OURSELVES}`,
           repeated,
         )
-        .option('--root <names>', 'who administers the machine: your people, or accounts')
-        .option('--seal <name>', `who took the seal out of the machine, or ${IN_MACHINE} if it stays there`)
+        .option('--root <names>', 'who has root access to the machine: names of your staff, or accounts')
+        .option(
+          '--seal <name>',
+          `who removed the seal from the machine, or ${IN_MACHINE} if it stays in the machine`,
+        )
         .option(
           '--seal-service <yes|no>',
-          'whether the seal’s program needs another machine that refuses a thief',
+          'whether the seal command depends on another machine that would refuse a stolen server',
         )
-        .option('--role <name=role>', 'a person or company in a role, such as Ann=staff', repeated)
-        .option('--confined <names>', `the staff who can run only the command lockholm, or ${OWN_HARDWARE}`)
-        .option('--keeper <secret=names>', 'who keeps a secret, such as seal=Ann', repeated)
+        .option('--role <name=role>', 'assign a role to a person or company, such as Ann=staff', repeated)
+        .option('--confined <names>', `the staff who can run only the lockholm command, or ${OWN_HARDWARE}`)
+        .option('--keeper <secret=names>', 'who holds a secret, such as seal=Ann', repeated)
         .option('--releases <names>', 'who chooses the releases that you install')
-        .option('--tls-proxy <yes|no>', 'whether a proxy on the machine encrypts all calls from outside')
+        .option(
+          '--tls-proxy <yes|no>',
+          'whether a proxy on the machine terminates TLS for all external requests',
+        )
         .option('--only-copy <key=name>', 'who has the only copy of a key outside the server', repeated)
-        .option('--strong <secret>', 'a PIN or passphrase that cannot be guessed', repeated)
+        .option('--strong <secret>', 'declare that this PIN or passphrase cannot be guessed', repeated)
         .option(
           '--hardware <device=names>',
-          'a device is hardware whose PIN cannot extract a key or make a backup, and who holds or can make its backups; or no',
+          'declare that a PKCS#11 token is a hardware HSM whose PIN cannot extract a key or create a backup, and name who holds or can create its backups; or no',
           repeated,
         )
-        .option('--database-days <days>', 'how long PostgreSQL and its backups keep a deleted row')
+        .option('--database-days <days>', 'how many days PostgreSQL and its backups keep a deleted row')
         .option(
           '--pulled-copy <names>',
-          `who has the pulled copy of the backup, such as ${OURSELVES}; or ${OWN_HARDWARE} once every run is erased`,
+          `who holds the pull-based off-site backup, such as ${OURSELVES}; or ${OWN_HARDWARE} after all its runs are erased`,
         )
         .option(
           '--pulled-since <time>',
-          'the oldest data in any run of that copy, as backup verify prints it',
+          'the time of the oldest data in any run of the off-site backup, as printed by backup verify',
         )
-        .addOption(new Option('--by <name>', 'who declares it').default(processUser(), 'your user name'))
+        .addOption(
+          new Option('--by <name>', 'who makes this declaration').default(processUser(), 'your user name'),
+        )
         .optionsGroup('Options:')
         .addHelpText(
           'after',
-          '\nWithout answers, the command asks. Other declarations are kept. As a tenant, add --profile.',
+          '\nWithout options, the command prompts for the facts. Other declarations are kept. As a tenant, add --profile.',
         ),
     ),
   );

@@ -9,11 +9,14 @@ import { addServerOptions } from '../program.ts';
 export function registerReceipt(custody: Command): void {
   const receipt = custody
     .command('receipt')
-    .description('record the receipts that HSMs sign for exported keys');
+    .description('Record the receipts that HSMs sign for exported keys');
   const command = receipt
     .command('add')
-    .argument('<file>', 'what `lockholm hsm key wrap` wrote beside the wrapped key', parsePath)
-    .description('record the export receipt of a key before importing the key, so that its origin is known')
+    .argument('<file>', 'the receipt that `lockholm hsm key wrap` wrote beside the wrapped key', parsePath)
+    .summary('Record a key’s export receipt, so that the custody report knows its origin')
+    .description(
+      'Record a key’s export receipt, so that the custody report knows its origin. Do this before you import the key.',
+    )
     .option(
       '--account <account>',
       'the account that will import the key (default: the account of the cluster)',

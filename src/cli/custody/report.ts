@@ -37,15 +37,18 @@ const defineCommand = (custody: Command) =>
       .command('report')
       .argument(
         '[subject]',
-        'a key (id, ARN, alias/NAME), a bucket, an object (s3://BUCKET/KEY), a volume, a snapshot or an HSM cluster (its id); without it, everything',
+        'a key (ID, ARN or alias/NAME), bucket, object (s3://BUCKET/KEY), volume, snapshot or HSM cluster ID (default: everything)',
       )
-      .description('can they read it without you? the answers for the provider, governments and others')
-      .option('--details', 'also show everyone else, each question separately, history, cost, declarations')
+      .description('Report whether the hosting provider, governments and others can read your data')
+      .option(
+        '--details',
+        'also show all other parties, each question separately, history, cost and declarations',
+      )
       .option('--html <file>', 'write the report as a self-contained HTML page')
       .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
       .option(
         '--fail-if <condition>',
-        "exit with 3 if this condition is met: 'WHO LEVEL' or worse, such as 'US government for-now'; may be repeated",
+        "exit with 3 if a party has this level of access or more: 'WHO LEVEL', such as 'US government for-now'; may be repeated",
         (value: string, before: readonly string[]) => [...before, value],
         [],
       ),

@@ -18,8 +18,9 @@ const defineCommand = (custody: Command) =>
     custody
       .command('verify')
       .argument('<file>', 'a file from lockholm custody report --signed')
-      .description('check the signature and the checkpoint of a saved report, without a server')
-      .option('--show', 'print the report too')
+      .summary('Verify the signature and checkpoint of a saved report')
+      .description('Verify the signature and checkpoint of a saved report. This needs no server.')
+      .option('--show', 'also print the report')
       .option('--json', 'print only the verified report, as JSON'),
   );
 

@@ -43,7 +43,7 @@ const credentials: Check = async ({ settings: { data, recoveryFolder } }) => {
     !existsSync(data) && skipped(`${data} does not exist.`),
     ...paths.map((path) =>
       problem(
-        `${path} has a root access key in clear, on the disk of the data.`,
+        `${path} has an unencrypted root access key, on the same disk as the data.`,
         `mv ${quoteForShell(path)} /REMOVABLE-DISK/`,
       ),
     ),
@@ -114,7 +114,10 @@ function checkAccount(checkup: Checkup, issuer: string) {
         init,
       );
     case 'no-role':
-      return fault(`No one can sign in: no role of account ${signInAccount} admits people. ${how}`, init);
+      return fault(
+        `No one can sign in: no role of account ${signInAccount} trusts the identity provider. ${how}`,
+        init,
+      );
     case 'no-administrators':
       return problem(
         `No one can sign in to a role of account ${signInAccount} that has AdministratorAccess. ${how}`,
@@ -191,7 +194,7 @@ const sandbox: Check = (checkup) => {
   return passUnless(
     ...found.Readable.map((path) =>
       problem(
-        `The sandbox cannot hide ${path}. Stop the server, and give the seal and its copies a folder outside data, backup and lone-snapshots.`,
+        `The sandbox cannot hide ${path}. Stop the server, and give the seal and its copies a folder outside data, backup and on-demand-backups.`,
         path === secret
           ? `mv ${quoteForShell(path)}* SEAL-FOLDER/ && ${set(`${setting}=SEAL-FOLDER/${basename(path)}`)}`
           : `mv ${quoteForShell(path)} SEAL-FOLDER/`,
@@ -200,14 +203,14 @@ const sandbox: Check = (checkup) => {
     ),
     ...found.Writable.map((path) =>
       problem(
-        `The sandbox cannot protect ${path}. Keep it outside data, backup and lone-snapshots.`,
+        `The sandbox cannot protect ${path}. Keep it outside data, backup and on-demand-backups.`,
         SANDBOX_PAGE,
         'writable',
       ),
     ),
     ...found.ExposedHsms.map((path) =>
       problem(
-        `The sandbox cannot hide the HSMs in ${path}. Name a lasting folder outside data, backup and lone-snapshots, and restart: that moves them.`,
+        `The sandbox cannot hide the HSMs in ${path}. Name a lasting folder outside data, backup and on-demand-backups, and restart: that moves them.`,
         set('hsm-files=HSM-FOLDER'),
         'hsms',
       ),
@@ -218,7 +221,7 @@ const sandbox: Check = (checkup) => {
     found.Abi < SOCKETS_ABI &&
       mayReachManager &&
       note(
-        'On this kernel, the sandbox holds only in a container, or for a user without a login or root’s rights.',
+        'On this kernel, the sandbox is effective only in a container, or for a user without a login or root privileges.',
         SANDBOX_PAGE,
       ),
   );
@@ -255,7 +258,7 @@ function missingFacts(
   return [
     ...(roots.length === 0 ? ['who administers this machine'] : []),
     ...(providers.length === 0 ? ['whose machine it is'] : []),
-    ...needLaw.filter((party) => !underLaw.includes(party)).map((party) => `the law of "${party}"`),
+    ...needLaw.filter((party) => !underLaw.includes(party)).map((party) => `the jurisdiction of "${party}"`),
   ].join(', nor ');
 }
 

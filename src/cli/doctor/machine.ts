@@ -132,13 +132,13 @@ const account: Check = async (checkup) => {
     const own = Machines.find((machine) => isSameMachine(machine, hostId));
     if (own === undefined) return fault('The account lacks this machine. Each start adds it again.', list);
     if (own.GivenUp !== undefined)
-      return fault('This machine was given up, and the server refuses it.', list);
+      return fault('This machine was marked as lost, and the server refuses it.', list);
     return passUnless(
       !own.Connected && fault(own.Problem ?? 'The server is not connected.', list),
       !own.OnServer &&
         own.Provider === undefined &&
         problem(
-          'Custody answers count this machine as rented, under any law. If it is your own:',
+          'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own:',
           declareOwnMachine(own.MachineId, profile),
         ),
       ...(own.Connected ? await findInactiveHsms(own, { data, profile }) : []),
@@ -157,7 +157,7 @@ const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileO
       hsm !== undefined &&
       note(
         `${hsm.HsmId} of ${ClusterId} is not active. ${hsm.StateMessage ?? ''}`.trimEnd(),
-        commandLine({ profile: options.profile, region }, 'key-store', 'restore', ClusterId),
+        commandLine({ profile: options.profile, region }, 'key-store', 'unlock', ClusterId),
       )
     );
   });

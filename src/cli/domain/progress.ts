@@ -17,8 +17,6 @@ const phases: Readonly<Record<Rotation['Phase'], string>> = {
 export function rotationLines(rotation: Rotation): readonly string[] {
   const { FailedRuns } = rotation;
   const failed =
-    FailedRuns === 0
-      ? []
-      : [`failed ${FailedRuns} times and will be tried again: the server’s output says why`];
+    FailedRuns === 0 ? [] : [`failed ${FailedRuns} times and will be tried again: the server log says why`];
   return [rotationLine(rotation), ...failed];
 }

@@ -7,7 +7,7 @@ import { addServerOptions } from '../program.ts';
 export function registerRevokeSessions(domain: Command): void {
   const command = domain
     .command('revoke-sessions')
-    .description('end the temporary credentials (STS sessions) of all accounts')
+    .description('Revoke the temporary credentials (STS sessions) of all accounts')
     .option('--yes', 'confirm that all clients must get new temporary credentials');
   addServerOptions(command).action(async ({ data, json, yes }) => {
     if (!yes)

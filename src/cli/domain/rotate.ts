@@ -14,8 +14,11 @@ const POLL_MS = 500;
 export function registerRotate(domain: Command): void {
   const command = domain
     .command('rotate')
-    .description('rotate the domain key, and re-encrypt all stored keys in the background')
-    .option('--wait', 'wait until the old key is gone; if a rotation is already running, wait for that one');
+    .description('Rotate the domain key, and re-encrypt all stored keys in the background')
+    .option(
+      '--wait',
+      'wait until the old key is removed; if a rotation is already running, wait for that rotation',
+    );
   addServerOptions(command).action(async ({ data, json, wait: waits }) => {
     if (!waits) {
       const { FromKey } = await begin(data);
@@ -72,7 +75,7 @@ async function waitForRotation(data: string, interrupt: AbortSignal): Promise<Do
       if (found.Rotation === undefined) return found;
       if (found.Rotation.FailedRuns > 0)
         throw new Failure(
-          'The rotation failed, and will be tried again; both domain keys stay until then. The server’s output ' +
+          'The rotation failed, and will be tried again; both domain keys stay until then. The server log ' +
             'says why. To look again: lockholm status',
         );
       line.show(rotationLine(found.Rotation));

@@ -8,18 +8,18 @@ export const EXAMPLES = `
 init
 # Replace a lost server or machine, from its recovery folder.
 init --restore /media/safe/lockholm
-# Set up a machine that holds the keys of a new server.
+# Set up a key host for a new server.
 init --as key-host --server 10.0.0.5 --recovery-folder /media/safe/key-host
-# The same for a server that already has data.
+# Set up a key host for a server that already has data.
 init --as key-host --server 10.0.0.5 --recovery-folder /media/safe/key-host --existing-seal /media/old/seal
-# Let colleagues sign in to a server that is set up already.
+# Add single sign-on to an existing server.
 init --sign-in https://id.example.com --sign-in-client lockholm --sign-in-operator us --administrators admins
 
 serve --config /etc/lockholm/lockholm.yaml
-# Start a server for tests, which forgets everything when it stops.
+# Start a server for tests, which discards all data when it stops.
 serve --dev --data :memory:
 
-# Sign in with the line that init has printed. A new colleague needs only that, and a group that has a role.
+# Sign in with the command that init printed. A new user also needs to be in a group that has a role.
 # Without an identity provider, use aws iam create-user, attach-user-policy and create-access-key instead.
 login https://keys.example.com:4566
 # Use a join file from an operator whom you trust.
@@ -39,13 +39,13 @@ key rotate invoices
 key disable invoices
 key enable invoices
 key delete invoices --days 30
-# Move the bucket orders to the key orders-2.
+# Re-encrypt the bucket orders under the key orders-2.
 key rekey orders --key orders-2
 
 volume connect vol-0123456789abcdef0 --socket disk.sock
 volume revoke vol-0123456789abcdef0 arn:aws:iam::111122223333:role/web
 
-# Show why the last refused request was refused.
+# Show why the last denied request was denied.
 policy explain
 policy who-can kms:Decrypt alias/payroll
 policy remove-statement arn:aws:s3:::invoices AllowPartner
@@ -72,12 +72,12 @@ audit repair
 audit export log.jsonl --profile shop
 audit operator --profile shop
 
-# See why the server is unwell, and what to do.
+# List the server's problems, and how to fix them.
 status --check
 doctor
 
 backup drill --seal /media/safe/lockholm/seal
-# Get a deleted object back.
+# Restore a deleted object.
 backup retrieve s3://invoices/2026/11.pdf --at 2026-11-24T15:45:00Z --profile ana
 backup init /mnt/backups/lockholm
 backup create /mnt/backups/lockholm-snapshots/before-upgrade
@@ -104,7 +104,7 @@ seal unseal --identity ana.key
 # Read the key host's code from standard input.
 seal move --machine - --yes
 
-# Create an account for a team or a customer. A colleague needs none: see lockholm login --help.
+# Create an account for a team or a customer. Colleagues do not need their own accounts: see lockholm login --help.
 account create --name payroll --out payroll.join
 account list
 account resume payroll
@@ -120,13 +120,13 @@ account recipient "$RECIPIENT" --profile shop
 account announce-recipient shop "$RECIPIENT" --request shop.json --by ana --reason "Keys lost"
 
 machine list
-# Give a lost machine up. If you have its recovery folder, use lockholm init --restore instead.
-machine give-up volume-host
+# Mark a host as lost. If you have its recovery folder, use lockholm init --restore instead.
+machine mark-lost volume-host
 machine remove "$MACHINE_ID" --profile shop
 # Read the machine's code from standard input.
 machine add -
 machine code
-# See which keys were used in the last week, and then cut the servers off.
+# See which keys were used in the last week, and then revoke the servers' access.
 machine cut-off --dry-run --since 7d
 machine cut-off
 
@@ -149,7 +149,8 @@ key-store create home --proxy https://xks.example.com --proxy-file proxy.json
 key-store connect vault
 key-store disconnect vault
 key-store list
-key-store rehearse vault --secrets lockholm-secrets
+key-store drill vault --secrets lockholm-secrets
+key-store unlock vault
 key-store restore vault --secrets lockholm-secrets
 
 hsm info --key-store vault
@@ -159,7 +160,7 @@ hsm cluster-key replace
 hsm certificate show > cluster.crt
 hsm certificate renew --signed-cert renewed.crt
 hsm backup
-hsm give-up hsm-abcdefg2345
+hsm mark-lost hsm-abcdefg2345
 hsm mode attended
 hsm tamper-answer auto
 hsm quorum 2

@@ -23,20 +23,26 @@ const defineCommand = (cluster: Command) =>
   addHsmOptions(
     cluster
       .command('activate')
-      .description('create the first administrator and the unlock code of an initialized cluster')
-      .option('--user <name>', 'the administrator', 'admin')
+      .summary('Activate an initialized cluster')
+      .description(
+        'Activate an initialized cluster. This creates the first administrator and the unlock code.',
+      )
+      .option('--user <name>', 'the name of the first administrator', 'admin')
       .option(
         '--password-file <file>',
-        `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
+        `a file with the administrator’s password, or - to read a line from standard input (${HSM_PASSWORD}; default: prompt)`,
       )
       .option(
         '--unlock-code-file <file>',
-        'write the unlock code into a new file instead of showing it',
+        'write the unlock code to this new file, instead of printing it',
         parsePath,
       )
       // Scripts for cloudhsm-cli give the password this way, and parse JSON.
       .addOption(passwordOption('passwordFile').implies({ json: true }))
-      .option('--unattended', 'accept an unattended HSM, whose files the server can decrypt'),
+      .option(
+        '--unattended',
+        'accept an HSM in automatic unlock (unattended) mode, whose files the server can decrypt',
+      ),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -102,7 +108,7 @@ async function modeOf(connection: HsmConnection): Promise<Mode> {
 
 const notAttended = (where: string): Failure =>
   new Failure(
-    `${where}: This HSM is unattended. ${modeDescription.unattended} Nothing was activated. If you did not ask for that, make the ` +
+    `${where}: This HSM is in automatic unlock (unattended) mode. ${modeDescription.unattended} Nothing was activated. If you did not ask for that, make the ` +
       'cluster again without the tag lockholm:mode; if you did, pass --unattended.',
   );
 

@@ -31,7 +31,7 @@ const byCode: Partial<Record<HsmErrorCode, string>> = {
   device: 'On the machine of the HSMs, its operator can probe it: lockholm hsm device check',
   busy: 'Try again in a moment.',
   tampered: 'To see how it responded: lockholm hsm info, and lockholm hsm audit list',
-  internal: 'See the server’s output for details.',
+  internal: 'See the server log for details.',
 };
 
 const byState: Partial<Record<HsmState, string>> = {

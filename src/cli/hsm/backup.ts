@@ -11,8 +11,9 @@ const defineCommand = (hsm: Command) =>
   addServerOptions(
     hsm
       .command('backup')
+      .summary('Back up unlocked clusters now')
       .description(
-        'have unlocked clusters back up their keys now, into the data folder of the running server',
+        'Back up unlocked clusters now. The backups are written to the data folder of the running server.',
       )
       .addOption(
         new Option('--cluster-id <id>', 'back up only this cluster (default: all)').env(HSM_CLUSTER_ID),
@@ -45,5 +46,5 @@ function lineOf({
 }: ShownSavedCluster): string {
   if (problem !== undefined) return `${id} made NO backup: ${problem}`;
   if (backup === undefined) return `${id}: not active yet, so there is nothing to back up`;
-  return `${id}: ${backup}${device === undefined ? '' : `, WITHOUT its keys, which are only in the device ${device}`}`;
+  return `${id}: ${backup}${device === undefined ? '' : `, WITHOUT its keys, which are only in the hardware HSM ${device}`}`;
 }

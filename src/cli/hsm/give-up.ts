@@ -1,5 +1,5 @@
 /**
- * `lockholm hsm give-up`, and the steps that give up all HSMs of a tenant's machine:
+ * `lockholm hsm mark-lost`, and the steps that give up all HSMs of a tenant's machine:
  * docs/internals/decisions/lost-hsms.md.
  */
 
@@ -20,11 +20,15 @@ const UNKNOWN = 'The custody report counts it as still having the keys, and its 
 const defineGiveUp = (hsm: Command) =>
   addTaskOptions(
     hsm
-      .command('give-up')
-      .argument('<hsm-id>', 'the HSM: hsm-...')
-      .description('remove an HSM that is lost, or cannot be unlocked, without a last backup')
-      .option('--erase', 'if its machine answers: erase its files there')
-      .option('--yes', 'do not ask'),
+      .command('mark-lost')
+      .alias('give-up')
+      .argument('<hsm-id>', 'the HSM ID (hsm-...)')
+      .summary('Mark an HSM as lost, and remove it without a final backup')
+      .description(
+        'Mark an HSM as lost, and remove it without a final backup. Use this command for an HSM that is permanently lost or cannot be unlocked.',
+      )
+      .option('--erase', 'also erase the HSM’s files, if its machine is reachable')
+      .option('--yes', 'do not ask for confirmation'),
   );
 
 type Options = OptionsOf<typeof defineGiveUp>;
@@ -40,15 +44,15 @@ async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
   if (ClusterId === undefined)
     throw new Failure(`No cluster in ${api.region} has the HSM ${HsmId} any more.`);
   const effects = [
-    options.erase ? `This ERASES ${HsmId} without a last backup.` : `This gives up ${HsmId}. ${UNKNOWN}`,
+    options.erase ? `This ERASES ${HsmId} without a last backup.` : `This marks ${HsmId} as lost. ${UNKNOWN}`,
     await lossText(api, ClusterId, [HsmId]),
   ];
-  await confirm(effects, 'Give it up?', options.yes);
+  await confirm(effects, 'Mark it as lost?', options.yes);
   await api.call(model, 'GiveUpHsm', { ClusterId, HsmId, ...(options.erase && { Erase: true }) });
   if (options.json) printJson({ ClusterId, HsmId });
   else
     print(
-      `${HsmId} was given up. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
+      `${HsmId} was marked as lost. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
     );
 }
 
@@ -75,7 +79,7 @@ export const clientFor = (
 ): Promise<ApiClient> => ApiClient.open({ ...options, region });
 
 export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
-  `This gives up the machine ${MachineId} at ${Address}. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
+  `This marks the machine ${MachineId} at ${Address} as lost. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
 
 /** Gives up a machine and its HSMs. It can be repeated. */
 export async function giveUpConfirmed(

@@ -15,8 +15,9 @@ import { fetchUnverifiedIdentity } from './unverified-identity.ts';
 export function registerInfo(hsm: Command): void {
   const command = hsm
     .command('info')
+    .summary('Show the state, mode and identity of each HSM')
     .description(
-      'show each HSM: its state, its mode, its identity, and whether it proved that it belongs to the cluster',
+      'Show the state, mode and identity of each HSM. The output also shows whether each HSM proved that it belongs to the cluster.',
     );
   setAnswerAction(addHsmOptions(command), (selection) => info(selection));
 }

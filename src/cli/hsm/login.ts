@@ -27,12 +27,15 @@ export interface HsmSession extends ConnectedHsm {
 /** Adds the options that select HSMs and supply credentials. */
 export const addLoginOptions = optionGroup((command) =>
   withPin(addHsmOptions(command))
-    .addOption(new Option('--user <name>', 'the user to log in as').env(HSM_USER))
+    .addOption(new Option('--user <name>', 'the HSM user to log in as').env(HSM_USER))
     .option(
       '--password-file <file>',
-      `its password, or - for a line of standard input (${HSM_PASSWORD}; default: prompt)`,
+      `a file with the user’s password, or - to read a line from standard input (${HSM_PASSWORD}; default: prompt)`,
     )
-    .option('--with-unlock-code <file>', 'use the unlock code to skip the delay that failed logins cause'),
+    .option(
+      '--with-unlock-code <file>',
+      'a file with the unlock code, to skip the delay after failed logins',
+    ),
 );
 
 /** Logs in to the first selected HSM that is unlocked, runs `work`, and disconnects. */

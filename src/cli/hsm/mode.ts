@@ -13,7 +13,10 @@ export function registerMode(hsm: Command): void {
   const command = hsm
     .command('mode')
     .argument('<mode>', modes.join(' or '), parseMode)
-    .description('set how stopped HSMs are unlocked: by the tenant’s unlock code, or by the server');
+    .summary('Choose manual or automatic unlock for the HSMs')
+    .description(
+      'Choose manual or automatic unlock for the HSMs. In attended mode (manual unlock), a restarted HSM needs the tenant’s unlock code. In unattended mode (automatic unlock), the server unlocks it.',
+    );
   setChangeAction(addLoginOptions(command), async (options, mode) => {
     const members = await withUserSession(options, async ({ connection }) => {
       await connection.call('setMode', { mode: modes.indexOf(mode as Mode) });

@@ -10,7 +10,7 @@ export const addNewPasswordOptions = optionGroup((command) =>
     .addOption(passwordOption('newPasswordFile'))
     .option(
       '--new-password-file <file>',
-      `the new password, or - for a further line of standard input (${HSM_NEW_PASSWORD}; default: prompt)`,
+      `a file with the new password, or - to read the next line from standard input (${HSM_NEW_PASSWORD}; default: prompt)`,
     ),
 );
 

@@ -28,10 +28,13 @@ const defineCommand = (hsm: Command) =>
   addHsmOptions(
     hsm
       .command('pkcs11')
-      .description(`serve the cluster to PKCS#11 applications, through ${MODULE}: docs/kms/pkcs11.md`)
+      .summary('Make the cluster available to PKCS#11 applications')
+      .description(
+        `Make the cluster available to PKCS#11 applications. Applications connect through the module ${MODULE}. See docs/kms/pkcs11.md.`,
+      )
       .option('--socket <path>', 'where to create the socket (default: in a private folder)')
-      .option('--socket-owner <user>', 'the user who owns the socket of --socket (default: you)')
-      .option('--socket-group <group>', 'a group whose members may open it too')
+      .option('--socket-owner <user>', 'the user who owns the socket given with --socket (default: you)')
+      .option('--socket-group <group>', 'a group whose members may also use the socket')
       .addOption(
         new Option('--stdio', 'serve one application on standard input and output').conflicts([
           'socket',

@@ -18,7 +18,7 @@ export const assignableRoles = userRoles.filter((role) => role !== 'appliance');
 
 /** Returns the `--role` by which cloudhsm-cli qualifies the name of an existing user. */
 export const roleOption = () =>
-  new Option('--role <role>', 'do nothing unless the user has this role').choices([...assignableRoles]);
+  new Option('--role <role>', 'make the change only if the user has this role').choices([...assignableRoles]);
 
 /** Rejects with a Failure if a role is given and the user has another. */
 export async function requireRole(

@@ -29,9 +29,10 @@ export const STDIN = '-';
 
 /** Returns cloudhsm-cli's `--password`. `instead` is the name of the option for a file. */
 export const passwordOption = (instead: string) =>
-  new Option('--password <password>', 'as in cloudhsm-cli; other users of this machine can see it').conflicts(
-    instead,
-  );
+  new Option(
+    '--password <password>',
+    'the password, as in cloudhsm-cli; other users of this machine can see it',
+  ).conflicts(instead);
 
 /**
  * Reads a secret from its file if one is named, else from the environment, else from a prompt. Rejects with a

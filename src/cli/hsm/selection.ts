@@ -56,14 +56,14 @@ export const addHsmOptions = optionGroup((command) =>
       .addOption(
         new Option(
           '--cluster-id <id>',
-          'the expected cluster; without --hsm, the running server supplies its addresses',
+          'the expected cluster ID; without --hsm, the running server supplies the HSM addresses',
         ).env(HSM_CLUSTER_ID),
       )
       .addOption(trustAnchorOption())
       .addOption(
         new Option(
           '--cluster-key <fingerprint>',
-          'accept only this cluster key, and pin it (default: the pinned one)',
+          'accept only this cluster key, and pin it (default: the pinned key)',
         )
           .env(HSM_CLUSTER_KEY)
           .argParser(fingerprint),
@@ -78,7 +78,10 @@ export const addHsmOptions = optionGroup((command) =>
 
 /** Returns the option `--trust-anchor`. */
 export const trustAnchorOption = () =>
-  new Option('--trust-anchor <file>', 'customerCA.crt, of the CA that signed the cluster’s certificate')
+  new Option(
+    '--trust-anchor <file>',
+    'the certificate of the CA that signed the cluster’s certificate (customerCA.crt)',
+  )
     .env(HSM_TRUST_ANCHOR)
     .argParser(parsePath);
 

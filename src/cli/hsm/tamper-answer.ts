@@ -8,9 +8,10 @@ export function registerTamperAnswer(hsm: Command): void {
   const command = hsm
     .command('tamper-answer')
     .argument('<answer>', tamperAnswers.join(', '), parseAnswer)
+    .summary('Set how an HSM responds to tampering')
     .description(
-      'set what an HSM does after it finds its store altered and clears its memory: auto erases the store where a live ' +
-        'HSM or a backup holds the keys, and halts otherwise',
+      'Set how an HSM responds to tampering with its files. The HSM always clears its memory. With auto, it also erases its files if a running ' +
+        'HSM or a backup has the keys, and otherwise halts.',
     );
   setChangeAction(addLoginOptions(command), async (options, answer) => {
     const index = tamperAnswers.indexOf(answer as TamperAnswer);

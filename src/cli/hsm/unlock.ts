@@ -17,16 +17,17 @@ const defineCommand = (hsm: Command) =>
   addHsmOptions(
     hsm
       .command('unlock')
+      .summary('Unlock HSMs with the unlock code after a restart')
       .description(
-        'open stopped HSMs of an attended cluster with the unlock code; each HSM is unlocked separately',
+        'Unlock HSMs with the unlock code after a restart. This applies to clusters in manual unlock (attended) mode. Each HSM is unlocked separately.',
       )
       .option(
         '--unlock-code-file <file>',
-        `the unlock code, or - for a line of standard input (${HSM_UNLOCK_CODE}; default: prompt)`,
+        `a file with the unlock code, or - to read a line from standard input (${HSM_UNLOCK_CODE}; default: prompt)`,
       )
       .option(
         '--identity [fingerprint]',
-        'for an HSM that is restored from a backup, and has no certificate until then: trust this identity instead (default: prompt)',
+        'trust this identity for an HSM that was restored from a backup, and so has no certificate yet (default: prompt)',
         fingerprint,
       ),
   );

@@ -10,11 +10,12 @@ const defineCommand = (hsm: Command) =>
   addLoginOptions(
     hsm
       .command('zeroize')
-      .argument('<hsm-id>', 'the HSM: hsm-...')
+      .argument('<hsm-id>', 'the HSM ID (hsm-...)')
+      .summary('Erase one HSM')
       .description(
-        'erase one HSM: its keys and users are gone for good unless another HSM or a backup has them',
+        'Erase one HSM. Its keys and users are permanently lost, unless another HSM or a backup has them.',
       )
-      .option('--yes', 'erase it'),
+      .option('--yes', 'confirm that the HSM is to be erased'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;

@@ -102,7 +102,9 @@ async function prepareKeyHost(
         (existingSeal === undefined
           ? 'It has the seal’s only copy.\n'
           : 'Move the seal’s other copies there, such as that in the server’s recovery folder.\n') +
-        (sealCommand !== null || sealPkcs11 !== null ? 'That copy needs the same device or program. ' : '') +
+        (sealCommand !== null || sealPkcs11 !== null
+          ? 'That copy needs the same PKCS#11 token or program. '
+          : '') +
         'To make the seal need people: docs/deployment/key-host.md#change-the-seal\n' +
         (source === undefined
           ? 'This new seal is for a new server. For one that has data: docs/deployment/key-host.md#move-an-existing-server\n'

@@ -10,13 +10,13 @@ import type { Step } from './steps.ts';
 export const addMachineOptions = optionGroup((command) =>
   addBackupOptions(
     command
-      .option('--dry-run', 'check the answers and show what would be written')
+      .option('--dry-run', 'check the answers and show what would be written, without changing anything')
       .option(
         '--restore <recovery-folder>',
-        'replace a lost machine: docs/operations/disaster-recovery.md',
+        'replace a lost server or host from its recovery folder; see docs/operations/disaster-recovery.md',
         parsePath,
       )
-      .option('--existing-seal <file>', 'for a key host: copy this seal in place of creating one'),
+      .option('--existing-seal <file>', 'for a key host: copy this seal instead of creating a new one'),
   ),
 );
 

@@ -23,5 +23,5 @@ export function chooseSnapshotFolder(backup: string): string | undefined {
 }
 
 /** Returns the folder for lone snapshots if `init` has chosen it. Any other may also hold foreign files. */
-export const findChosenSnapshotFolder = ({ backup, loneSnapshots }: Settings): string | undefined =>
-  backup !== null && loneSnapshots === besideBackup(backup) ? loneSnapshots : undefined;
+export const findChosenSnapshotFolder = ({ backup, onDemandBackups }: Settings): string | undefined =>
+  backup !== null && onDemandBackups === besideBackup(backup) ? onDemandBackups : undefined;

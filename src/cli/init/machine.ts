@@ -154,11 +154,11 @@ async function applyChanges(plan: HostPlan, { changes }: SetUp, isStarted: boole
   if (isStarted && !isDryRun) await startService(plan);
   if (changes.some(([what]) => what === 'backups'))
     print(
-      `\nThis applies after a restart, which locks attended HSMs:\n  ${systemctlLine(layout, 'restart')}`,
+      `\nThis applies after a restart, which locks HSMs that use manual unlock:\n  ${systemctlLine(layout, 'restart')}`,
     );
   if (changes.length > 0) return;
   print(
     `The ${kind.title} of ${layout.settings} is set up, and nothing was changed. To check it: lockholm doctor`,
   );
-  if (kind.admission === 'code') print('To admit it on a server: lockholm machine code');
+  if (kind.admission === 'code') print('To enroll it on a server: lockholm machine code');
 }

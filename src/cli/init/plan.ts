@@ -75,7 +75,7 @@ export function planServer(answers: Answers): Plan {
     'admin-listen': '127.0.0.1:9466',
     'anonymous-requests': '0',
     ...(domain !== undefined && { 's3-domain': domain }),
-    ...(snapshots && { 'lone-snapshots': snapshots }),
+    ...(snapshots && { 'on-demand-backups': snapshots }),
     ...(!('tls-cert' in answers) && { tls: 'auto' }),
     ...answers,
   };

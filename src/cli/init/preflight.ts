@@ -101,8 +101,8 @@ export async function checkKeyHost({ settings }: Site): Promise<void> {
 
 /** Throws Failure unless each folder is apart from the others, and the seal's copy is in a safe place. */
 export function checkPlaces({ layout, settings, recovery }: MachinePlan): void {
-  const loneSnapshots = findChosenSnapshotFolder(settings) ?? null;
-  const folders = [...writtenFolders({ ...settings, loneSnapshots }), recovery];
+  const onDemandBackups = findChosenSnapshotFolder(settings) ?? null;
+  const folders = [...writtenFolders({ ...settings, onDemandBackups }), recovery];
   for (const [i, folder] of folders.entries()) {
     const inner = [layout.folder, ...folders.toSpliced(i, 1)].find((other) => isWithin(other, folder));
     if (inner !== undefined)
@@ -155,7 +155,7 @@ export function requireUnused({ layout, settings, recovery }: MachinePlan, isAdo
     throw refusal(`${used} is not empty. Name a new folder, such as ${join(used, 'lockholm')}.`);
   const snapshots = findChosenSnapshotFolder(settings);
   if (snapshots !== undefined && namesIn(snapshots).length > 0)
-    throw refusal(`${snapshots} is not empty. Name another folder with --lone-snapshots.`);
+    throw refusal(`${snapshots} is not empty. Name another folder with --on-demand-backups.`);
 }
 
 function requireWritable(folder: string): void {

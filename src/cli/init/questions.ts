@@ -120,7 +120,7 @@ const allowsOrders = (answers: Answers) => answers['legal-orders'] === 'yes';
 function bucketQuestions(name: string): readonly Question[] {
   const applies = (answers: Answers) => isBucketUrl(answers[name] ?? '');
   return [
-    ...setting(`${name}-endpoint`, { text: 'the address of that bucket’s store', applies }),
+    ...setting(`${name}-endpoint`, { text: 'the S3 endpoint of that bucket', applies }),
     ...setting(`${name}-credentials`, { text: 'an AWS credentials file for that bucket', applies }),
   ];
 }
@@ -130,7 +130,7 @@ export const machineQuestions: readonly Question[] = [
   {
     key: 'server',
     takes: '<addresses>',
-    text: 'with --as: the IP address of the server, or those of its nodes, separated by commas',
+    text: 'with --as: the IP address of the server, or the addresses of its nodes, separated by commas',
     parse: (answer: string) => networks(answer, '').join(),
   },
   {
@@ -141,9 +141,13 @@ export const machineQuestions: readonly Question[] = [
   {
     key: 'profile',
     takes: '<name>',
-    text: 'for a tenant’s HSMs, or to add sign-in: the profile of the account',
+    text: 'the AWS profile of the account, for a tenant’s HSM host or to add SSO to an existing server',
   },
-  { key: 'zones', takes: '<zones>', text: 'for a tenant’s HSMs: the zones of this machine (default: all)' },
+  {
+    key: 'zones',
+    takes: '<zones>',
+    text: 'for a tenant’s HSM host: the availability zones that it serves (default: all)',
+  },
 ].map((question) => ({ parse: String, ...question, applies: never }));
 
 const hasSignIn = (answers: Answers) => 'sign-in' in answers;
@@ -162,13 +166,16 @@ function certificateIn(answer: string, folder: string): string {
 /** A server that is set up already can still get these answers. */
 export const signInQuestions: readonly Question[] = [
   ...setting('sign-in', {
-    text: 'the issuer URL of the identity provider at which your people sign in',
+    text: 'the issuer URL of your identity provider, for single sign-on (OIDC)',
     fallback: none,
   }),
-  ...setting('sign-in-client', { text: 'the id of this server’s client there', applies: hasSignIn }),
+  ...setting('sign-in-client', {
+    text: 'this server’s client ID at the identity provider',
+    applies: hasSignIn,
+  }),
   ...setting('sign-in-ca', {
     takes: '<file>',
-    text: 'the certificate authority of that provider, PEM, if it is private',
+    text: 'the CA certificate of the identity provider (PEM), if it uses a private CA',
     parse: certificateIn,
     applies: hasSignIn,
     fallback: none,
@@ -183,13 +190,13 @@ export const signInQuestions: readonly Question[] = [
   {
     key: 'replace-trust',
     ...yesOrNo,
-    text: 'if the role administrators exists, make it admit exactly those of --administrators',
+    text: 'if the role administrators already exists, replace its trust policy to allow exactly the names in --administrators',
     applies: never,
   },
   {
     key: 'groups-claim',
     takes: '<claim>',
-    text: 'the claim that lists a person’s groups; for Entra ID, roles',
+    text: 'the token claim that lists a user’s groups; for Entra ID, use roles',
     parse: String,
     applies: hasSignIn,
     fallback: () => 'groups',
@@ -197,14 +204,14 @@ export const signInQuestions: readonly Question[] = [
   {
     key: 'sign-in-operator',
     takes: '<name>',
-    text: `who runs that provider and so could sign in as anybody, such as Microsoft, or "${OURSELVES}"`,
+    text: `who operates the identity provider and could therefore sign in as any user, such as Microsoft, or "${OURSELVES}"`,
     parse: String,
     applies: hasSignIn,
   },
   {
     key: 'sign-in-law',
     ...laws,
-    text: 'the law of that company',
+    text: 'the jurisdiction of the identity provider’s operator',
     applies: ({ 'sign-in-operator': operator = OURSELVES }) => operator !== OURSELVES,
   },
 ];
@@ -214,35 +221,45 @@ export const questions: readonly Question[] = [
   {
     key: 'folder',
     takes: '<folder>',
-    text: 'install there, for this user (default: ~/lockholm-server, for root system-wide; for a tenant’s HSMs ~/lockholm-hsms)',
+    text: 'install in this folder, for the current user (default: ~/lockholm-server, or system-wide for root; ~/lockholm-hsms for a tenant’s HSM host)',
     parse: path,
     applies: never,
   },
   ...machineQuestions,
   ...setting('public-url', {
-    text: 'the address at which clients reach the server',
+    text: 'the URL at which clients reach the server',
     fallback: ({ listen }) => `https://${hostname()}:${listen?.split(':').at(-1) ?? 4566}`,
   }),
   ...setting('store', {
-    text: 'for several nodes, their empty database: postgres://USER@HOST/DATABASE',
+    text: 'for high availability, an empty PostgreSQL database: postgres://USER@HOST/DATABASE',
     fallback: none,
   }),
-  ...setting('store-password-file', { text: 'a file with its password', applies: hasNodes, fallback: none }),
-  ...setting('store-size', { text: 'the disk space of that database, such as 100GiB', applies: hasNodes }),
-  ...setting('objects', { text: 'the bucket for objects: s3://BUCKET/PREFIX', applies: hasNodes }),
+  ...setting('store-password-file', {
+    text: 'a file with the database password',
+    applies: hasNodes,
+    fallback: none,
+  }),
+  ...setting('store-size', {
+    text: 'the disk space available to the database, such as 100GiB',
+    applies: hasNodes,
+  }),
+  ...setting('objects', {
+    text: 'the external bucket that stores object content: s3://BUCKET/PREFIX',
+    applies: hasNodes,
+  }),
   ...bucketQuestions('objects'),
   ...setting('tls-cert', {
-    text: 'a certificate for HTTPS, PEM; only a single server can issue its own',
+    text: 'the TLS certificate (PEM); a single server can issue its own instead',
     applies: hasNodes,
   }),
   ...setting('tls-key', { applies: (answers) => 'tls-cert' in answers }),
   ...setting('data', { text: 'the data folder', fallback: (answers) => places(answers).data }),
   ...setting('key-host-key', {
-    text: 'where you have put the key host’s pre-shared key, on another disk',
+    text: 'the file with the key host’s pre-shared key, on a different disk from the data',
     applies: (answers) => 'key-host' in answers,
   }),
   ...setting('seal', {
-    text: 'the file that unlocks the data, on another disk',
+    text: 'the seal file, which protects the root key; put it on a different disk from the data',
     applies: hasSeal,
     parse(answer, folder) {
       const seal = path(answer, folder);
@@ -256,57 +273,57 @@ export const questions: readonly Question[] = [
     key: 'seal-needs',
     takes: '<what>',
     text:
-      'what the seal needs at every reboot, while the server waits: nothing (a thief of the machine can then read ' +
-      'all data), people (two of three), or machine (another one)',
+      'what is needed to unseal the server after each reboot: nothing (anyone who steals the machine can then read ' +
+      'all data), people (two of three share holders), or machine (another machine)',
     parse: oneOf(SEAL_NEEDS),
     applies: hasSeal,
     fallback: () => 'nothing',
   },
   ...setting('seal-command', {
-    text: 'a shell command that gets the seal’s key from that machine: docs/deployment/seal-and-auto-unseal.md',
+    text: 'a shell command that fetches the unseal key from that machine; see docs/deployment/seal-and-auto-unseal.md',
     applies: (answers) => answers['seal-needs'] === 'machine' && !('seal-pkcs11' in answers),
   }),
   ...setting('backup', {
-    text: 'the backup: a folder on a third disk, or s3://BUCKET/PREFIX',
+    text: 'the backup repository: a folder on a third disk, or s3://BUCKET/PREFIX',
     fallback: (answers) => places(answers).backup,
   }),
   ...bucketQuestions('backup'),
   ...setting('recovery-folder', {
-    text: 'a folder on a removable disk, for the seal’s copy and the root access key',
+    text: 'a folder on a removable disk, for a copy of the seal and the root access key',
     fallback: (answers) => places(answers).recovery,
   }),
   {
     key: 'root',
     takes: '<names>',
-    text: 'who administers this machine, separated by commas',
+    text: 'the people with root access to this machine, separated by commas',
     parse: (answer) => listOf(answer).join(),
     fallback: () => process.env.SUDO_USER ?? processUser(),
   },
-  { key: 'law', ...laws, text: 'the law that you are under, such as DE, or US,DE' },
+  { key: 'law', ...laws, text: 'your jurisdiction, such as DE, or US,DE' },
   {
     key: 'provider',
     takes: '<name>',
-    text: `who rents out this machine, or "${OWN_HARDWARE}" if it is your own`,
+    text: `the hosting provider of this machine, or "${OWN_HARDWARE}" if you own it`,
     parse: String,
   },
   {
     key: 'provider-law',
     ...laws,
-    text: 'the law of that provider',
+    text: 'the hosting provider’s jurisdiction',
     applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
   },
   {
     key: 'self-hosted',
     isForProviders: true,
     ...yesOrNo,
-    text: 'whether the server is for your own data, and not for customers',
+    text: 'whether the server is for your own data, rather than for customers',
     // Legal orders are about the data of others.
     fallback: (answers) => (allowsOrders(answers) ? 'no' : 'yes'),
   },
   {
     key: 'account',
     takes: '<number>',
-    text: 'twelve digits for your company’s own account, such as its number on AWS',
+    text: 'the 12-digit ID of your company’s account, such as its AWS account ID',
     parse(answer) {
       if (parseAccountId(answer) === undefined || answer === OPERATOR_ACCOUNT)
         throw new NotAllowed(`give twelve digits, other than ${OPERATOR_ACCOUNT}`);
@@ -326,7 +343,7 @@ export const questions: readonly Question[] = [
     key: 'approvals',
     isForProviders: true,
     ...count(1, 22),
-    text: 'how many custodians must approve, besides the one who requests',
+    text: 'how many custodians must approve a request, in addition to the requester',
     applies: hasCustodians,
   },
   {
@@ -347,7 +364,7 @@ export const questions: readonly Question[] = [
     key: 'notice-delay-days',
     isForProviders: true,
     ...count(0, 3650),
-    text: 'for how many days a tenant’s notice of an order may be delayed',
+    text: 'the maximum number of days by which a tenant’s notice of an order may be delayed',
     applies: allowsOrders,
   },
 ];

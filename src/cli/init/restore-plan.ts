@@ -93,9 +93,9 @@ export async function planRestore(
   }
   // The folder that `init` chose follows the backup, because its disk may be lost.
   const chosen = findChosenSnapshotFolder(loadWithChanges(config, dirname(layout.settings), {}));
-  if (chosen !== undefined && chosen === settings.loneSnapshots && !existsSync(chosen)) {
+  if (chosen !== undefined && chosen === settings.onDemandBackups && !existsSync(chosen)) {
     const folder = (settings.backup && chooseSnapshotFolder(settings.backup)) ?? '';
-    if (folder !== chosen) changes['lone-snapshots'] = folder;
+    if (folder !== chosen) changes['on-demand-backups'] = folder;
     settings = load();
   }
   const isMissing = (path: string) =>

@@ -65,7 +65,7 @@ export const writtenFolders = (settings: Settings): readonly string[] =>
     settings.hsmFiles,
     ...sealFolders(settings),
     settings.backup,
-    settings.loneSnapshots,
+    settings.onDemandBackups,
   ].flatMap((path) => (path === null || isBucketUrl(path) ? [] : path));
 
 /**

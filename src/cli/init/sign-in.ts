@@ -69,7 +69,7 @@ export function planSignIn(settings: Settings, answers: Answers): SignInPlan | u
   // IAM would refuse the role too, but only after the server has been created.
   if (!isIdentifying(claims.group, signInClaim))
     throw new Failure(
-      `A role that trusts the claim ${claims.group} could admit everybody. Give --groups-claim a name that ends in groups or roles.`,
+      `A role that trusts the claim ${claims.group} could allow everybody. Give --groups-claim a name that ends in groups or roles.`,
       EXIT_USAGE,
     );
   try {
@@ -96,7 +96,7 @@ function parseAdministrator(entry: string, claims: Record<Administrator['kind'],
 
 /** Prints how each entry of `--administrators` was interpreted, and how to override that. */
 export function showAdministrators({ administrators, issuer }: SignInPlan): void {
-  print(`The role ${FIRST_ROLE} admits:`);
+  print(`The role ${FIRST_ROLE} trusts:`);
   for (const { kind, name, claim } of administrators)
     print(`  ${kind} ${asWord(name)} (matched against the ID token's claim ${printable(claim)})`);
   print('If an entry of --administrators is of the other kind, write it as group:NAME or user:NAME.');
@@ -130,7 +130,7 @@ const otherTrust = (present: string): Failure =>
   new Failure(
     `The role ${FIRST_ROLE} exists with another trust policy, which an administrator may have chosen:\n` +
       `  ${printable(JSON.stringify(JSON.parse(present)))}\n` +
-      'To replace it by one that admits exactly those of --administrators, add --replace-trust yes.',
+      'To replace it with one that trusts exactly the names in --administrators, add --replace-trust yes.',
   );
 
 /** IAM returns a trust policy in its normal form, and not as it was sent. */

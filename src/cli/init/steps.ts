@@ -229,7 +229,7 @@ export function refuseLostSeal({ settings: { seal, data, as }, recovery }: Machi
   const hasData = as === 'server' && namesIn(data).length > 0;
   if (!existsSync(seal) && (existsSync(copy) || hasData))
     throw new Failure(
-      `${seal} is gone, and a new seal would not open the data. Mount its disk, or put ${copy} there.`,
+      `${seal} is gone, and a new seal could not decrypt the data. Mount its disk, or put ${copy} there.`,
     );
 }
 

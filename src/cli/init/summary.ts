@@ -75,7 +75,7 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
 
 const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
   nothing:
-    'The seal opens unattended, so a thief of the whole machine can read all data. A seal that needs people or another\n' +
+    'The server unseals automatically, so anyone who steals the machine can read all data. A seal that needs people or another\n' +
     'machine stops that, but the server then waits for them after every reboot: docs/deployment/seal-and-auto-unseal.md',
   people: COST_OF_QUORUM,
   machine:
@@ -84,7 +84,7 @@ const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
 };
 
 const COST_OF_KEY_HOST =
-  'The server serves nothing while its key host is unavailable. To stop an intruder or a thief of this machine, run\n' +
+  'The server serves nothing while its key host is unavailable. If this machine is compromised or stolen, run\n' +
   `lockholm machine cut-off there.\n${LIMIT_OF_KEY_HOST}`;
 
 /** Says what a thief of the machine gets, or what stopping one costs. */

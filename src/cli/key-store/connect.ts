@@ -14,7 +14,7 @@ export function registerConnect(keyStore: Command): void {
   const command = keyStore
     .command('connect')
     .argument('<name>', 'the name of the key store')
-    .description('let KMS use the keys of a store again');
+    .description('Connect a key store, so that KMS can use its keys');
   addTaskOptions(addAdminOptions(command)).action(async (name, options) => {
     const api = await ApiClient.open(options);
     const external = await findExternalStore(api, name);

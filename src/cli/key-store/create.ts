@@ -26,8 +26,9 @@ export function registerCreate(keyStore: Command): void {
   const command = keyStore
     .command('create')
     .argument('<name>', 'the name of the key store')
+    .summary('Create and connect a custom key store')
     .description(
-      'create a connected key store, on a new cluster of two HSMs or behind a proxy; if the cluster’s set-up is interrupted, run it again',
+      'Create and connect a custom key store. By default, this creates a new cluster of two HSMs. With --proxy, it creates an external key store. If the cluster setup is interrupted, run the command again.',
     );
   addTaskOptions(addProxyOptions(addClusterOptions(command))).action(async (name, options) => {
     if ((options.proxy ?? options.proxyFile) !== undefined) return createExternal(name, options);
@@ -44,7 +45,7 @@ export function registerCreate(keyStore: Command): void {
     const device =
       options.device === undefined
         ? ''
-        : `\n\nIts keys are only in the device ${options.device}. No backup of Lockholm has them: back up the device with the tools of its maker.`;
+        : `\n\nIts keys are only in the hardware HSM ${options.device}. No backup of Lockholm has them: back up the hardware HSM with its vendor’s tools.`;
     await finishTask(
       options,
       storeResult(store, next + device + secretsText(await readClusterProfile(store.CloudHsmClusterId), api)),
@@ -109,13 +110,13 @@ function secretsText(profile: ClusterProfile | undefined, { region, target }: Ap
   return `
 
 Its secrets are in ${[...files].join(' and ')}.
-They open the HSMs after every restart, and their backups. If you lose them, you lose all keys of the store.
+They unlock the HSMs after every restart, and decrypt their backups. If you lose them, you lose all keys of the store.
 Keep two copies away from the server, for example in a password manager and in a safe. Then delete them here:
 commands ask for a secret that they cannot find. The server's backups do not contain these secrets.
 To check a copy against the server's backup (without one, add --from and the data folder's hsm-backups):
-  ${commandLine(target, 'key-store', 'rehearse', profile.keyStore ?? profile.clusterId, '--secrets', 'COPY')}
+  ${commandLine(target, 'key-store', 'drill', profile.keyStore ?? profile.clusterId, '--secrets', 'COPY')}
 Once they are deleted here, record that for the custody report:
   ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}
 After a restart of the HSMs:
-  ${commandLine(target, 'key-store', 'restore', profile.keyStore ?? profile.clusterId)}`;
+  ${commandLine(target, 'key-store', 'unlock', profile.keyStore ?? profile.clusterId)}`;
 }

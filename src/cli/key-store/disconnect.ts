@@ -13,8 +13,9 @@ export function registerDisconnect(keyStore: Command): void {
   const command = keyStore
     .command('disconnect')
     .argument('<name>', 'the name of the key store')
+    .summary('Disconnect a key store, so that KMS cannot use its keys')
     .description(
-      'stop KMS from using the keys of a store; their data is unreadable until it is connected again',
+      'Disconnect a key store, so that KMS cannot use its keys. Data encrypted under those keys is unreadable until you connect the key store again.',
     );
   addTaskOptions(command).action(async (name, options) => {
     const api = await ApiClient.open(options);

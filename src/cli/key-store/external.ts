@@ -22,12 +22,16 @@ export const addProxyOptions = optionGroup((command) => {
     .addOption(
       new Option(
         '--proxy <url>',
-        'use no HSMs, but keys behind this XKS proxy, without port and path: https://xks.example.com',
+        'create an external key store that uses this XKS proxy, without port or path: https://xks.example.com',
       )
         .argParser(parseEndpoint)
         .conflicts(ofHsms),
     )
-    .option('--proxy-file <file>', 'its path and credential, in the JSON format of AWS’s console', parsePath);
+    .option(
+      '--proxy-file <file>',
+      'a file with the proxy’s path and credential, in the JSON format of the AWS console',
+      parsePath,
+    );
 });
 
 /** Creates and connects a key store whose keys also need a key behind an XKS proxy. */

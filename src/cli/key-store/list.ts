@@ -10,7 +10,9 @@ import { addTaskOptions, allPages, ignoreError } from '../task.ts';
 import { listStores } from './store.ts';
 
 export function registerList(keyStore: Command): void {
-  const command = keyStore.command('list').description('list the key stores of your account and Region');
+  const command = keyStore
+    .command('list')
+    .description('List the custom key stores in your account and Region');
   addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const stores = await listStores(api);
@@ -33,7 +35,7 @@ export function registerList(keyStore: Command): void {
             ...(cluster
               ? problemsOf(
                   cluster,
-                  commandLine(options, 'key-store', 'restore', store.CustomKeyStoreName ?? ''),
+                  commandLine(options, 'key-store', 'unlock', store.CustomKeyStoreName ?? ''),
                   expires,
                 )
               : []),

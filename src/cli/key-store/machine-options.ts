@@ -16,10 +16,13 @@ export const addMachineOptions = optionGroup((command) =>
     .addOption(
       new Option(
         '--secrets-on <machine>',
-        'where that folder is, for the custody report (default: detected)',
+        'the machine that stores the secrets folder, for the custody report (default: detected)',
       ).choices(secretsLocations),
     )
-    .option('--hsms-on <host>', 'the machine of the HSMs, or several with commas, unless it is this one'),
+    .option(
+      '--hsms-on <host>',
+      'the machines that run the HSMs, separated by commas (default: this machine)',
+    ),
 );
 
 export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;

@@ -89,8 +89,8 @@ export function requireDevice(cluster: cloudhsm.Cluster, wanted: string | undefi
   if (device === wanted) return;
   throw new Failure(
     device === undefined
-      ? `The cluster of this key store, ${ClusterId}, was created without a device. Choose another name.`
-      : `The cluster of this key store, ${ClusterId}, was created for another device. Add --device ${device}, or choose another name.`,
+      ? `The cluster of this key store, ${ClusterId}, was created without a hardware HSM. Choose another name.`
+      : `The cluster of this key store, ${ClusterId}, was created for another hardware HSM. Add --device ${device}, or choose another name.`,
   );
 }
 
@@ -109,9 +109,10 @@ export async function setUpCluster(setup: Setup, pin: string | undefined): Promi
  * software.
  */
 async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string): Promise<void> {
-  showStep(`Logging in to the device ${options.device}`);
+  showStep(`Logging in to the hardware HSM ${options.device}`);
   const device = await asAdmin(({ connection }) => sendPin(connection, pin));
-  if (device !== options.device) throw new Failure(`The HSMs of ${clusterId} use another device, ${device}.`);
+  if (device !== options.device)
+    throw new Failure(`The HSMs of ${clusterId} use another hardware HSM, ${device}.`);
   await awaitCluster(api, clusterId, ({ Hsms = [] }) =>
     Hsms.every(({ StateCode }) => StateCode !== 'DEVICE_UNAVAILABLE'),
   );
@@ -217,7 +218,7 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
     const { state, mode } = await connection.call('info', {});
     if (modes[mode] !== 'attended')
       throw new Failure(
-        `${where} is unattended, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
+        `${where} is in automatic unlock (unattended) mode, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
       );
     if (hsmStates[state] === 'initialized') {
       const { unlockCode, clusterKey } = await connection.call('activate', admin);

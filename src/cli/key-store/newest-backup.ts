@@ -183,7 +183,7 @@ export function keysText({ keys, missingKeys: missing }: OpenedBackup, device?: 
   const lacking = `${missing.length} of ${keys.length} KMS keys: ${missing.slice(0, NAMED).join(', ')}${more}`;
   const all = `every KMS key of the store (${keys.length})`;
   if (device === undefined) return missing.length === 0 ? `It has ${all}.` : `It LACKS ${lacking}.`;
-  const where = `The keys are only in the device ${device}, as expected: back it up with the tools of its maker.`;
+  const where = `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools.`;
   return missing.length === 0
     ? `${where} This backup has the record of ${all}.`
     : `${where} The HSMs also need a record of each key, and this backup LACKS the records of ${lacking}.`;

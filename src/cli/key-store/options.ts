@@ -7,14 +7,14 @@ import { parsePath } from '../path-argument.ts';
 import type { TaskOptions } from '../task.ts';
 import { addMachineOptions } from './machine-options.ts';
 
-const PASSWORD_HELP = `the administrator’s password, or - for a line of standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
+const PASSWORD_HELP = `a file with the administrator’s password, or - to read a line from standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
 
 /** For commands that take the other secrets from a folder. */
-export const USER_HELP = `an administrator of the HSMs (default: ${ADMIN})`;
+export const USER_HELP = `the name of an HSM administrator (default: ${ADMIN})`;
 
 export const addAdminOptions = optionGroup((command) =>
   command
-    .option('--user <name>', 'an administrator of the HSMs', ADMIN)
+    .option('--user <name>', 'the name of the HSM administrator', ADMIN)
     .option('--password-file <file>', PASSWORD_HELP),
 );
 
@@ -24,16 +24,16 @@ export const addClusterOptions = optionGroup((command) =>
   addMachineOptions(
     command.option(
       '--secrets <folder>',
-      'where to write the store’s file of secrets (default: ~/lockholm-secrets)',
+      'where to write the key store’s secrets file (default: ~/lockholm-secrets)',
       parsePath,
     ),
   )
     .option(
       '--device <name>',
-      'generate and use its keys inside this PKCS#11 device: docs/kms/hardware-hsms.md',
+      'generate and use the keys inside this hardware HSM (PKCS#11 token); see docs/kms/hardware-hsms.md',
     )
     .option('--pin-file <file>', PIN_HELP)
-    .option('--password-file <file>', `when continuing: ${PASSWORD_HELP}`),
+    .option('--password-file <file>', `when resuming an interrupted run: ${PASSWORD_HELP}`),
 );
 
 export type ClusterOptions = TaskOptions & OptionsOf<typeof addClusterOptions>;

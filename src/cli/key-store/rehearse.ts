@@ -14,10 +14,12 @@ const HEADER_ONLY =
 
 export function registerRehearse(keyStore: Command): void {
   const command = keyStore
-    .command('rehearse')
-    .argument('<name>', 'the name of the key store, or the id of a cluster')
+    .command('drill')
+    .alias('rehearse')
+    .argument('<name>', 'the name of the key store, or a cluster ID')
+    .summary('Run a restore drill for a key store')
     .description(
-      'prove that your secrets open the newest backup, and that it has every key; no HSM is touched',
+      'Run a restore drill for a key store. This checks that your secrets can decrypt the newest backup, and that the backup contains every key. The HSMs are not affected.',
     );
   addTaskOptions(addBackupOptions(command)).action(async (name, options) => {
     const api = await ApiClient.open(options);

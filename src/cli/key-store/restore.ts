@@ -28,7 +28,7 @@ import { ApprovalNeeded } from '../hsm/quorum/approval-needed.ts';
 import { defaultSecretsFolder } from '../hsm/recovery-key.ts';
 import { readSecretsFile } from '../hsm/secrets-file.ts';
 import { parseAddress } from '../hsm/selection.ts';
-import { type OptionsOf, optionGroup } from '../options.ts';
+import { namesOf, type OptionsOf, optionGroup } from '../options.ts';
 import { print, printJson, printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { parsePath } from '../path-argument.ts';
@@ -69,14 +69,33 @@ export const addBackupOptions = optionGroup((command) =>
     .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
 );
 
-function defineCommand(keyStore: Command) {
+/** Both names run the same steps. Each has the help for the situation in which users look for it. */
+const NAMES = {
+  unlock: [
+    'Unlock a key store’s HSMs after a restart, and reconnect it',
+    'This is another name for key-store restore, so it also replaces HSMs that are lost.',
+  ],
+  restore: [
+    'Replace a key store’s lost HSMs from the backup, and reconnect it',
+    'HSMs that are only locked are unlocked, as with key-store unlock.',
+  ],
+} as const;
+
+function defineCommand(keyStore: Command, name: keyof typeof NAMES) {
+  const [summary, details] = NAMES[name];
   const command = keyStore
-    .command('restore')
-    .argument('<name>', 'the name of the key store, or the id of a cluster')
-    .description('unlock its HSMs, or replace lost ones from the server’s backup, and connect it again')
+    .command(name)
+    .argument('<name>', 'the name of the key store, or a cluster ID')
+    .summary(summary)
+    .description(`${summary}. ${details}`)
     .option('--secrets <path>', SECRETS_HELP, parsePath)
     .option('--user <name>', USER_HELP);
-  return addTaskOptions(addMachineOptions(command).option('--yes', 'do not ask if the backup lacks keys'));
+  return addTaskOptions(
+    addMachineOptions(command).option(
+      '--yes',
+      'do not ask for confirmation if keys are missing from the backup',
+    ),
+  );
 }
 
 export type RestoreOptions = TaskOptions &
@@ -88,21 +107,24 @@ export type RestoreOptions = TaskOptions &
   };
 
 export function registerRestore(keyStore: Command): void {
-  defineCommand(keyStore).action(async (name, options) => {
-    const api = await ApiClient.open(options);
-    const clusterId = await clusterNamed(api, name);
-    const plan = await planRestore(api, clusterId, [], options);
-    const { backup } = plan;
-    if (backup?.blob !== undefined)
-      throw new Failure(
-        `${clusterId} was on a machine of yours. Run this on the new one: ${commandLine({ profile: options.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host', '--restore', folderOf(options.secrets ?? defaultSecretsFolder()))}`,
-      );
-    if (backup?.missingKeys.length) await confirm([planText(plan)], 'Restore it?', options.yes);
-    const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
-    const text = await restoreCluster(plan, { ...options, hsmsOn });
-    if (options.json) printJson(await describeCluster(api, clusterId));
-    else print(text);
-  });
+  for (const name of namesOf(NAMES))
+    defineCommand(keyStore, name).action((store, options) => unlockOrRestore(store, options));
+}
+
+async function unlockOrRestore(name: string, options: OptionsOf<typeof defineCommand>): Promise<void> {
+  const api = await ApiClient.open(options);
+  const clusterId = await clusterNamed(api, name);
+  const plan = await planRestore(api, clusterId, [], options);
+  const { backup } = plan;
+  if (backup?.blob !== undefined)
+    throw new Failure(
+      `${clusterId} was on a machine of yours. Run this on the new one: ${commandLine({ profile: options.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host', '--restore', folderOf(options.secrets ?? defaultSecretsFolder()))}`,
+    );
+  if (backup?.missingKeys.length) await confirm([planText(plan)], 'Restore it?', options.yes);
+  const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
+  const text = await restoreCluster(plan, { ...options, hsmsOn });
+  if (options.json) printJson(await describeCluster(api, clusterId));
+  else print(text);
 }
 
 const folderOf = (secrets: string): string => (readSecretsFile(secrets) ? dirname(secrets) : secrets);

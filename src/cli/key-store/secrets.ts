@@ -27,7 +27,8 @@ interface Kept extends Pick<ClusterSecrets, 'unlockCodeFile' | 'passwordFile' | 
   readonly trustAnchor: string | undefined;
 }
 
-export const SECRETS_HELP = 'the store’s file of secrets, or a folder with it (default: ~/lockholm-secrets)';
+export const SECRETS_HELP =
+  'the key store’s secrets file, or a folder that contains it (default: ~/lockholm-secrets)';
 
 const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 

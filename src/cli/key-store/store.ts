@@ -46,7 +46,7 @@ export const settledStore = (api: ApiClient, name: string): Promise<DescribedKey
     () => requireStore(api, name),
     ({ ConnectionState: state }) =>
       state === 'CONNECTING' || state === 'DISCONNECTING'
-        ? `The key store is ${state}. If an HSM is locked: ${commandLine(api.target, 'key-store', 'restore', name)}\nIf one is lost for good: lockholm hsm give-up HSM-ID`
+        ? `The key store is ${state}. If an HSM is locked: ${commandLine(api.target, 'key-store', 'unlock', name)}\nIf one is permanently lost: lockholm hsm mark-lost HSM-ID`
         : undefined,
   );
 

@@ -20,12 +20,16 @@ const roles = [
   { option: 'user', Sid: 'KeyUsers', actions: userActions.ENCRYPT_DECRYPT },
 ] as const;
 
-const WHO = 'a user’s name, role/NAME or an ARN; may be repeated';
+const WHO = 'a user name, role/NAME or an ARN; may be repeated';
 
 export const addAccessOptions = optionGroup((command) =>
   command
-    .option('--admin <who>', `may manage the key, its policy and its grants: ${WHO}`, addPrincipal)
-    .option('--user <who>', `may encrypt and decrypt: ${WHO}`, addPrincipal),
+    .option(
+      '--admin <who>',
+      `a key administrator, who can manage the key, its policy and its grants: ${WHO}`,
+      addPrincipal,
+    )
+    .option('--user <who>', `a key user, who can encrypt and decrypt: ${WHO}`, addPrincipal),
 );
 
 export type AccessOptions = OptionsOf<typeof addAccessOptions>;

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from 'commander';
 import { parseKeyId } from '../../base/ids.ts';
 
-export const KEY_HELP = 'the name, id or ARN of the KMS key';
+export const KEY_HELP = 'the alias, ID or ARN of the KMS key';
 
 /** Returns what KMS takes as `KeyId`. A bare name is an alias. */
 export const parseKeyArgument = (given: string): string =>

@@ -18,14 +18,15 @@ const defineCommand = (key: Command) =>
     addAccessOptions(
       key
         .command('create')
-        .argument('<alias>', 'the name of the key', parseAlias)
-        .description('create an AES-256 key with an alias; if interrupted, run it again')
-        .option('--key-store <name>', 'keep the key in the HSMs of this key store, or under its proxy')
-        .option('--external-key <id>', 'for an external key store: the id of the key behind its proxy')
+        .argument('<alias>', 'the alias of the key', parseAlias)
+        .summary('Create an AES-256 KMS key with an alias')
+        .description('Create an AES-256 KMS key with an alias. If the command is interrupted, run it again.')
+        .option('--key-store <name>', 'create the key in this custom key store')
+        .option('--external-key <id>', 'for an external key store: the ID of the key at the XKS proxy')
         .addOption(
           new Option(
             '--rotate-days <days>',
-            'rotate it every 90 to 2560 days; keys in HSMs cannot be rotated',
+            'rotate the key automatically at this interval, from 90 to 2560 days; keys in HSMs cannot be rotated',
           )
             .argParser(parseDays)
             .conflicts('keyStore'),
@@ -56,7 +57,7 @@ async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Opti
     store && (await describeCluster(api, store.CloudHsmClusterId).then(deviceOf, () => undefined));
   if (device === undefined) return printNotice(`This key is on one disk only. ${problem}`);
   printNotice(
-    `This key is only in the device ${device}, and in no backup of Lockholm: back up the device with the tools of its maker.`,
+    `This key is only in the hardware HSM ${device}, and in no backup of Lockholm: back up the hardware HSM with its vendor’s tools.`,
   );
   const ofServer = await problemOf({});
   if (ofServer !== undefined)

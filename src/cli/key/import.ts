@@ -16,9 +16,12 @@ const KEY_SIZE = 32;
 export function registerImport(key: Command): void {
   const command = key
     .command('import')
-    .argument('<alias>', 'the name of the key', parseAlias)
-    .argument('<file>', `${KEY_SIZE} random bytes, or - for standard input`, parsePath)
-    .description('create an AES-256 key from your own material, or import its material again');
+    .argument('<alias>', 'the alias of the key', parseAlias)
+    .argument('<file>', `a file with ${KEY_SIZE} random bytes, or - for standard input`, parsePath)
+    .summary('Import your own key material (BYOK)')
+    .description(
+      'Import your own key material (BYOK). This creates an AES-256 KMS key, or reimports the material of an existing key.',
+    );
   addTaskOptions(addAccessOptions(command)).action(importKey);
 }
 

@@ -21,8 +21,8 @@ import type { Key } from './named-key.ts';
 
 const addDeletionOptions = optionGroup((command) =>
   command
-    .option('--days <days>', 'the waiting period, from 7 to 30', parseDays, 30)
-    .option('--yes', 'do not ask'),
+    .option('--days <days>', 'the waiting period in days, from 7 to 30', parseDays, 30)
+    .option('--yes', 'do not ask for confirmation'),
 );
 
 type Options = TaskOptions & Partial<OptionsOf<typeof addDeletionOptions>>;
@@ -43,11 +43,11 @@ export function registerLifeCycle(group: Command): void {
         if (options.json) printJson({ KeyMetadata: await describe(api, KeyId) });
         else print(text);
       });
-  add('rotate', 'give a key new material; the earlier material still decrypts', rotate);
-  add('disable', 'refuse every use of a key, until it is enabled', disable);
-  add('enable', 'allow the use of a key again, and cancel its deletion', enable);
+  add('rotate', 'Rotate a key now; earlier key material can still decrypt', rotate);
+  add('disable', 'Disable a key, so that it cannot be used until you enable it', disable);
+  add('enable', 'Enable a key, and cancel its scheduled deletion', enable);
   addDeletionOptions(
-    add('delete', 'disable a key now, and destroy it after a waiting period', scheduleDeletion),
+    add('delete', 'Disable a key now, and delete it after a waiting period', scheduleDeletion),
   );
 }
 

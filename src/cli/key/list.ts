@@ -14,7 +14,7 @@ const ignoreDenial = ignoreError('AccessDeniedException');
 export function registerList(key: Command): void {
   const command = key
     .command('list')
-    .description('list the keys of your account and Region, and where their material is');
+    .description('List the KMS keys in your account and Region, and where their material is stored');
   addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const keys = await listKeys(api);

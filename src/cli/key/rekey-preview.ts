@@ -63,7 +63,7 @@ export const laterLines = ({ LaterSteps }: Preview, options: Options): readonly 
   LaterSteps.length === 0
     ? []
     : [
-        'The bucket policy still admits the old key. Once no application names that key in its uploads, remove it:',
+        'The bucket policy still allows the old key. Once no application names that key in its uploads, remove it:',
         ...LaterSteps.map((step) => `  ${withTarget(step, options)}`),
-        'Then repeat this rekey, for the objects that were uploaded under the old key meanwhile.',
+        'Then repeat this command, for the objects that were uploaded under the old key meanwhile.',
       ];

@@ -7,7 +7,7 @@ import { parsePath } from '../path-argument.ts';
 export const addJoinOptions = optionGroup((command) =>
   command
     .optionsGroup('With a join file:')
-    .option('--code <code>', 'under custodians: the join code, which you got from one of them')
+    .option('--code <code>', 'on a server with custodians: the join code that a custodian gave you')
     .addOption(
       new Option(
         '--trust-sender',
@@ -17,12 +17,16 @@ export const addJoinOptions = optionGroup((command) =>
     .addOption(
       new Option(
         '--new-key',
-        'print the recipient of your age key, for a join file under custodians or a share of the seal',
+        'create your age key if necessary, and print its public key, to which a join file or a seal share can be encrypted',
       ).conflicts(['code', 'trustSender', 'profile', 'identity', 'url', 'ca', 'json']),
     )
-    .option('--identity <file>', 'the age key that opens the file (default: that of --new-key)', parsePath)
-    .option('--url <url>', 'where you reach the server, if not at the file’s URL', parseEndpoint)
-    .option('--ca <file>', 'the CA of the server’s certificate, if the file lacks it', parsePath)
+    .option(
+      '--identity <file>',
+      'the age private key that decrypts the join file (default: the key created by --new-key)',
+      parsePath,
+    )
+    .option('--url <url>', 'the server URL, if it differs from the URL in the join file', parseEndpoint)
+    .option('--ca <file>', 'the server’s CA certificate, if the join file does not include it', parsePath)
     .option('--json', 'print JSON'),
 );
 

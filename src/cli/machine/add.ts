@@ -150,12 +150,22 @@ async function createKeyFolder(folder: string): Promise<void> {
 export function registerAdd(machine: Command): void {
   machine
     .command('add')
-    .description('on a server: admit a machine, with the code that it printed')
-    .argument('<code>', 'KIND@HOST:PORT/SECRET, or - to read it from standard input, which is safer')
-    .option('--key-file <file>', 'where to store its pre-shared key (default: beside the settings)')
-    .option('--zones <zones>', 'for an HSM host: the zones whose new HSMs it gets, separated by commas')
+    .summary('Enroll a host, using the code that it printed')
+    .description('Enroll a host, using the code that it printed. Run this command on the server.')
+    .argument(
+      '<code>',
+      'the enrollment code (KIND@HOST:PORT/SECRET), or - to read it from standard input, which is safer',
+    )
+    .option(
+      '--key-file <file>',
+      'where to store the host’s pre-shared key (default: beside the configuration file)',
+    )
+    .option(
+      '--zones <zones>',
+      'for an HSM host: the availability zones whose new HSMs it runs, separated by commas',
+    )
     .option('--account <id>', 'for an HSM host: the only account that may use it')
-    .option('--config <file>', 'the settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .action(async (text, { keyFile, zones, account, config: flag }) => {
       const code = parseCode(await readCodes(text));
       const given = {
@@ -186,7 +196,9 @@ type Given = Partial<Pick<HostEntry, 'key' | 'zones' | 'account'>>;
 
 async function printEntry(code: MachineCode, { key, ...given }: Given): Promise<void> {
   if (key === undefined)
-    throw refusal('Name the server’s settings file with --config, or a file for the key with --key-file.');
+    throw refusal(
+      'Name the server’s configuration file with --config, or a file for the key with --key-file.',
+    );
   const entry = { kind: code.kind, address: addressText(code.address), key, ...given };
   try {
     expandMachines('server')([entry], process.cwd());

@@ -35,8 +35,9 @@ export async function issueCode({ data, listen }: Settings, kind: KindName, host
 export function registerCode(machine: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = machine
     .command('code')
+    .summary('Print the command that enrolls this host on a server')
     .description(
-      'on a machine: print the command with which one server admits it; that works once, within an hour',
+      'Print the command that enrolls this host on a server. Run this command on the host. The code works once, within an hour.',
     )
     .option('--address <host>', 'the name or IP address by which servers reach this machine');
   addServerOptions(command).action(async ({ address, json }, self) => {
@@ -70,7 +71,7 @@ function requireKindWithCodes({ as, data }: Settings): KindName {
   const kind = kindNames.find((name) => machineKinds[name].link === user && [name, 'server'].includes(as));
   if (kind === undefined)
     throw new Failure(
-      `No machine of a server has run on ${data}. Run this on the machine that is to be admitted, after its first start.`,
+      `No machine of a server has run on ${data}. Run this on the machine that is to be enrolled, after its first start.`,
       EXIT_USAGE,
     );
   const { admission, title } = machineKinds[kind];

@@ -27,19 +27,23 @@ export function registerCutOff(
 ): void {
   const command = parent
     .command('cut-off', { hidden })
+    .summary('Revoke all servers’ access to this key host')
     .description(
-      'on a key host: end the use of all keys by its servers, replace their pre-shared key, and show which keys were used',
+      'Revoke all servers’ access to this key host. Run this command on the key host. It stops all use of keys by the servers, replaces their pre-shared key, and shows which keys were used.',
     )
-    .option('--since <time>', 'the earliest start of the intrusion, such as 2026-11-24T12:00:00Z, 2h or 7d')
+    .option(
+      '--since <time>',
+      'the earliest time at which the intrusion may have started, such as 2026-11-24T12:00:00Z, 2h or 7d',
+    )
     .option('--key <id>', 'show only this key, with each signature and the totals of its other uses')
-    .option('--dry-run', 'only show which keys were used');
+    .option('--dry-run', 'show which keys were used, without revoking access');
   addServerOptions(command).action(async ({ json, since, key: Key, dryRun }, self) => {
     const settings = settingsFor(givenFlags(self));
     if (settings.keyHost !== null)
       throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
     const ability = settings.as === 'server' ? 'yes' : machineKinds[settings.as].cutOff;
     if (ability !== 'yes')
-      throw new Failure(`Only a key host can cut its servers off. ${ability.not}`, EXIT_USAGE);
+      throw new Failure(`Only a key host can revoke the access of its servers. ${ability.not}`, EXIT_USAGE);
     const question = { Since: parseSince(since), Key };
     const result = dryRun ? undefined : await cutOff(settings);
     if (result && !json) showCutOff(result);
@@ -81,7 +85,7 @@ async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: un
   using _owner = actAsOwner(data);
   const unlock = await lockDataFolder(data, 'lock').catch((cause: unknown) => {
     throw new Failure(
-      `The servers may NOT be cut off. Stop the key host, and repeat this command. ${messageOf(unanswered)}`,
+      `The servers may STILL have access. Stop the key host, and repeat this command. ${messageOf(unanswered)}`,
       EXIT_FAILURE,
       cause,
     );

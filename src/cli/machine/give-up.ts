@@ -1,5 +1,5 @@
 /**
- * `lockholm machine give-up`. Each kind keeps its own operation, with its own checks and approvals:
+ * `lockholm machine mark-lost`. Each kind keeps its own operation, with its own checks and approvals:
  * docs/internals/decisions/machines.md.
  */
 
@@ -25,20 +25,24 @@ import {
 } from './select.ts';
 
 export const HSM_HOST_GIVEN_UP =
-  'You have given up the HSM host. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
+  'The HSM host is marked as lost. Once the server reaches a new one, each tenant runs: lockholm key-store restore NAME';
 
 export const VOLUME_HOST_GIVEN_UP =
-  'You have given up the volume host. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
+  'The volume host is marked as lost. The next one that the nodes reach is filled from the backup, and tenants can then attach\n' +
   'their volumes again. Until then, lockholm status shows the problem VolumesFailing.';
 
 const define = (machine: Command) =>
   addTaskOptions(
     withRequestOptions(
       machine
-        .command('give-up')
-        .description('declare a machine lost, so that it can be replaced; it is refused if it returns')
+        .command('mark-lost')
+        .alias('give-up')
+        .summary('Mark a host as lost, so that it can be replaced')
+        .description(
+          'Mark a host as lost, so that it can be replaced. If the host comes back, the server refuses it.',
+        )
         .argument(...MACHINE_ARGUMENT)
-        .option('--yes', 'do not ask'),
+        .option('--yes', 'do not ask for confirmation'),
     ),
   );
 
@@ -64,7 +68,7 @@ async function giveUpAsOperator(name: string, options: Options): Promise<void> {
   const { Kind, MachineId, State } = machine;
   const { title, loss } = machineKinds[Kind];
   const giveUp = byOperator[Kind];
-  if (giveUp === null) throw new Failure(`The operator cannot give up this ${title}.`, EXIT_USAGE);
+  if (giveUp === null) throw new Failure(`The operator cannot mark this ${title} as lost.`, EXIT_USAGE);
   // The operations find their machine by its name or kind, so they would take the replacement for this one.
   if (State === 'given-up' || State === 'replaced')
     return options.json ? printJson(machine) : print(`${MachineId} is ${State.replace('-', ' ')} already.`);
@@ -79,7 +83,7 @@ async function giveUpHsmHost({ MachineId, Names, Connected }: ListedMachine, opt
   const { Effects } = await callOperator(data, 'GiveUpHsmHost', { Host, DryRun: true });
   if (options.request) printNotice(Effects.join('\n'));
   if (await writeRequest(data, 'GiveUpHsmHost', { Host }, options)) return;
-  await confirm(Effects, 'Give it up?', yes);
+  await confirm(Effects, 'Mark it as lost?', yes);
   const result = await callOperator(data, 'GiveUpHsmHost', { Host });
   if (json) printJson(result);
   else print(HSM_HOST_GIVEN_UP);
@@ -94,15 +98,15 @@ async function giveUpVolumeHost(machine: ListedMachine, options: Options): Promi
     // The operation would give up the host that has the volumes, which is another one.
     if (isOnlyInSettings(machine))
       throw new Failure(
-        `${machine.MachineId} has no volumes. If their host is lost: lockholm machine give-up volume-host`,
+        `${machine.MachineId} has no volumes. If their host is lost: lockholm machine mark-lost volume-host`,
       );
     if (!json && options.request !== '-' && Disks.length > 0)
       printTable(
-        ['VOLUME OR SNAPSHOT', 'ACCOUNT', 'GOES BACK TO'],
+        ['VOLUME OR SNAPSHOT', 'ACCOUNT', 'RESTORED TO'],
         Disks.map(({ Id, AccountId, SavedTime }) => [Id, AccountId, SavedTime ?? 'LOST: in no backup']),
       );
     if (await writeRequest(data, 'GiveUpVolumeHost', {}, options)) return;
-    await confirm(Effects, 'Give it up?', yes);
+    await confirm(Effects, 'Mark it as lost?', yes);
     await callOperator(data, 'GiveUpVolumeHost', {});
   }
   if (json) printJson({ ...described, GivenUp: true });
@@ -119,8 +123,11 @@ async function giveUpOwn(name: string, options: Options): Promise<void> {
   const effects = [machineText(machine)];
   for (const cluster of machine.Clusters ?? [])
     effects.push(await lossText(await clientFor(options, cluster), cluster.ClusterId, cluster.HsmIds));
-  if (machine.GivenUp === undefined) await confirm(effects, 'Give it up?', options.yes);
+  if (machine.GivenUp === undefined) await confirm(effects, 'Mark it as lost?', options.yes);
   await giveUpConfirmed(api, machine, options);
   if (options.json) printJson({ MachineId });
-  else print(`${MachineId} was given up. On its replacement, run lockholm init --restore with your secrets.`);
+  else
+    print(
+      `${MachineId} was marked as lost. On its replacement, run lockholm init --restore with your secrets.`,
+    );
 }

@@ -34,7 +34,9 @@ const KEYS = ['data', 'seal', 'listen', 'devices'];
 export function registerHsmHost(program: Command, parts: HsmHostParts): void {
   const command = program
     .command('host', { hidden: true })
-    .description('run HSMs for a server on another machine; lockholm init --as sets that up as a service');
+    .description(
+      'Run HSMs for a server on another machine. To install this as a service, use lockholm init --as.',
+    );
   addSettingFlags(
     command,
     parts.flags.filter(({ key }) => KEYS.includes(key)),
@@ -89,7 +91,7 @@ async function run(
     `Lockholm ${version} keeps HSMs at ${address} (data: ${data}).\n\n${use}` +
       `\n\n${backupTargetText(target)}` +
       (sealBesideData
-        ? '\n\nThe seal is stored beside the HSMs, and unlocks those in unattended mode. Keep it elsewhere with --seal.'
+        ? '\n\nThe seal is stored beside the HSMs, and unlocks those in automatic unlock (unattended) mode. Keep it elsewhere with --seal.'
         : ''),
   );
   const { exitCode, refusal } = await stopped;

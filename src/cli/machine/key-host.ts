@@ -17,7 +17,7 @@ export async function runKeyHost({ start }: KeyHostParts, flags: Flags): Promise
   const { version, address, data, allowed, stopped } = await start(flags);
   print(
     `Lockholm ${version} keeps keys at ${address} (data: ${data}), for servers at ${allowed.join(', ')}.\n\n` +
-      `${howToAdmit(data)}\nWith its data, an admitted server can use every key, but cannot take it.`,
+      `${howToAdmit(data)}\nWith its data, an enrolled server can use every key, but cannot extract it.`,
   );
   await stopped;
 }
@@ -26,10 +26,10 @@ export async function runKeyHost({ start }: KeyHostParts, flags: Flags): Promise
 export function registerKeyHost(key: Command, parts: KeyHostParts): void {
   const command = key
     .command('host', { hidden: true })
-    .description('the former name of serve --as key-host')
+    .description('The former name of serve --as key-host')
     .option(
       '--config <file>',
-      'settings as YAML, by the names of these flags (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+      'the YAML configuration file, whose keys are the names of these options (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
     );
   addSettingFlags(
     command,

@@ -12,7 +12,7 @@ import { isTenant, readRegister } from './select.ts';
 
 export function registerList(machine: Command): void {
   addTaskOptions(
-    machine.command('list').description('list the machines, with their state and when each was admitted'),
+    machine.command('list').description('List the hosts, with their state and enrollment time'),
   ).action(async (options) => ((await isTenant(options)) ? listOwn(options) : listAll(options)));
 }
 
@@ -30,7 +30,7 @@ function linesOf({ Kind, Owner, Names, State, Problem, Admitted, Ended }: Listed
     `${Kind}${Owner === 'operator' ? '' : ` of account ${Owner}`} at ${name}`,
     ...(former.length === 0 ? [] : [`earlier at ${former.join(', ')}`]),
     `${State.replace('-', ' ')}${Ended ? ` at ${Ended}` : ''}${Problem ? `: ${Problem}` : ''}`,
-    ...(Admitted === undefined ? [] : [`admitted at ${Admitted}`]),
+    ...(Admitted === undefined ? [] : [`enrolled at ${Admitted}`]),
   ];
 }
 

@@ -19,7 +19,7 @@ const define = (machine: Command) =>
   addTaskOptions(
     machine
       .command('remove')
-      .description('take a machine that has no HSMs out of use')
+      .description('Remove a host that has no HSMs')
       .argument(...MACHINE_ARGUMENT),
   );
 
@@ -47,7 +47,7 @@ async function removeFromSettings(name: string, { data, config: flag, json }: Op
   const { Kind, MachineId, Names, Hsms = 0 } = await selectMachine(data, name, 'remove');
   if (Hsms > 0)
     throw new Failure(
-      `The machine has HSMs (${Hsms}), which their tenants must delete first. If it is lost for good: lockholm machine give-up ${MachineId}`,
+      `The machine has HSMs (${Hsms}), which their tenants must delete first. If it is permanently lost: lockholm machine mark-lost ${MachineId}`,
     );
   // The settings know a machine only by its name, which its replacement may have now.
   const heir = (await readRegister(data)).find(
@@ -61,7 +61,9 @@ async function removeFromSettings(name: string, { data, config: flag, json }: Op
     throw new Failure(`The machine ${heir.MachineId} has that name now, and is in use. Nothing was changed.`);
   const found = findSettingsFile(flag);
   if (found === undefined)
-    throw new Failure('Name the settings file with --config, or remove the entry from the setting machines.');
+    throw new Failure(
+      'Name the configuration file with --config, or remove the entry from the setting machines.',
+    );
   const config = resolve(found);
   const entries = hostsIn(loadSettingsFile(config));
   const [entry, ...others] = entries.filter(

@@ -9,7 +9,7 @@ import { impliedRole } from '../../server/settings/machines.ts';
 
 /** Every message that promises something about a key host ends with this. */
 export const LIMIT_OF_KEY_HOST =
-  'A key host protects keys, not data: an intruder on the server keeps whatever it reads until it is cut off.';
+  'A key host protects keys, not data: an attacker with root on the server can read data until you revoke the server’s access, and keeps what was read.';
 
 /** Returns the kind of machine that a settings file is for. A server's or a missing one has none. */
 export function kindOfFile(file: string | undefined): KindName | undefined {

@@ -18,7 +18,7 @@ export async function runVolumeHost({ start }: VolumeHostParts, flags: Flags): P
   const { version, address, data, stopped } = await start(flags);
   print(
     `Lockholm ${version} keeps volumes at ${address} (data: ${data}).\n\n` +
-      `${howToAdmit(data)}\nAn admitted server has access to the volumes, and to their keys in transit.`,
+      `${howToAdmit(data)}\nAn enrolled server has access to the volumes, and to their keys in transit.`,
   );
   const problem = await stopped;
   if (problem !== undefined) throw new Failure(problem);
@@ -28,7 +28,7 @@ export async function runVolumeHost({ start }: VolumeHostParts, flags: Flags): P
 export function registerVolumeHost(volume: Command, parts: VolumeHostParts): void {
   const command = volume
     .command('host', { hidden: true })
-    .description('the former name of serve --as volume-host');
+    .description('The former name of serve --as volume-host');
   addSettingFlags(
     command,
     parts.flags.filter(({ key }) => KEYS.includes(key)),

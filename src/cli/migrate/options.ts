@@ -23,9 +23,12 @@ function addPair(
 export const addMigrateOptions = optionGroup((command) =>
   addServerOptions(
     command
-      .requiredOption('--from <profile>', 'the profile of the source; without an endpoint_url, that is AWS')
-      .option('--profile <name>', 'the profile of the Lockholm account that receives everything')
-      .option('--endpoint-url <url>', "that server's address (default: the profile's endpoint_url)")
+      .requiredOption(
+        '--from <profile>',
+        'the profile of the source account; a profile without endpoint_url means AWS',
+      )
+      .option('--profile <name>', 'the profile of the destination account on Lockholm')
+      .option('--endpoint-url <url>', 'the destination server’s URL (default: the profile’s endpoint_url)')
       .option(
         '--only <selector>',
         'copy only the buckets that match arn:PATTERN, kind:KIND or tag:KEY=VALUE; may be repeated',

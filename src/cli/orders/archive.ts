@@ -104,8 +104,8 @@ export async function* readArchive(data: string, OrderId: string): AsyncGenerato
 export function registerExport(orders: Command): void {
   const command = orders
     .command('export')
-    .description('write an archive that is still on the server to standard output')
-    .argument('<order>', 'its id', parseOrderArgument);
+    .description('Write an order’s archive to standard output, if it is still on the server')
+    .argument('<order>', 'the order ID', parseOrderArgument);
   addServerOptions(command).action(async (id, { data, json }) => {
     if (process.stdout.isTTY || json)
       throw new Failure(`The archive is binary. Use: lockholm orders export ${id} > FILE`, EXIT_USAGE);
@@ -117,8 +117,8 @@ export function registerExport(orders: Command): void {
 export function registerDiscard(orders: Command): void {
   const command = orders
     .command('discard')
-    .description('delete the server’s copy of an archive that was handed over')
-    .argument('<order>', 'its id', parseOrderArgument);
+    .description('Delete the server’s copy of an archive after it has been delivered')
+    .argument('<order>', 'the order ID', parseOrderArgument);
   addServerOptions(command).action(async (OrderId, { data, json }) => {
     await callOperator(data, 'DiscardOrderArchive', { OrderId });
     if (json) printJson({ OrderId });

@@ -10,9 +10,9 @@ import { addServerOptions } from '../program.ts';
 export function registerDelay(orders: Command): void {
   const command = orders
     .command('delay')
-    .description('ask the custodians to extend the delay of a notice')
-    .argument('<order>', 'its id', parseOrderArgument)
-    .requiredOption('--notice-on <date>', 'the new day or time, in UTC');
+    .description('Ask the custodians to delay the tenant’s notice further')
+    .argument('<order>', 'the order ID', parseOrderArgument)
+    .requiredOption('--notice-on <date>', 'the new date or time of the notice, in UTC');
   addServerOptions(withRequestOptions(command)).action(async (OrderId, options) => {
     const input = { OrderId, NoticeDate: options.noticeOn };
     // Without `--request`, the server refuses the call and logs the attempt.
@@ -24,9 +24,9 @@ export function registerDelay(orders: Command): void {
 export function registerReject(orders: Command): void {
   const command = orders
     .command('reject')
-    .description('record why an order is not followed, and stop its production')
-    .argument('<order>', 'its id', parseOrderArgument)
-    .requiredOption('--reason <text>', 'why');
+    .description('Reject an order, record the reason, and stop producing its archive')
+    .argument('<order>', 'the order ID', parseOrderArgument)
+    .requiredOption('--reason <text>', 'the reason for rejecting the order');
   addServerOptions(command).action(async (OrderId, { data, json, reason }) => {
     await callOperator(data, 'RejectOrder', { OrderId, Reason: reason });
     if (json) printJson({ OrderId });

@@ -7,7 +7,7 @@ import { noticeWords } from './show.ts';
 export const listOrders = (data: string) => callOperator(data, 'ListAllOrders', {});
 
 export function registerList(orders: Command): void {
-  const command = orders.command('list').description('list all orders, oldest first');
+  const command = orders.command('list').description('List all orders, oldest first');
   addServerOptions(command).action(async ({ data, json }) => {
     const { Orders } = await listOrders(data);
     if (json) return printJson({ Orders });

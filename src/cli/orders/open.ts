@@ -16,15 +16,18 @@ type Ciphertexts = NonNullable<OperatorInput<'OpenOrder'>['Ciphertexts']>;
 export function registerOpen(orders: Command): void {
   const command = orders
     .command('open')
-    .description('record an order and, with --key, request its approval; this decrypts nothing')
-    .argument('[scope...]', 's3://BUCKET/PREFIX, or the ARN of a resource')
+    .summary('Record a legal order')
+    .description(
+      'Record a legal order. With --key, this also requests approval. Nothing is decrypted at this step.',
+    )
+    .argument('[scope...]', 'the content that the order covers: s3://BUCKET/PREFIX, or the ARN of a resource')
     .requiredOption('--account <account>', 'the account whose content is demanded')
-    .requiredOption('--authority <name>', 'the court or agency')
-    .requiredOption('--law <jurisdiction>', 'its jurisdiction, such as US or DE')
+    .requiredOption('--authority <name>', 'the court or agency that issued the order')
+    .requiredOption('--law <jurisdiction>', 'the authority’s jurisdiction, such as US or DE')
     .requiredOption('--basis <text>', 'the legal basis')
     .requiredOption(
       '--document <file>',
-      'the served document, or - for stdin; only its hash is kept',
+      'the served document, or - for standard input; only its hash is stored',
       parsePath,
     )
     .requiredOption('--recipient <key>', 'the authority’s age public key, to which the archive is encrypted')
@@ -33,7 +36,7 @@ export function registerOpen(orders: Command): void {
       'a KMS ciphertext to decrypt: the output of aws kms encrypt, plus any EncryptionContext; repeatable',
       addCiphertext,
     )
-    .option('--notice-on <date>', 'keep the order from the tenant until this day or time, in UTC');
+    .option('--notice-on <date>', 'do not notify the tenant until this date or time, in UTC');
   withOrderRequestOptions(command).action(async (Scope, options) => {
     const { key, by, request, reason } = options;
     const requester =

@@ -21,9 +21,9 @@ type Figure = keyof typeof labels;
 export function registerReport(orders: Command): void {
   const command = orders
     .command('report')
-    .description('count the orders by jurisdiction and outcome, for a transparency report')
-    .option('--from <day>', 'count the orders that were opened on this day (UTC) or later', parseDay)
-    .option('--to <day>', 'and on this day or earlier', parseDay);
+    .description('Count the orders by jurisdiction and outcome, for a transparency report')
+    .option('--from <day>', 'count only orders opened on or after this date (UTC)', parseDay)
+    .option('--to <day>', 'count only orders opened on or before this date (UTC)', parseDay);
   addServerOptions(command).action(async ({ data, json, from = '', to = '9999' }) => {
     const all = (await listOrders(data)).Orders.filter(
       ({ Opened }) => Opened >= from && Opened.slice(0, 10) <= to,

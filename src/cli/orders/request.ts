@@ -21,10 +21,17 @@ export const withOrderRequestOptions = optionGroup((command) =>
   addServerOptions(
     command
       .option('--key <file>', 'request approval, and sign with this SSH key', parsePath)
-      .option('--by <name>', 'your name in the rules, to request approval and sign elsewhere')
-      .option('--request <file>', 'the file to write, or - for stdout (default: order-ID.json)', parsePath)
-      .option('--reason <text>', 'what you checked; approvers, reviewers and the tenant read it')
-      .option('--yes', 'sign without asking'),
+      .option(
+        '--by <name>',
+        'your name in the approval rules, to write the request here and sign it elsewhere',
+      )
+      .option(
+        '--request <file>',
+        'the request file to write, or - for standard output (default: order-ID.json)',
+        parsePath,
+      )
+      .option('--reason <text>', 'what you checked; approvers, reviewers and the tenant can read this text')
+      .option('--yes', 'sign without asking for confirmation'),
   ),
 );
 
@@ -85,8 +92,8 @@ export async function requestApproval(
 export function registerRequest(orders: Command): void {
   const command = orders
     .command('request')
-    .description('request approval for an order that was only recorded, or whose request has expired')
-    .argument('<order>', 'its id', parseOrderArgument);
+    .description('Request approval for an order that was only recorded, or whose request has expired')
+    .argument('<order>', 'the order ID', parseOrderArgument);
   withOrderRequestOptions(command).action(async (id, options) =>
     requestApproval(id, await checkRequester(options), options),
   );

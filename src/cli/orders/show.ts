@@ -11,8 +11,8 @@ import { percent, readableSize } from '../progress.ts';
 export function registerShow(orders: Command): void {
   const command = orders
     .command('show')
-    .description('show an order and, once it is approved, its items')
-    .argument('<order>', 'its id', parseOrderArgument);
+    .description('Show an order and, once it is approved, its items')
+    .argument('<order>', 'the order ID', parseOrderArgument);
   addServerOptions(command).action(showOrder);
 }
 

@@ -14,8 +14,11 @@ import { parsePath } from '../path-argument.ts';
 export function registerDecide(policy: Command): void {
   policy
     .command('decide')
-    .description('decide requests by the policies given with them, one JSON document a line')
-    .argument('[file...]', 'files of such documents, - for standard input (the default)', collectPath)
+    .summary('Evaluate requests against policies offline')
+    .description(
+      'Evaluate requests against policies offline. Each input line is a JSON document with a request and its policies.',
+    )
+    .argument('[file...]', 'the input files, or - for standard input (the default)', collectPath)
     .addHelpText(
       'after',
       `

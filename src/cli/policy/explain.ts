@@ -16,8 +16,11 @@ import { addServerOptions } from '../program.ts';
 export function registerExplain(policy: Command): void {
   const command = policy
     .command('explain')
-    .description('show which statement allowed or refused a request, or what was missing')
-    .argument('[id]', 'request id or event id (default: the last refused request)');
+    .summary('Explain why a request was allowed or denied')
+    .description(
+      'Explain why a request was allowed or denied. The output shows the deciding statement, or the permission that was missing.',
+    )
+    .argument('[id]', 'a request ID or an event ID (default: the last denied request)');
   addServerOptions(command).action(async (id, { data, json }) => {
     await addJournalAdvice(async () => {
       const found = await findRequest(data, id);

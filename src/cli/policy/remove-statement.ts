@@ -25,9 +25,9 @@ interface PolicyCalls {
 export function registerRemoveStatement(policy: Command): void {
   const command = policy
     .command('remove-statement')
-    .argument('<arn>', 'a key, a bucket, or a role for its trust policy')
-    .argument('<statements...>', 'the Sid of each, or its position from 0 if it has none')
-    .description('remove Allow statements from a policy, and print them');
+    .argument('<arn>', 'the ARN of a key, a bucket, or a role (for its trust policy)')
+    .argument('<statements...>', 'the Sid of each statement, or its position (from 0) if it has no Sid')
+    .description('Remove Allow statements from a policy, and print them');
   addProfileOptions(addServerOptions(command)).action(async (arn, names, options) => {
     const [, , service, region] = arn.split(':');
     const api = await ApiClient.open({ ...options, region: region || options.region }, service);

@@ -8,7 +8,7 @@ import { addServerOptions } from '../program.ts';
 export function registerReset(policy: Command): void {
   const command = policy
     .command('reset')
-    .description('restore the default policy of a key whose policy no principal can change')
+    .description('Restore the default key policy of a key that no principal can manage')
     .argument('<key>', KEY_HELP, parseKeyArgument);
   addServerOptions(withRequestOptions(command)).action(async (Key, { data, json, ...options }) => {
     if (await writeRequest(data, 'ResetKeyPolicy', { Key }, options)) return;

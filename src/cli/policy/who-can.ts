@@ -18,10 +18,13 @@ function parseAction(given: string): string {
 export function registerWhoCan(policy: Command): void {
   const command = policy
     .command('who-can')
-    .description('list who could do something with a key or bucket, or give themselves permission to')
-    .argument('<action>', 'such as kms:Decrypt or s3:GetObject', parseAction)
+    .summary('List who can perform an action on a key or bucket')
+    .description(
+      'List who can perform an action on a key or bucket. The list includes principals who could grant themselves the permission.',
+    )
+    .argument('<action>', 'the action, such as kms:Decrypt or s3:GetObject', parseAction)
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
-    .option('--who <name>', `only ${PERSON_HELP}`);
+    .option('--who <name>', `show only ${PERSON_HELP}`);
   addServerOptions(command).action(async (Action, Subject, { data, json, who }) => {
     const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
     const named = new Set(await entriesOfPerson(data, who, Access));

@@ -37,7 +37,7 @@ const SILENT_MS = 600_000;
 const KEEP =
   'This keeps the database as it is, begins a new log, and suspends all accounts until they are reviewed.';
 const FORWARD =
-  'This rolls it forward to that point, which brings back every key, right and object up to then. Later calls, if there were any, are lost. ' +
+  'This rolls it forward to that recovery point, which brings back every key, permission and object up to then. Later calls, if there were any, are lost. ' +
   'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operations/rollback-recovery.md.\n' +
   'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
@@ -145,13 +145,13 @@ async function restoreBeside(
     // The server has authenticated that point.
     if (pendingRestore.newestPoint !== point)
       throw new Failure(
-        'The repository is damaged, or has changed since the server was held. If the original still runs, this is a copy: ' +
+        'The repository is damaged, or has changed since the server entered recovery mode. If the original still runs, this is a copy: ' +
           'stop it. Otherwise restart the server, and try again. Nothing was changed.',
       );
     const undone = await countUndone(data, restored);
     if (undone > 0) {
       printNotice(
-        `LOST: ${undone} changes to keys or rights that this server has made, and the repository lacks. Accounts stay suspended.`,
+        `LOST: ${undone} changes to keys or permissions that this server has made, and the repository lacks. Accounts stay suspended.`,
       );
       process.exitCode = EXIT_INCOMPLETE;
       const rollback = `${canonicalJson({ ...pendingRestore, newestPoint: null })}\n`;
@@ -186,10 +186,10 @@ async function waitForServer(data: string): Promise<true> {
     if (hold === 'serving') return true;
     if (hold === 'silent') continue;
     if (!isPending && hold.failure !== undefined)
-      throw new Failure(`The server is still held: ${hold.failure}.`);
+      throw new Failure(`The server is still in recovery mode: ${hold.failure}.`);
     heard = performance.now();
   }
   throw new Failure(
-    'The server does not answer. Read its output, start it if it has stopped, and run this command again.',
+    'The server does not answer. Read the server log, start it if it has stopped, and run this command again.',
   );
 }

@@ -27,7 +27,7 @@ export function findRowStep(data: string, found: Found, inspected: string | unde
   };
   const step = Rows.some(({ InBackup }) => InBackup) ? putBack : accept;
   const { remedy, run } = step(data, found, requireInspected);
-  const wait = `Make the backup available, and run this command again. If it is lost for good, see docs/operations/rollback-recovery.md#refused-rows; the digest is ${Digest}.`;
+  const wait = `Make the backup available, and run this command again. If it is permanently lost, see docs/operations/rollback-recovery.md#refused-rows; the digest is ${Digest}.`;
   const mayHaveCopies = found.IsBackupUnavailable && inspected !== Digest;
   return { finding: findingOf(found), remedy: mayHaveCopies ? wait : `${remedy} It needs: ${command}`, run };
 }
@@ -76,7 +76,7 @@ const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInsp
 const accept: RowStep = (data, { Digest, LostEntries, RestoreCommand }, requireInspected) => ({
   remedy:
     `First look for the right rows in a backup from before the damage: ${RestoreCommand ?? 'docs/operations/rollback-recovery.md'}\n` +
-    'The last resort uses the rows as they are, and gives up what is damaged, which may delete keys and undo revocations.',
+    'The last resort uses the rows as they are, and discards what is damaged, which may delete keys and undo revocations.',
   async run(options) {
     if (await writeRequest(data, 'AcceptRows', { Digest }, options)) return false;
     requireInspected('accepted');

@@ -17,11 +17,14 @@ export const addDecisionOptions = optionGroup((command) =>
   command
     .option(
       '--rows <digest>',
-      'put back or accept the refused and damaged rows that were listed under this digest',
+      'restore or accept the refused and damaged rows that were listed with this digest',
     )
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
-    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
-    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it'),
+    .option(
+      '--claim-bucket',
+      'take ownership of a disputed bucket; use this only if no other copy of the server will run again',
+    )
+    .option('--new-log', 'accept the audit log as it is, even if the server finds nothing wrong with it'),
 );
 
 export type Decisions = OptionsOf<typeof addDecisionOptions>;

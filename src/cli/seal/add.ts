@@ -11,15 +11,19 @@ import { showChanged } from './show.ts';
 export function registerAdd(seal: Command): void {
   const command = seal
     .command('add')
-    .description('add a slot; command and pkcs11 use the settings seal-command and seal-pkcs11')
-    .addArgument(
-      new Argument('<kind>', 'what opens the slot').choices(['file', 'command', 'pkcs11', 'quorum']),
+    .summary('Add an unseal method (a slot) to the seal')
+    .description(
+      'Add an unseal method (a slot) to the seal. The kinds command and pkcs11 use the settings seal-command and seal-pkcs11.',
     )
-    .argument('[holders...]', 'for a quorum: NAME=RECIPIENT, with a public key from age-keygen')
-    .option('--threshold <number>', 'for a quorum: how many share holders open it')
+    .addArgument(new Argument('<kind>', 'the unseal method').choices(['file', 'command', 'pkcs11', 'quorum']))
+    .argument(
+      '[holders...]',
+      'for a quorum: the share holders, each as NAME=RECIPIENT with a public key from age-keygen',
+    )
+    .option('--threshold <number>', 'for a quorum: how many shares are needed to unseal')
     .option(
       '--off-disk',
-      'tell doctor that a copy of the machine’s disks cannot open the slot, as with a TPM',
+      'declare to doctor that a copy of the machine’s disks is not enough to use this slot, as with a TPM',
     );
   addServerOptions(withPermitOption(withRequestOptions(command))).action(async (Kind, holders, options) => {
     const { data, json, threshold, offDisk } = options;

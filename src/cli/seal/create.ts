@@ -8,11 +8,20 @@ export type CreateSeal = (flags: Flags) => Promise<string>;
 export function registerCreate(seal: Command, create: CreateSeal): void {
   seal
     .command('create')
-    .description('create the seal for a new PostgreSQL database; a server on SQLite creates its own')
+    .summary('Create the seal for a new PostgreSQL database')
+    .description(
+      'Create the seal for a new PostgreSQL database. A server that uses SQLite creates its own seal.',
+    )
     .argument('<file>', 'the file to create')
-    .option('--seal-command <command>', 'a shell command that prints the key of the only slot')
-    .option('--seal-pkcs11 <uri>', 'the PKCS#11 URI of the device and key of the only slot')
-    .option('--config <file>', 'the settings file of the nodes (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .option(
+      '--seal-command <command>',
+      'a shell command that prints the unseal key; this becomes the only slot',
+    )
+    .option('--seal-pkcs11 <uri>', 'the PKCS#11 URI of a token and key; this becomes the only slot')
+    .option(
+      '--config <file>',
+      'the configuration file of the nodes (LOCKHOLM_CONFIG; default: ./lockholm.yaml)',
+    )
     .action(async (file, _, self) => {
       const path = await create({ ...givenFlags(self), seal: file });
       print(`Created ${path}. Give a copy to every node with --seal, and keep one in a safe place:`);

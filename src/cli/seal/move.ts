@@ -54,23 +54,29 @@ Next, move the seal’s copy from the recovery folder to the key host’s, and u
 export function registerMove(seal: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = seal
     .command('move')
-    .description('make a stopped server use a key host that has a copy of its seal, and erase the seal here')
+    .summary('Move a server’s seal to a key host')
+    .description(
+      'Move a server’s seal to a key host. The server must be stopped, and the key host must already have a copy of the seal. This configures the server to use the key host, and erases the local seal.',
+    )
     .option(
       '--machine <code>',
-      'the code that the key host printed, or - to read it from standard input, which is safer',
+      'the key host’s enrollment code, or - to read it from standard input, which is safer',
     )
-    .option('--key-file <file>', 'where to store its pre-shared key (default: beside the seal)')
+    .option('--key-file <file>', 'where to store the key host’s pre-shared key (default: beside the seal)')
     // Version 0.4.0 had these two in place of a code.
     .addOption(new Option('--key-host <host:port>').conflicts('machine').hideHelp())
     .addOption(new Option('--key-host-key <file>').conflicts('keyFile').hideHelp())
-    .option('--config <file>', 'the settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .option('--yes', 'confirm that the seal is erased; without this, the key host is only checked');
+    .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .option(
+      '--yes',
+      'confirm that the local seal is to be erased; without this option, the key host is only checked',
+    );
   addShareOption(command).action(async ({ machine, keyFile, config: flag, yes, ...former }, self) => {
     const code = machine === undefined ? undefined : parseCode(await readCodes(machine));
     const keyHost = code?.kind === 'key-host' ? addressText(code.address) : former.keyHost;
     if (keyHost === undefined) throw refusal('Give the code of a key host with --machine.');
     const config = findSettingsFile(flag);
-    if (config === undefined) throw refusal('Name the server’s settings file with --config.');
+    if (config === undefined) throw refusal('Name the server’s configuration file with --config.');
     const before = settingsFor({ config });
     if (before.keyHost !== null) throw refusal(`${config} names a key host already.`);
     const keyHostKey = keyFile ?? former.keyHostKey ?? join(dirname(before.seal), 'key-host-key');

@@ -9,7 +9,10 @@ import { permitChange } from './permit.ts';
 import { describeSeal } from './show.ts';
 
 export const withPermitOption = optionGroup((command) =>
-  command.option('--permit', 'on a key host: change nothing, but let its server make exactly this change'),
+  command.option(
+    '--permit',
+    'on a key host: make no change, but allow its server to make exactly this change',
+  ),
 );
 
 /** Writes a permit that outlasts this command. Rejects with Failure. */

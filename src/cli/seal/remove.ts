@@ -9,8 +9,9 @@ import { showChanged } from './show.ts';
 export function registerRemove(seal: Command): void {
   const command = seal
     .command('remove')
-    .description('remove a slot, if another one is proved to open')
-    .argument('<slot>', 'its name in lockholm seal show');
+    .summary('Remove an unseal method (a slot)')
+    .description('Remove an unseal method (a slot). Another slot must have been verified to work.')
+    .argument('<slot>', 'the slot’s name, as shown by lockholm seal show');
   addServerOptions(withPermitOption(withRequestOptions(command))).action(async (Id, options) => {
     if (options.permit) return permitForServer(options.data, { change: 'remove', id: Id });
     if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;

@@ -18,8 +18,8 @@ const WAIT_MS = 15 * 60_000;
 const STOLEN_WARNING =
   'Connections to volumes end, and every account is notified. That cannot be undone.\nTo confirm: lockholm seal rotate';
 const AFTER_THEFT =
-  'The theft is recorded. The thief still has all access keys and your own KMS keys. Contact your tenants, because the server only writes to their logs.\n' +
-  'The thief also has the pre-shared keys of any HSM hosts, and could erase their HSMs. Replace those keys: docs/deployment/seal-and-auto-unseal.md#after-a-theft\n' +
+  'The theft is recorded. The attacker still has all access keys and your own KMS keys. Contact your tenants, because the server only writes to their logs.\n' +
+  'The attacker also has the pre-shared keys of any HSM hosts, and could erase their HSMs. Replace those keys: docs/deployment/seal-and-auto-unseal.md#after-a-theft\n' +
   'For what remains to be done: lockholm custody report';
 const AFTER_ROUTINE =
   'An old copy still has all access keys and your own KMS keys. If one may be in other hands: lockholm seal rotate --stolen';
@@ -27,12 +27,15 @@ const AFTER_ROUTINE =
 export function registerRotate(seal: Command): void {
   const command = seal
     .command('rotate')
-    .description('replace the root, domain, row and session keys, so that an old copy opens no later secret')
+    .summary('Rotate the root key and the server’s internal keys')
+    .description(
+      'Rotate the root key and the server’s internal keys. This replaces the root, domain, row and session keys. An old copy of the seal and data cannot decrypt secrets that are created afterwards.',
+    )
     .option(
       '--stolen',
-      'the seal and a backup may be in other hands: tell every account, and list what remains',
+      'record that the seal and a backup may have been stolen, notify every account in its audit log, and list the remaining steps',
     )
-    .option('--yes', 'confirm that the server pauses, and that all STS sessions end')
+    .option('--yes', 'confirm that the server will pause, and that all STS sessions will end')
     .addHelpText(
       'after',
       '\nExit code 3, with --stolen: the theft is recorded, but stolen credentials still work in active accounts.',
@@ -85,7 +88,7 @@ async function showUnsecuredAccounts(data: string, { Next }: SealState, show: ty
 
 async function waitForRotation(data: string): Promise<SealState> {
   printNotice(
-    'The server is rotating its seal, and its output shows the progress. After a crash it resumes at the next start.',
+    'The server is rotating its seal, and the server log shows the progress. After a crash it resumes at the next start.',
   );
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
     const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
@@ -94,15 +97,15 @@ async function waitForRotation(data: string): Promise<SealState> {
     return status.SealState;
   }
   throw new Failure(
-    'The server has not answered yet. Read its output, and check later with: lockholm seal show',
+    'The server has not answered yet. Read the server log, and check later with: lockholm seal show',
   );
 }
 
 function showRotated(state: SealState): void {
   showChanged(state);
-  print('\nAn old copy of seal and data opens no secret that is created from now on.');
+  print('\nAn old copy of seal and data cannot decrypt secrets that are created from now on.');
   for (const { Id } of state.Slots.filter(({ Fixed }) => Fixed))
     print(
-      `But the key of the slot ${Id} also opens the new seal. If others may have it: change it, add the slot again, and rotate.`,
+      `But the key of the slot ${Id} can also unseal the new seal. If others may have it: change it, add the slot again, and rotate.`,
     );
 }

@@ -7,11 +7,15 @@ import { describeSeal } from './show.ts';
 export function registerShare(seal: Command): void {
   const command = seal
     .command('share')
+    .summary('Print a share holder’s encrypted share')
     .description(
-      'print a share holder’s encrypted share, which they decrypt with age for lockholm seal unseal',
+      'Print a share holder’s encrypted share. The share holder decrypts it with age, and passes it to lockholm seal unseal.',
     )
-    .argument('<name>', 'the share holder')
-    .option('--slot <slot>', 'the quorum, if there are several (default: the newest with this share holder)');
+    .argument('<name>', 'the name of the share holder')
+    .option(
+      '--slot <slot>',
+      'the quorum slot, if there are several (default: the newest one with this share holder)',
+    );
   addServerOptions(command).action(async (name, { data, json, slot }) => {
     const found = (await describeSeal(data)).Slots.filter(({ Id }) => Id === (slot ?? Id))
       .flatMap(({ Custodians = [] }) => Custodians)

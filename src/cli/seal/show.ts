@@ -10,8 +10,9 @@ export const describeSeal = (data: string): Promise<SealState> => callOperator(d
 export function registerShow(seal: Command): void {
   const command = seal
     .command('show')
-    .description('show the slots of the seal, any of which opens it')
-    .option('--check', 'run the program of each slot now, and exit with 1 if one fails');
+    .summary('List the unseal methods (slots)')
+    .description('List the unseal methods (slots). Any one slot is enough to unseal the server.')
+    .option('--check', 'test each slot that uses a program, and exit with 1 if one fails');
   addServerOptions(command).action(async ({ data, json, check }) => {
     const state = await callOperator(data, 'DescribeSeal', check ? { Check: true } : {});
     (json ? printJson : showSeal)(state);
@@ -39,14 +40,15 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: S
     ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
       ...(Proved
         ? []
-        : [`${Id} is not proved to open: ${Threshold} of its share holders must run lockholm seal unseal`]),
+        : [`${Id} has not been verified: ${Threshold} of its share holders must run lockholm seal unseal`]),
       ...(Problem === undefined ? [] : [`${Id} does not open: ${Problem}`]),
     ]),
     ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'
       ? [`if ${only.Id} stops working, all data is lost: lockholm seal add quorum`]
       : []),
     ...RemovedSlots.filter((slot) => slot.Generation === Generation).map(
-      ({ Id }) => `older copies of the seal still open with the removed slot ${Id}: lockholm seal rotate`,
+      ({ Id }) =>
+        `older copies of the seal can still be unsealed with the removed slot ${Id}: lockholm seal rotate`,
     ),
     ...Retired.map(
       ({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`,

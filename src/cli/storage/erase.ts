@@ -6,7 +6,10 @@ import { addServerOptions } from '../program.ts';
 export function registerErase(storage: Command): void {
   const command = storage
     .command('erase')
-    .description('erase the keys of deleted and replaced objects from the database; writes wait meanwhile');
+    .summary('Erase the data keys of deleted and overwritten objects from the database')
+    .description(
+      'Erase the data keys of deleted and overwritten objects from the database. Writes are paused while this runs.',
+    );
   addServerOptions(command).action(async ({ data, json }) => {
     const answer = await callOperator(data, 'EraseStorage', {});
     if (json) printJson(answer);

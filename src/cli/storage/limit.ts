@@ -10,14 +10,14 @@ type Size = number | 'none' | 'default';
 export function registerLimit(storage: Command): void {
   const command = storage
     .command('limit')
-    .description('limit how much an account may store, and how many HSMs it may run')
+    .description('Set an account’s storage limit and HSM limit')
     .argument('<account>', ACCOUNT_HELP)
     .argument(
       '[size]',
-      'such as 500GiB; `default` for a share of the free space; `none` for no limit; leave it out to set only --hsms',
+      'the storage limit: a size such as 500GiB, `default` for a share of the free space, or `none`; omit it to set only --hsms',
       parseSize,
     )
-    .option('--hsms <count>', 'the most HSMs in all Regions together', parseCount);
+    .option('--hsms <count>', 'the maximum number of HSMs, across all Regions', parseCount);
   addServerOptions(command).action(async (AccountId, size, { data, json, hsms }) => {
     if (size === undefined && hsms === undefined) command.error('error: give a size, --hsms, or both');
     const Limit = typeof size === 'number' ? size : undefined;

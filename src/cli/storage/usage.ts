@@ -9,9 +9,9 @@ import { readableSize } from '../progress.ts';
 export function registerUsage(storage: Command): void {
   const command = storage
     .command('usage')
-    .description('show what each account and each S3 bucket holds, and the limits of accounts')
-    .argument('[account]', 'twelve digits (default: all accounts)')
-    .option('--recount', 'count all rows first, in case the database was changed from outside');
+    .description('Show the storage used by each account and bucket, and the account limits')
+    .argument('[account]', 'the 12-digit account ID (default: all accounts)')
+    .option('--recount', 'recount all rows first, in case the database was changed outside Lockholm');
   addServerOptions(command).action(async (AccountId, { data, json, recount }) => {
     if (recount) await callOperator(data, 'RecountStorage', {});
     const found = await callOperator(data, 'GetStorageUsage', { AccountId });

@@ -17,11 +17,15 @@ const defineCommand = (volume: Command) =>
   addTaskOptions(
     volume
       .command('connect')
-      .description('serve an attached volume on a local NBD socket, until it is detached')
-      .argument('<volume>', 'the id of the volume', parseVolumeId)
+      .description('Serve an attached volume on a local NBD socket, until it is detached')
+      .argument('<volume>', 'the volume ID', parseVolumeId)
       .option('--socket <path>', 'where to create the socket (default: in a private folder)')
-      .option('--address <host:port>', 'where to reach NBD, if not where the server listens', parseAddress)
-      .option('--background', 'return once the socket is ready, and keep serving it'),
+      .option(
+        '--address <host:port>',
+        'the server’s NBD address, if it differs from the address on which the server listens',
+        parseAddress,
+      )
+      .option('--background', 'return when the socket is ready, and keep serving it in the background'),
   );
 
 type Options = OptionsOf<typeof defineCommand, keyof LinkOptions>;

@@ -8,10 +8,10 @@ import { addTaskOptions } from '../task.ts';
 export function registerRevoke(volume: Command): void {
   const command = volume
     .command('revoke')
-    .description('end the connection key and the connections of one user or role')
-    .argument('<volume>', 'the id of the volume')
+    .description('Revoke a user’s or role’s connection key, and close its connections')
+    .argument('<volume>', 'the volume ID')
     .argument('<principal>', 'the ARN of the user or role')
-    .addHelpText('after', '\nExit code 3: the volume host has not confirmed it yet.');
+    .addHelpText('after', '\nExit code 3: the volume host has not confirmed the revocation yet.');
   addTaskOptions(command).action(async (VolumeId, Principal, options) => {
     const api = await ApiClient.open(options);
     const { Pending } = await api.call(lockholm, 'RevokeVolumeConnection', { VolumeId, Principal });

@@ -13,8 +13,9 @@ export function registerCreate(group: Command): void {
   const command = group
     .command('create')
     .argument('<name>', 'the name of the proxy, and of its first key', parseName)
+    .summary('Create an XKS proxy with a key and a credential')
     .description(
-      'create a proxy with a key and a credential, and print the commands for AWS; may be repeated',
+      'Create an XKS proxy with a key and a credential. This prints the commands to run on AWS. It is safe to run again.',
     );
   addTaskOptions(addFileOption(addKeyOptions(command))).action(async (Name, options) => {
     const api = await ApiClient.open(options);

@@ -65,7 +65,8 @@ export function registerCredentials(group: Command): void {
   const rotate = group
     .command('rotate')
     .argument('<name>', 'the name of the proxy', parseName)
-    .description('add a second credential; the first works until you revoke it');
+    .summary('Add a second credential to a proxy')
+    .description('Add a second credential to a proxy. The first credential works until you revoke it.');
   addTaskOptions(addFileOption(rotate)).action(async (Name, options) => {
     const api = await ApiClient.open(options);
     const [old] = (await api.call(xks, 'DescribeProxy', { Name })).Proxy.Credentials;
@@ -80,8 +81,8 @@ export function registerCredentials(group: Command): void {
   const revoke = group
     .command('revoke')
     .argument('<name>', 'the name of the proxy')
-    .argument('<access-key-id>', 'the id of the credential')
-    .description('delete a credential of a proxy');
+    .argument('<access-key-id>', 'the access key ID of the credential')
+    .description('Revoke a credential of a proxy');
   addTaskOptions(revoke).action(async (Name, AccessKeyId, options) => {
     const api = await ApiClient.open(options);
     await api.call(xks, 'DeleteProxyCredential', { Name, AccessKeyId });

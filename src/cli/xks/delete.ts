@@ -8,7 +8,8 @@ export function registerDelete(group: Command): void {
   const command = group
     .command('delete')
     .argument('<name>', 'the name of the proxy')
-    .description('delete a proxy that has no keys, and its credentials');
+    .summary('Delete a proxy and its credentials')
+    .description('Delete a proxy and its credentials. The proxy must have no keys.');
   addTaskOptions(command).action(async (Name, options) => {
     await (await ApiClient.open(options)).call(xks, 'DeleteProxy', { Name });
     if (!options.json) print(`The proxy ${Name} was deleted.`);

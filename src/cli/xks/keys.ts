@@ -21,9 +21,9 @@ const usages = { both: xks.usageValues, encrypt: ['ENCRYPT'], decrypt: ['DECRYPT
 
 export const addKeyOptions = optionGroup((command) =>
   command
-    .option('--key-store <name>', 'keep the new key in the HSMs of this key store')
+    .option('--key-store <name>', 'create the new key in this custom key store')
     .addOption(
-      new Option('--key <key>', 'expose this KMS key, and add the proxy to its policy')
+      new Option('--key <key>', 'use this existing KMS key, and add the proxy to its key policy')
         .argParser(parseKeyArgument)
         .conflicts('keyStore'),
     ),
@@ -31,7 +31,10 @@ export const addKeyOptions = optionGroup((command) =>
 
 const addUsageOption = optionGroup((command) =>
   command.addOption(
-    new Option('--usage <usage>', 'what the proxy may do; at first, both').choices(namesOf(usages)),
+    new Option(
+      '--usage <usage>',
+      'the operations that the proxy may perform with the key (default for a new key: both)',
+    ).choices(namesOf(usages)),
   ),
 );
 
@@ -41,8 +44,8 @@ export function registerKeys(group: Command): void {
   const add = group
     .command('add-key')
     .argument('<proxy>', 'the name of the proxy')
-    .argument('<name>', 'the name by which AWS knows the key', parseName)
-    .description('add a key to a proxy, or change its usage');
+    .argument('<name>', 'the external key ID that AWS uses for the key', parseName)
+    .description('Add a key to a proxy, or change its usage');
   addTaskOptions(addKeyOptions(addUsageOption(add))).action(async (Name, name, options) => {
     const api = await ApiClient.open(options);
     const { Proxy: before } = await api.call(xks, 'DescribeProxy', { Name });
@@ -61,7 +64,8 @@ export function registerKeys(group: Command): void {
     .command('remove-key')
     .argument('<proxy>', 'the name of the proxy')
     .argument('<name>', 'the name of the key in the proxy')
-    .description('stop exposing a key; the KMS key stays');
+    .summary('Remove a key from a proxy')
+    .description('Remove a key from a proxy. The KMS key is not deleted.');
   addTaskOptions(remove).action(async (Name, KeyName, options) => {
     await (await ApiClient.open(options)).call(xks, 'DeleteExternalKey', { Name, KeyName });
     if (!options.json) print(`The proxy ${Name} no longer exposes ${KeyName}. The KMS key was not changed.`);

@@ -9,7 +9,7 @@ const credentialText = ({ AccessKeyId, LastUsedDate }: xks.ProxyCredential): str
   `${AccessKeyId}, ${LastUsedDate === undefined ? 'never used' : `last used ${new Date(LastUsedDate).toISOString()}`}`;
 
 export function registerList(group: Command): void {
-  const command = group.command('list').description('list your proxies with their keys and credentials');
+  const command = group.command('list').description('List your proxies with their keys and credentials');
   addTaskOptions(command).action(async (options) => {
     const api = await ApiClient.open(options);
     const { Proxies } = await api.call(xks, 'ListProxies', {});

@@ -38,7 +38,7 @@ const EXCHANGE_MS = 5_000;
 class OutdatedDatabase extends Error {
   constructor() {
     super(
-      'its nodes have seen a commit that this database lacks, so this database is a copy or has gone back in time. ' +
+      'its nodes have seen a commit that this database lacks, so this database is a copy or was rolled back. ' +
         'If no other copy will run again, remove the file last-commit from the data folder of that machine',
     );
   }

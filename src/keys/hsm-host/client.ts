@@ -221,7 +221,7 @@ export class HostClient {
     const id = this.options.added?.id ?? reply.machine;
     const isRefused = this.givenUp.has(id);
     if (isRefused)
-      this.problem = `The HSM machine ${this.machine} was given up, so it is refused. Start it with a new data folder.`;
+      this.problem = `The HSM machine ${this.machine} was marked as lost, so it is refused. Start it with a new data folder.`;
     if (isRefused && this.#machineId !== undefined) link.close();
     if (isRefused || this.#machineId !== undefined) return;
     this.#machineId = id;

@@ -245,7 +245,7 @@ export class HostedHsm {
   }
 
   reportProblem(error: unknown): void {
-    this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its output.');
+    this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its log.');
   }
 
   /** The HSM erases itself after tampering only if another copy of its keys exists. */
@@ -372,7 +372,7 @@ export class HostedHsm {
     this.#described = undefined;
     this.#parts.changed(this);
     if (this.#stopped) return;
-    if (code === FATAL_EXIT) this.#setProblem('The HSM refused to start; see its output.');
+    if (code === FATAL_EXIT) this.#setProblem('The HSM refused to start; see its log.');
     const waitMs = this.#backoff.next(livedMs);
     this.#parts.log('hsm-restart', { hsm: this.id, end: code ?? 'killed', waitMs });
     this.#restartAfter(waitMs);

@@ -28,7 +28,7 @@ export async function refuseCopiedFolder(
   throw new BackupError(
     'behind',
     `This data folder is a copy of ${printable(folder)}, which writes to the same backup repository. ` +
-      'Start the server there. If it has moved here for good, rename or erase that folder first',
+      'Start the server there. If it has moved here permanently, rename or erase that folder first',
   );
 }
 

@@ -61,7 +61,7 @@ export const collectDamage =
   };
 
 export const changedPoints = (): BackupError =>
-  new BackupError('unavailable', 'another process has changed its points');
+  new BackupError('unavailable', 'another process has changed its recovery points');
 
 /**
  * The repository has a point that this server lacks, so the server may be missing revocations.

@@ -44,19 +44,20 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
     HandedOver: {
       level: 'unready',
       minutes: 30,
-      summary: 'The server is handed over, and refuses all calls.',
+      summary: 'The server has been handed over to a successor, and refuses all calls.',
       advice:
-        'Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.',
+        'Stop this server when its successor is working. To use this server again instead, run `lockholm backup hand-over --cancel`.',
       detect: ({ handOver }) => (handOver.isPaused ? 'the server is handed over' : undefined),
     },
-    Held: {
-      alert: 'Held',
+    RecoveryMode: {
+      alert: 'RecoveryMode',
+      formerKind: 'Held',
       level: 'unready',
       minutes: 1,
       summary:
-        'The server’s data has gone back in time or is a copy, and serving it could lose or revive keys and rights.',
+        'The server is in recovery mode, because its data was rolled back or is a copy. Serving that data could lose keys and permissions, or bring back revoked ones.',
       advice:
-        '`lockholm recover` says what was lost, and is the way out. If this is a copy that was started by mistake, stop it.',
+        'Run `lockholm recover`, which shows what was lost and how to continue. If this is a copy that was started by mistake, stop it.',
       // A held front reports this itself, before it has its parts (server/front/held.ts).
       detect: () => undefined,
     },
@@ -65,7 +66,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       minutes: 60,
       summary: 'The backup of a volume or snapshot is more than an hour overdue.',
       advice:
-        'Look for `not captured` in the server’s output, and check that the repository is fast enough for the blocks that change. ' +
+        'Look for `not captured` in the server log, and check that the repository is fast enough for the blocks that change. ' +
         'The server retries at each `backup-volume-interval`.',
       detect({ path, suspension, clock, continuous, live, handOver }, state) {
         if (path === null || suspension.isDrill() || handOver.isPaused) return undefined;
@@ -85,14 +86,14 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows the reason. ' +
         'The server then catches up. ' +
-        'While it cannot be written, new key material is refused and changes are in no backup.',
+        'While the repository cannot be written, new key material is refused and changes are not backed up.',
       detect: ({ continuous }) => continuous?.state.problem,
     },
     BackupSlow: {
       level: 'critical',
       minutes: 0,
       summary:
-        'The backup repository is so slow that a change to a key or a right is in force, but in no backup yet.',
+        'The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up yet.',
       advice:
         'Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. ' +
         'If the server is lost before that, promote its successor without `--up-to-date`.',
@@ -102,19 +103,20 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       alert: 'DiskAtReserve',
       level: 'critical',
       minutes: 5,
-      summary: 'The backup repository has no space for content. Keys and rights are still saved.',
+      summary: 'The backup repository has no space for content. Keys and permissions are still backed up.',
       advice:
-        'Add space, and the content catches up. So it does after `lockholm backup prune --now`, which erases the earlier restore points of all accounts, ' +
-        'unless the present content alone does not fit. ' +
-        'The repository keeps overwritten and deleted content for `backup-days`, which no account’s limit counts.',
+        'Add space, and the backup catches up. You can also run `lockholm backup prune --now`, which erases the earlier recovery points of all accounts. That frees enough space ' +
+        'unless the current content alone does not fit. ' +
+        'The repository keeps overwritten and deleted content for `backup-days`. That content does not count towards any account’s limit.',
       detect: ({ continuous }) => continuous?.state.shortfall && shortfallText(continuous.state.shortfall),
     },
     BackupStale: {
       level: 'warning',
       minutes: 30,
-      summary: 'There is no backup of the last hour, or of the last 26 hours without a repository.',
+      summary:
+        'There is no backup from the last hour, or from the last 26 hours if the server has no backup repository.',
       advice:
-        'Set up backups as docs/operations/backup-and-restore.md describes. If they are set up, check that their target is mounted and has space. ' +
+        'Set up backups: see docs/operations/backup-and-restore.md. If they are already set up, check that their target is mounted and has space. ' +
         'If this disk fails, keys created since the last backup are lost, with all data under them.',
       detect: ({ settings, suspension, clock, path, handOver }, state) =>
         settings.dev || suspension.isDrill() || handOver.isPaused
@@ -145,9 +147,10 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       alert: 'RestoreUnfinished',
       level: 'warning',
       minutes: 30,
-      summary: 'The server was restored and not promoted, so it writes no backup and runs no HSM or timer.',
+      summary:
+        'The server was restored but has not been promoted, so it writes no backups and runs no HSMs or scheduled jobs.',
       advice:
-        'If it replaces a lost server, promote it as docs/operations/backup-and-restore.md describes. If this is a drill, stop it when you are done.',
+        'If it replaces a lost server, promote it: see docs/operations/backup-and-restore.md. If this is a restore drill, stop the server when you are done.',
       detect: ({ suspension, settings }) => (suspension.isDrill() ? settings.data : undefined),
     },
     AccountsSuspended: {
@@ -156,7 +159,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       minutes: 30,
       summary: 'Accounts are still suspended after a restore.',
       advice:
-        'The restore may have brought back access that was revoked. Review and resume each account as docs/operations/backup-and-restore.md describes.',
+        'The restore may have brought back access that was revoked. Review and resume each account: see docs/operations/backup-and-restore.md.',
       detect: ({ suspension }) => listed(suspension.accounts.map(({ id }) => id)),
     },
   },

@@ -21,7 +21,7 @@ export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path
   if (await isRefusedBySandbox(path))
     throw new BackupError(
       'target',
-      `backup ${id} is in ${path}, and the server's sandbox allows only the folders of the settings backup and lone-snapshots. ` +
+      `backup ${id} is in ${path}, and the server's sandbox allows only the folders of the settings backup and on-demand-backups. ` +
         `Remove it yourself, and then say so: lockholm backup delete ${id} --gone`,
     );
   if ((await backupIdAt(path)) !== id)

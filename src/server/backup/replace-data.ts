@@ -55,6 +55,6 @@ async function recordLink(link: string, to: string): Promise<void> {
 export const replacedWarnings = (data: string): readonly string[] =>
   existsSync(replacedPath(data))
     ? [
-        'The data folder still has a copy of an earlier state. With the seal, it opens keys that were deleted since.',
+        'The data folder still has a copy of an earlier state. With the seal, it can decrypt keys that were deleted since.',
       ]
     : [];

@@ -326,7 +326,7 @@ function hold(
   try {
     deployment.hold(settings.data, wasCurrent ? clock.now() : audit.lastTimeFound);
   } catch (error) {
-    log.error('the hold could not be stored', { error });
+    log.error('recovery mode could not be stored', { error });
   }
 }
 

@@ -63,7 +63,7 @@ export async function backupStatus({
   const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
   const since =
     point === undefined
-      ? 'possibly everything, since no point has been read'
+      ? 'possibly everything, since no recovery point has been read'
       : `changes since ${isoTime(point.time)}`;
   return {
     ...(path !== null && { Repository: path }),

@@ -44,7 +44,7 @@ export async function refuseHeld(comparison: Promise<unknown> | undefined): Prom
   );
   throw new BackupError(
     'behind',
-    'This server was found behind its backup repository, so revoked rights and disabled keys could work again. Start it with ' +
+    'This server was found behind its backup repository, so revoked permissions and disabled keys could work again. Start it with ' +
       'that repository, which must be readable, and run lockholm recover. To keep this state instead, run lockholm recover --keep',
   );
 }

@@ -72,7 +72,7 @@ export async function verifyBucket(
   if (own === 1) return verified;
   const isEarlier = (key: string) =>
     NUMBERED.test(key) ? pointNumberOf(key) < own : generationOfCopy(key) < cipher.generation;
-  const notice = `The points before ${pointName(own)} need an earlier seal, so only their ciphertext was checked.`;
+  const notice = `The recovery points before ${pointName(own)} need an earlier seal, so only their ciphertext was checked.`;
   return {
     ...verified,
     damage: [...(await checkHashes(client, isEarlier, progress)), ...verified.damage],

@@ -120,7 +120,7 @@ class Verification implements AsyncDisposable {
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
     if (this.#thinned > first)
       losses.push(
-        `the points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
+        `the recovery points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
       );
     if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
     return {

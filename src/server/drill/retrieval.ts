@@ -71,7 +71,7 @@ async function checkSelection(folder: string, time: number, options: RetrievalOp
   using rows = openUnverifiedRows(storePath(folder));
   const found = await rows.get(bucketTable, bucket);
   const absent = (name: string) =>
-    `${name} did not exist at ${isoTime(time)}, the last point up to that time.`;
+    `${name} did not exist at ${isoTime(time)}, the last recovery point up to that time.`;
   if (found === undefined) throw new Error(`${absent(`The bucket ${bucket}`)} Give another time with --at.`);
   await options.checkBucket(found.value);
   let bytes = 0;

@@ -66,7 +66,7 @@ function createHandler(monitoring: MonitoredFront): RequestListener {
   return async (request, response) => {
     const { status, contentType, body } = await answer(request).catch((error: unknown) => {
       log.error('the metrics could not be collected', { error });
-      return plain(500, 'An internal error; see the output of the server.');
+      return plain(500, 'An internal error; see the server log.');
     });
     response.writeHead(status, { 'Content-Type': contentType }).end(body);
   };

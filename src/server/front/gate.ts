@@ -163,6 +163,6 @@ export async function watchGate(
 
 /** Ends this front. The supervisor starts another, which has to pass the gate. */
 export async function restart(log: StartContext['log'], reason: string): Promise<never> {
-  log.warn('the front restarts', { reason });
+  log.warn('the API process restarts', { reason });
   process.exit(1);
 }

@@ -23,7 +23,7 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
   const closing = new AsyncDisposableStack();
   let current: Hold | undefined;
   const message = () =>
-    `The server is held. ${current?.reason} Run: lockholm recover --data ${quoteForShell(data)}`;
+    `The server is in recovery mode. ${current?.reason} Run: lockholm recover --data ${quoteForShell(data)}`;
   return {
     get isShown(): boolean {
       return current !== undefined;
@@ -34,11 +34,11 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
     async show(hold: Hold): Promise<void> {
       const before = current;
       current = hold;
-      if (hold.reason !== before?.reason) log.error('the server is held', { reason: message() });
+      if (hold.reason !== before?.reason) log.error('the server is in recovery mode', { reason: message() });
       if (before !== undefined) return;
       // Probes are not authenticated, so they get no details.
       if (adminListen !== null)
-        closing.defer(await answerProbes(adminListen, 'Held', 'run lockholm recover'));
+        closing.defer(await answerProbes(adminListen, 'RecoveryMode', 'run lockholm recover'));
       const operator = closing.adopt(
         httpServer(() => [503, { code: HELD, message: message(), hold: current }]),
         (server) => void server.close().closeAllConnections(),

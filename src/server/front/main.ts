@@ -164,7 +164,7 @@ try {
   }
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);
-  log.error('the front did not start', refusal ? { reason: (error as Error).message } : { error });
+  log.error('the API process did not start', refusal ? { reason: (error as Error).message } : { error });
   if (deployment.isWorthRetrying(error, wasReady)) process.exit(1);
   if (refusal || isDrill) await supervisor.refused((error as Error).message);
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);

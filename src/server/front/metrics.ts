@@ -66,27 +66,33 @@ const rows: Readonly<Record<string, Metric>> = {
       return [...new Set([kind, formerKind])].map((name) => [name, value] as const);
     }),
   ),
-  leader: single('1 while this node does the background work.', ({ leader }) => Number(leader.isLeading)),
-  nodes: single('Nodes with a recent heartbeat, as this one last saw them.', ({ membership }) =>
+  leader: single('1 while this node is the leader, which runs the background jobs.', ({ leader }) =>
+    Number(leader.isLeading),
+  ),
+  nodes: single('Number of nodes with a recent heartbeat, as last seen by this node.', ({ membership }) =>
     membership.countAlive(),
   ),
   authentication_failures_total: single(
-    'Requests with a refused signature or credential.',
+    'Requests with an invalid signature or credential.',
     ({ failures }) => failures.total,
   ),
-  refused_requests_total: by('code', 'Requests that failed before they became calls.', ({ pipeline }) =>
-    pipeline.refused.entries(),
+  refused_requests_total: by(
+    'code',
+    'Requests that were rejected before they reached an API operation.',
+    ({ pipeline }) => pipeline.refused.entries(),
   ),
-  engine_pending_calls: by('lane', 'Calls that wait for an engine or run in it.', ({ pendingCalls }) =>
-    lanes.map((lane) => [lane, pendingCalls(lane)]),
+  engine_pending_calls: by(
+    'lane',
+    'Calls that are queued or running in a cryptographic engine.',
+    ({ pendingCalls }) => lanes.map((lane) => [lane, pendingCalls(lane)]),
   ),
-  engine_restarts_total: by('lane', 'Restarts of an engine.', ({ watch }) =>
+  engine_restarts_total: by('lane', 'Restarts of a cryptographic engine.', ({ watch }) =>
     watch.states().map(({ lane, restarts }) => [lane, restarts]),
   ),
-  disk_free_bytes: by('folder', 'Free space on the disk under a folder.', ({ measureDisks }) =>
+  disk_free_bytes: by('folder', 'Free space on the disk that contains a folder.', ({ measureDisks }) =>
     measureDisks().map(({ id, bytes }) => [id, bytes]),
   ),
-  disk_size_bytes: by('folder', 'Size of the disk under a folder.', ({ measureDisks }) =>
+  disk_size_bytes: by('folder', 'Size of the disk that contains a folder.', ({ measureDisks }) =>
     measureDisks().map(({ id, total }) => [id, total]),
   ),
   account_bytes: by(
@@ -94,8 +100,10 @@ const rows: Readonly<Record<string, Metric>> = {
     'Bytes that count towards the storage limit, for the ten largest accounts.',
     ({ usage }) => largest(usage, bytesOf),
   ),
-  account_hsms: by('rank', 'HSMs in all Regions, for the ten accounts with the most.', ({ usage }) =>
-    largest(usage, ({ processes }) => processes),
+  account_hsms: by(
+    'rank',
+    'Number of HSMs across all Regions, for the ten accounts with the most.',
+    ({ usage }) => largest(usage, ({ processes }) => processes),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state.backup?.backedUp
@@ -112,7 +120,7 @@ const rows: Readonly<Record<string, Metric>> = {
   ),
   scrub_completed_timestamp_seconds: by(
     'check',
-    'When a check of the scrub last finished a pass.',
+    'Time at which each scrub check last completed a pass.',
     ({ state }) =>
       Object.entries(state.scrub?.progress.passes ?? {}).map(([name, { completed = 0 }]) => [
         name,
@@ -120,11 +128,11 @@ const rows: Readonly<Record<string, Metric>> = {
       ]),
   ),
   checkpoint_size: single(
-    'Entries that the newest checkpoint covers.',
+    'Number of audit log entries that the newest checkpoint covers.',
     ({ state }) => state.log?.tree.checkpoint?.size ?? 0,
   ),
   checkpoint_timestamp_seconds: single(
-    'When the newest checkpoint was signed. An idle server signs none.',
+    'Time at which the newest checkpoint was signed. An idle server signs no checkpoints.',
     ({ state }) => (state.log?.tree.checkpoint?.time ?? 0) / 1000,
   ),
   checkpoint_cosignatures: single(
@@ -134,7 +142,7 @@ const rows: Readonly<Record<string, Metric>> = {
   ),
   certificate_expiry_timestamp_seconds: by(
     'use',
-    'When the first certificate expires.',
+    'Time at which the earliest certificate expires.',
     ({ trust, state }) => {
       const own = trust
         .entries()
@@ -146,13 +154,15 @@ const rows: Readonly<Record<string, Metric>> = {
       ]);
     },
   ),
-  hsms: by('state', 'HSMs of all accounts.', ({ state }) =>
+  hsms: by('state', 'Number of HSMs in all accounts, by state.', ({ state }) =>
     countStates([...hsmStates, 'unknown'], state.hsm?.hsms),
   ),
-  hsm_devices: by('state', 'HSM clusters with a device, by the state of the device.', ({ state }) =>
-    countStates(deviceStates, state.hsm?.devices),
+  hsm_devices: by(
+    'state',
+    'Number of HSM clusters that use a hardware HSM, by the state of the hardware HSM.',
+    ({ state }) => countStates(deviceStates, state.hsm?.devices),
   ),
-  key_stores: by('state', 'Custom key stores of all accounts.', ({ state }) =>
+  key_stores: by('state', 'Number of custom key stores in all accounts, by state.', ({ state }) =>
     countStates(STORE_STATES, state.keyStores),
   ),
   xks_client_calls_total: by('outcome', 'Calls to the proxies of external key stores.', ({ kms }) => [
@@ -168,7 +178,7 @@ const rows: Readonly<Record<string, Metric>> = {
       ]),
   ),
   volume_attachments: single(
-    'Volumes that are being served.',
+    'Number of volumes that are being served.',
     ({ state }) => state.volumeHost?.attachments?.length ?? 0,
   ),
   volume_io_bytes_total: by('direction', 'Bytes that NBD clients have read and written.', ({ state }) =>
@@ -184,23 +194,23 @@ const rows: Readonly<Record<string, Metric>> = {
       }),
   ),
   volume_backup_age_seconds: single(
-    'Age of the oldest content that a restore would give to a volume.',
+    'Age of the oldest volume backup that a restore would use.',
     ({ state, clock }) => Math.max(0, clock.now() - oldestVolumeCapture(state.backup?.volumes ?? [])) / 1000,
   ),
-  seal_slots: by('kind', 'Slots that open the seal.', ({ state }) =>
+  seal_slots: by('kind', 'Number of seal slots (unseal methods), by kind.', ({ state }) =>
     countStates(
       ['file', 'command', 'pkcs11', 'quorum'],
       state.seal?.Slots.map(({ Kind }) => ({ state: Kind })),
     ),
   ),
-  key_hosts: by('state', 'The key host of this server, if it has one.', ({ state, watch }) =>
+  key_hosts: by('state', 'State of the key host, if this server has one.', ({ state, watch }) =>
     countStates(
       ['available', 'unavailable'],
       state.seal?.KeyHost && [{ state: watch.keyHostProblem === undefined ? 'available' : 'unavailable' }],
     ),
   ),
-  start_time_seconds: single('When the front started.', ({ started }) => started / 1000),
-  resident_memory_bytes: single('Memory of the front.', () => process.memoryUsage.rss()),
+  start_time_seconds: single('Start time of the API process.', ({ started }) => started / 1000),
+  resident_memory_bytes: single('Resident memory of the API process.', () => process.memoryUsage.rss()),
 };
 
 /** Starts measuring calls. Returns a function that collects all metrics for one scrape. */
@@ -209,7 +219,7 @@ export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
   server.pipeline.onAnswered = observeCalls(lasting);
   new Gauge({
     name: 'lockholm_build_info',
-    help: 'The release.',
+    help: 'Always 1. The label contains the Lockholm version.',
     labelNames: ['version'],
     registers: [lasting],
   }).set({ version: lockholmVersion() }, 1);
@@ -263,7 +273,7 @@ function observeCalls(registry: Registry): CallObserver {
   });
   const errors = new Counter({
     name: 'lockholm_call_errors_total',
-    help: 'Calls that failed.',
+    help: 'API calls that failed.',
     labelNames: ['service', 'operation', 'code', 'fault'],
     registers: [registry],
   });

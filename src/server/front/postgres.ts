@@ -9,7 +9,7 @@ import type { Settings } from '../settings/settings.ts';
 import { answerProbes } from '../startup/probes.ts';
 
 const POLL_MS = 500;
-const AWAITS_DATABASE = 'the front waits for the database';
+const AWAITS_DATABASE = 'the API process waits for the database';
 const AWAITS_UPGRADE = 'the database has the schema of an earlier release: run lockholm admin upgrade';
 const AWAITS_RESTORE =
   'the restore of this database is not complete: start a node with the --data that lockholm backup restore was given';

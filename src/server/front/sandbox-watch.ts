@@ -16,7 +16,9 @@ export function watchSandbox(live: LiveSettings, log: Log, restart: () => void):
   if (ownConfinement === undefined) return () => undefined;
   const { abi, refused } = ownConfinement;
   if (abi === 0) {
-    log.warn('the front has no sandbox, because this system offers no Landlock: docs/deployment/sandbox.md');
+    log.warn(
+      'the API process has no sandbox, because this system offers no Landlock: docs/deployment/sandbox.md',
+    );
     return () => undefined;
   }
   let isWatching = true;
@@ -25,7 +27,7 @@ export function watchSandbox(live: LiveSettings, log: Log, restart: () => void):
     if (need === undefined || !isWatching) return;
     stop();
     const { setting, path } = need;
-    log.warn('the front restarts, because its sandbox does not cover the path of a setting yet', {
+    log.warn('the API process restarts, because its sandbox does not cover the path of a setting yet', {
       setting,
       path,
     });

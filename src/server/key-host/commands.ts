@@ -64,7 +64,7 @@ async function requireKeyHostOpens(backend: KeyBackend, point: SealedPoint): Pro
   const { Path, Generation } = await backend.call({ call: 'describe' });
   throw new KeyHostError(
     'refused',
-    `${Path}, of generation ${Generation}, does not open the point of ${new Date(point.time).toISOString()}. Start a second ` +
+    `${Path}, of generation ${Generation}, cannot decrypt the recovery point of ${new Date(point.time).toISOString()}. Start a second ` +
       `key host with generation ${point.generation} of the seal of its server, and name that with --key-host and ` +
       '--key-host-key. Nothing was changed.',
   );

@@ -92,5 +92,5 @@ export const keyHostErrors: LinkErrors<'refused'> = {
     [0, 'refused'],
     [1, 'internal'],
   ]),
-  failed: 'The key host failed. Read its output.',
+  failed: 'The key host failed. Read its log.',
 };

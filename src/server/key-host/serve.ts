@@ -115,7 +115,7 @@ async function replaceAdmission(
     return keyHostKey;
   } catch (cause) {
     throw new Error(
-      `The servers are cut off, but a restart may admit them again. Mend this, and repeat the command: ${messageOf(cause)}`,
+      `The servers’ access is revoked, but a restart may restore it. Fix this, and repeat the command: ${messageOf(cause)}`,
       { cause },
     );
   }
@@ -128,6 +128,6 @@ async function readAdmission(listener: KeyHostListener, read: () => Settings): P
     listener.admit({ key: await readPresharedKey(keyHostKey, KEY_HOST), networks: keyHostAllow });
   } catch (cause) {
     listener.admit({ key: undefined, networks: [] });
-    throw new Error(`The key host admits no server. ${messageOf(cause)}`, { cause });
+    throw new Error(`The key host accepts no server. ${messageOf(cause)}`, { cause });
   }
 }

@@ -37,11 +37,12 @@ export const logProblems: Problems<WatchedLog, LogState> = {
   }),
   kinds: {
     StartedOnRefusedRows: {
-      alert: 'Held',
+      alert: 'RecoveryMode',
       level: 'unready',
       minutes: 0,
-      summary: 'The server started on rows that contradict the audit log, so it serves only its operator.',
-      advice: 'Follow `lockholm recover`, then restart the server.',
+      summary:
+        'The server started with database rows that contradict the audit log, so it accepts only operator commands.',
+      advice: 'Run `lockholm recover` and follow its steps, then restart the server.',
       detect: ({ freshRows }) =>
         freshRows.mode === 'held' ? 'rows of the database contradict the audit log' : undefined,
     },
@@ -53,7 +54,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       summary: 'Entries were removed from the end of the audit log before this start.',
       advice:
         'If you have the files, stop the server and put them back. Otherwise find out who removed them, ' +
-        'and compare the audit log with your shipped copy.',
+        'and compare the audit log with your external copy.',
       detect: ({ audit }) => (audit.missingEntries > 0 ? `${audit.missingEntries} entries` : undefined),
     },
     AuditLogTampered: {
@@ -71,7 +72,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       level: 'critical',
       minutes: 0,
       summary:
-        'Rows of the database that affect authorization were changed, put back or removed outside Lockholm.',
+        'Rows of the database that affect authorization were changed, rolled back or removed outside Lockholm.',
       advice:
         'Find out who can write to the database, and check its disk. `lockholm admin scrub --report` lists the repaired rows. ' +
         'If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next steps. When you know the cause, run `lockholm admin scrub --acknowledge`.',
@@ -81,9 +82,10 @@ export const logProblems: Problems<WatchedLog, LogState> = {
     CheckpointFailing: {
       level: 'critical',
       minutes: 5,
-      summary: 'No checkpoints of the log are signed, so later changes to it could not be detected.',
+      summary:
+        'Audit log checkpoints are not being signed, so later changes to the log could not be detected.',
       advice:
-        'If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If the audit log or the database was changed or put back, treat it as an intrusion. ' +
+        'If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If the audit log or the database was changed or rolled back, treat it as an intrusion. ' +
         'Restore a backup, or accept the audit log as it is with `lockholm recover`.',
       detect: (_, state) => state?.tree.problem,
     },
@@ -93,15 +95,15 @@ export const logProblems: Problems<WatchedLog, LogState> = {
       minutes: 0,
       summary: 'A witness claims to have cosigned a log that this one does not extend.',
       advice:
-        'Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a checkpoint ' +
-        'that you saved, and ask the other witnesses. If it was put back, revoked access works again: restore a backup, ' +
+        'Either the log was rolled back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a checkpoint ' +
+        'that you saved, and ask the other witnesses. If it was rolled back, revoked access works again: restore a backup, ' +
         'or accept the loss with `lockholm recover`.',
       detect: (_, stored) => witnessProblems(stored, true),
     },
     WitnessFailing: {
       level: 'warning',
       minutes: 15,
-      summary: 'A witness does not cosign the checkpoints. Approved actions may be refused.',
+      summary: 'A witness is not cosigning the checkpoints. Approved actions may be refused.',
       advice:
         'Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. ' +
         'The server retries each minute.',

@@ -84,7 +84,7 @@ export const serverProblems = {
       minutes: 10,
       summary: 'The server has not finished starting.',
       advice:
-        'Its output says what it waits for, such as the database. A large init file can also take this long.',
+        'The server log shows what it is waiting for, such as the database. A large init file can also delay the start.',
       detect: ({ isStarting }) => (isStarting() ? 'the server is starting' : undefined),
     },
     DatabaseUnavailable: {
@@ -92,7 +92,7 @@ export const serverProblems = {
       minutes: 1,
       summary: 'PostgreSQL does not answer this node, so calls wait for `store-wait`, and then fail.',
       advice:
-        'The server’s output has the cause. Check the database, the network and the password. Do not restart the node: ' +
+        'The server log has the cause. Check the database, the network and the password. Do not restart the node: ' +
         'it resumes automatically.',
       detect: ({ health }) => health.databaseProblem(),
     },
@@ -100,7 +100,7 @@ export const serverProblems = {
       level: 'unready',
       minutes: 1,
       summary:
-        'The clock of this node differs from that of the database, so it refuses calls and does not lead.',
+        'The clock of this node differs from that of the database, so it refuses calls and cannot become the leader.',
       advice: 'Find out which of the two is wrong, and synchronise it. The node resumes automatically.',
       detect: ({ health }) => health.clockProblem(),
     },
@@ -111,7 +111,7 @@ export const serverProblems = {
       minutes: 1,
       summary: 'The audit log cannot be written, so every call fails.',
       advice:
-        'Find the cause in the server’s output. If the disk is full, free some space; the next successful call ends the problem. ' +
+        'Find the cause in the server log. If the disk is full, free some space; the next successful call ends the problem. ' +
         'After an I/O error, repair the disk and restart the server.',
       detect: ({ pipeline }) => pipeline.unready,
     },
@@ -130,17 +130,17 @@ export const serverProblems = {
       minutes: 1,
       summary: 'The key host is unreachable or sealed, so keys cannot be used.',
       advice:
-        '`lockholm seal show` and the server’s output name the cause. The server resumes automatically when the key ' +
-        'host is back. If it is sealed, its share holders run `lockholm seal unseal` there. After a cut-off, the server ' +
+        '`lockholm seal show` and the server log name the cause. The server resumes automatically when the key ' +
+        'host is back. If it is sealed, its share holders run `lockholm seal unseal` there. After `lockholm machine cut-off`, the server ' +
         'needs a copy of the new pre-shared key. Replace a lost key host with `lockholm init --restore`.',
       detect: ({ watch }) => watch.keyHostProblem,
     },
     EngineUnavailable: {
       level: 'unready',
       minutes: 1,
-      summary: 'An engine does not answer, so keys cannot be used.',
+      summary: 'A cryptographic engine is not responding, so keys cannot be used.',
       advice:
-        'The server restarts it automatically. If the problem lasts, look for `child-restart` in the server’s output, ' +
+        'The server restarts it automatically. If the problem lasts, look for `child-restart` in the server log, ' +
         'and check whether the machine has run out of memory.',
       detect: ({ watch }) => watch.unready,
     },
@@ -169,9 +169,9 @@ export const serverProblems = {
       level: 'critical',
       minutes: 1,
       summary:
-        'No node is known to lead, so rotations, deletions and other background work may have stopped.',
+        'No node is known to be the leader, so rotations, deletions and other background work may have stopped.',
       advice:
-        '`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the database.',
+        '`lockholm status` lists the nodes. A node can become the leader only if its clock is right and it can write to the database.',
       detect: ({ health }) => health.leaderProblem(),
     },
     ReplicationAsynchronous: {
@@ -180,14 +180,14 @@ export const serverProblems = {
       summary:
         'PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo revocations.',
       advice:
-        'Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/deployment/postgresql-failover.md describes.',
+        'Configure a backup repository with the `backup` setting, or make a standby synchronous: see docs/deployment/postgresql-failover.md.',
       detect: ({ live }, state) => (live.current.backup === null ? state?.asynchronousDatabase : undefined),
     },
     LoneSynchronousStandby: {
       level: 'warning',
       minutes: 30,
       summary:
-        'PostgreSQL waits for a standby that has no substitute, so every call would fail while that standby is away.',
+        'PostgreSQL waits for a synchronous standby that has no substitute, so every call would fail while that standby is unavailable.',
       advice:
         'Run PostgreSQL under Patroni with `synchronous_mode`, which stops waiting for a lost standby. ' +
         'Or add a standby, and list it in `synchronous_standby_names` without raising the number that commits wait for.',
@@ -198,7 +198,7 @@ export const serverProblems = {
       minutes: 5,
       summary: 'A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.',
       advice:
-        '`lockholm status` names its host and data folder. Start it again, or another in its place. ' +
+        '`lockholm status` names its host and data folder. Start it again, or start another node to replace it. ' +
         'The problem also ends after a day.',
       detect: ({ health }) => listed(health.lostNodes()),
     },
@@ -209,16 +209,17 @@ export const serverProblems = {
         'A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. The disk of the backup is also low with less than 128 MiB free, once it is half full.',
       advice:
         'Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. ' +
-        'The backup also keeps overwritten and deleted content, which that does not show. A lower `backup-days` shrinks it. ' +
+        'The backup also keeps overwritten and deleted content, which that command does not show. A lower `backup-days` shrinks it. ' +
         'The audit log grows without limit unless `audit-retention-days` is set. On nodes, raise `store-size` with the disk, and run `lockholm admin reload`.',
       detect: ({ measureDisks }) => describeLowDisks(measureDisks()),
     },
     StoreSizeUnknown: {
       level: 'warning',
       minutes: 5,
-      summary: 'The room in PostgreSQL is not known, so one account can fill it without a warning.',
+      summary:
+        'The disk space available to PostgreSQL is not known, so one account could fill it without a warning.',
       advice:
-        "Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log. " +
+        "Set `store-size` on every node to the size of the database's disk, minus the space for its write-ahead log. " +
         'Nodes measure the disk themselves only if their role has `pg_execute_server_program`.',
       detect: ({ health }) => health.databaseOfUnknownSize(),
     },
@@ -250,7 +251,7 @@ export const serverProblems = {
       summary: 'At least 50 requests failed authentication within a minute.',
       advice:
         '`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. ' +
-        'Judge by the address, because any client can name your access key. ' +
+        'Rely on the address, because any client can name your access key. ' +
         'Correct the credentials or the clock of your own clients, and block other addresses. The problem ends after 15 quiet minutes at most.',
       detect: ({ failures }) => failures.problem,
     },
@@ -260,7 +261,7 @@ export const serverProblems = {
       summary: 'Calls of an account are throttled to save space in the audit log.',
       advice:
         '`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, ' +
-        'or raise `audit-budget` if the calls are wanted.',
+        'or raise `audit-budget` if the calls are legitimate.',
       detect: ({ budget }) => budget.problem,
     },
     ErasureFailed: {
@@ -277,8 +278,7 @@ export const serverProblems = {
       level: 'warning',
       minutes: 15,
       summary: 'A background job, such as a rotation, a deletion or the scrub, is failing.',
-      advice:
-        'Look for `job-failed` in the server’s output, and fix the cause. The server retries automatically.',
+      advice: 'Look for `job-failed` in the server log, and fix the cause. The server retries automatically.',
       detect: ({ jobs }, state) =>
         listed([...(jobs.status().failing ?? []), ...(state?.failingChecks ?? [])]),
     },
@@ -296,7 +296,7 @@ export const serverProblems = {
       alert: 'SettingsNotApplied',
       level: 'warning',
       minutes: 15,
-      summary: 'This node was started with other settings than those that all nodes share.',
+      summary: 'This node was started with settings that differ from the settings that all nodes share.',
       advice:
         'If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct them. ' +
         'Restart each node that still reports this.',

@@ -105,7 +105,7 @@ async function rollForward(state: StoredState, newest: Archive<Point> | undefine
   if (roll === undefined)
     throw new BackupError(
       'unavailable',
-      'the backup repository has no point of this server that can be read',
+      'the backup repository has no recovery point of this server that can be read',
     );
   const missed = await findMissed(roll);
   if (missed.points.length > 0) await applyPoints(roll, missed);

@@ -17,6 +17,6 @@ export async function* entriesOfRecord(head: RecordHead, body: Buffer): AsyncGen
     for await (const frame of readLogFrames([body]))
       yield { beginsSegment: frame.beginsSegment, events: entriesOfBlock(frame) };
   } catch {
-    throw new BackupError('damaged', 'a point has a damaged block of the audit log');
+    throw new BackupError('damaged', 'a recovery point has a damaged block of the audit log');
   }
 }

@@ -227,13 +227,13 @@ export class Reconciler {
     if (reports.some(({ point }) => point !== null && point >= FOREIGN_POINT))
       return hold({
         reason:
-          'A node has found a point of another server in its backup repository. If that server has replaced these nodes, stop them.',
+          'A node has found a recovery point of another server in its backup repository. If that server has replaced these nodes, stop them.',
       });
     // An older copy of the repository must not end the hold.
     if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
       return hold({
         reason:
-          'A node has found this database behind a point of its backup repository that this node cannot read.',
+          'A node has found this database behind a recovery point of its backup repository that this node cannot read.',
       });
 
     const state = (ahead && (await this.#read(inside))) || found;
@@ -337,8 +337,8 @@ export const acceptLostCommits = (inside: InsideGate) =>
   inside.query('UPDATE lockholm.head SET accepted = accepted + 1');
 
 const lostDecisions = (from: number, isUnasked: boolean): string =>
-  `The database has lost changes to keys or rights that were made after ${isoTime(from)}, as in a failover to an ` +
-  'asynchronous standby. Revoked rights and disabled keys would work again. ' +
+  `The database has lost changes to keys or permissions that were made after ${isoTime(from)}, as in a failover to an ` +
+  'asynchronous standby. Revoked permissions and disabled keys would work again. ' +
   (isUnasked
     ? 'The backup repository may have them, but cannot be read: repair that, and the server continues.'
     : 'No backup repository has them. If the former primary still does, go back to it.');

@@ -24,7 +24,7 @@ export const sealProblems = {
       minutes: 2,
       summary: SEALED_SUMMARY,
       advice:
-        '`lockholm seal show` says what it waits for. Share holders send their shares with `lockholm seal unseal`.',
+        '`lockholm seal show` shows what the server is waiting for. Share holders send their shares with `lockholm seal unseal`.',
       // A sealed server has no front, so the supervisor reports this (server/supervisor/sealed.ts).
       detect: () => undefined,
     },
@@ -32,10 +32,11 @@ export const sealProblems = {
       level: 'critical',
       // The slots are tried hourly, so the alert needs two failures in a row.
       minutes: 65,
-      summary: 'The program or device of a slot does not open the seal, so the next start may stay sealed.',
+      summary:
+        'A seal slot that uses a command or a PKCS#11 token is failing, so the server may stay sealed after its next start.',
       advice:
-        '`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it works, ' +
-        'or until another slot is added and proved.',
+        '`lockholm seal show --check` tests the slot again, and shows why it fails. Do not restart the server until it works, ' +
+        'or until another slot is added and verified.',
       detect: (_, state) =>
         listed(state?.Slots.filter(({ Problem }) => Problem !== undefined).map(({ Id }) => Id)),
     },
@@ -43,9 +44,10 @@ export const sealProblems = {
       alert: 'JobFailing',
       level: 'warning',
       minutes: 5,
-      summary: 'The seal was rotated, but some new data is still under keys that an earlier copy has.',
+      summary:
+        'The seal was rotated, but some new data is still encrypted under keys that an earlier copy of the server has.',
       advice:
-        '`lockholm status` names the obstacle. Remove it, and the server completes the renewal within a minute.',
+        '`lockholm status` shows the cause. Fix it, and the server completes the rotation within a minute.',
       detect: (_, state) => state?.lateRenewal,
     },
   },

@@ -69,7 +69,7 @@ type LockHolder = { readonly pid: number; readonly name: string };
 const describeWait = (holder: LockHolder | undefined): string =>
   holder === undefined
     ? 'another node rotates the seal'
-    : `another node rotates the seal: ${holder.name}. If its output shows no progress, kill that process. ` +
+    : `another node rotates the seal: ${holder.name}. If its log shows no progress, kill that process. ` +
       `Only if its machine is off, run SELECT pg_terminate_backend(${holder.pid}) in PostgreSQL`;
 
 /** Lets nodes that start with a rotating seal take turns. It MUST precede the loading of the domain state. */

@@ -82,7 +82,7 @@ export const scrubProblems: Problems<WatchedScrub, ScrubState> = {
       level: 'critical',
       minutes: 0,
       summary:
-        'Data is damaged on the server or in its backup, and could not be repaired from the other side.',
+        'Data is damaged on the server or in its backup, and could not be repaired from the other copy.',
       advice:
         '`lockholm admin scrub --report` names it, with the next steps. Check the disk that it names, and find out who can write there.',
       detect({ pruningStopped, store }, state) {

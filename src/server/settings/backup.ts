@@ -11,7 +11,7 @@ import type { Settings } from './values.ts';
 export const backupRows: readonly SettingRow[] = [
   row('backup', {
     takes: '<folder|s3://bucket/prefix>',
-    description: 'back up continuously to this repository, made by `lockholm backup init`',
+    description: 'the repository for continuous backup, created by `lockholm backup init`',
     default: '',
     defaultText: 'none',
     parse: optionalFolderOrBucket,
@@ -21,7 +21,8 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupEndpoint', {
     takes: '<url>',
-    description: 'the S3 store of a repository in a bucket, such as https://s3.eu-west-1.amazonaws.com',
+    description:
+      'the S3 endpoint, if the backup repository is a bucket, such as https://s3.eu-west-1.amazonaws.com',
     default: '',
     defaultText: 'none',
     parse: optionalEndpoint,
@@ -31,9 +32,9 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupRegion', {
     takes: '<name>',
-    description: 'the Region of that bucket',
+    description: 'the Region of the backup bucket',
     default: '',
-    defaultText: 'the one that the store names',
+    defaultText: 'the Region that the endpoint reports',
     parse: storeRegion,
     isObsolete: true,
     needsApproval: false,
@@ -42,9 +43,9 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupCa', {
     takes: '<file>',
-    description: 'the certificates to trust for that store, PEM',
+    description: 'the CA certificates to trust for the backup endpoint (PEM)',
     default: '',
-    defaultText: 'the usual public ones',
+    defaultText: 'the public CAs',
     parse: optionalPath,
     needsApproval: false,
     isShared: false,
@@ -52,7 +53,7 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupCredentials', {
     takes: '<file>',
-    description: 'an AWS credentials file whose `[default]` may use that bucket',
+    description: 'an AWS credentials file whose `[default]` profile can access the backup bucket',
     default: '',
     defaultText: 'AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     parse: optionalPath,
@@ -62,7 +63,8 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupDays', {
     takes: '<days>',
-    description: 'how far back the repository can restore; deleted data stays in it for a day longer',
+    description:
+      'the retention period for point-in-time restore; deleted data stays in the repository for one more day',
     default: '7',
     parse: integer(0, 3_650),
     reloads: true,
@@ -72,7 +74,8 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupOutage', {
     takes: '<refuse|continue>',
-    description: 'whether new key material is created while the repository cannot be written',
+    description:
+      'whether to refuse or continue creating key material while the backup repository cannot be written',
     default: 'refuse',
     parse: oneOf(['refuse', 'continue']),
     reloads: true,
@@ -82,7 +85,7 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupStopTimeout', {
     takes: '<seconds>',
-    description: 'how long a stop may take to complete the backup; if that is not enough, it exits with 1',
+    description: 'how long a shutdown waits for the backup to complete; after that, the server exits with 1',
     default: '120',
     parse: integer(1, 86_400),
     needsApproval: false,
@@ -91,7 +94,7 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('backupVolumeInterval', {
     takes: '<seconds>',
-    description: 'how often the volumes that have changed are captured for the repository',
+    description: 'how often changed volumes are backed up',
     default: '300',
     parse: integer(1, 86_400),
     reloads: true,
@@ -102,7 +105,7 @@ export const backupRows: readonly SettingRow[] = [
   row('scrubDays', {
     takes: '<days>',
     description:
-      'how often objects, the audit log and the backup are checked for damage; rows are checked daily',
+      'how often objects, the audit log and the backup are checked for damage; database rows are checked daily',
     default: '30',
     parse: integer(1, 3_650),
     reloads: true,
@@ -112,7 +115,7 @@ export const backupRows: readonly SettingRow[] = [
   }),
   row('scrubBudget', {
     takes: '<size>',
-    description: 'how much that check may read from each bucket in 30 days',
+    description: 'how much data the scrub may read from each external bucket in 30 days',
     default: '10GiB',
     parse: size('0', '1024TiB'),
     reloads: true,
@@ -120,9 +123,10 @@ export const backupRows: readonly SettingRow[] = [
     isShared: false,
     ifOutdated: 'harmless',
   }),
-  row('loneSnapshots', {
+  row('onDemandBackups', {
+    storedKey: 'lone-snapshots',
     takes: '<folder>',
-    description: 'the folder below which `lockholm backup create` may write',
+    description: 'the folder in which `lockholm backup create` may write on-demand backups',
     default: '',
     defaultText: 'none',
     parse: optionalPath,

@@ -24,7 +24,7 @@ const secureOrigin: Parser<string | null> = (raw) => {
 export const consoleRows: readonly SettingRow[] = [
   row('consoleListen', {
     takes: '<host:port|off>',
-    description: 'where the console is served; beyond loopback it needs TLS',
+    description: 'the listen address of the web console; any address other than loopback requires TLS',
     default: '',
     defaultText: '127.0.0.1:4567; off if --listen has port 0',
     parse: (raw, folder) => (raw === '' ? null : raw === 'off' ? raw : listenAddress(raw, folder)),
@@ -34,9 +34,9 @@ export const consoleRows: readonly SettingRow[] = [
   }),
   row('consoleUrl', {
     takes: '<url>',
-    description: 'the address at which browsers reach the console, for sign-in links',
+    description: 'the URL at which browsers reach the console, used in sign-in links',
     default: '',
-    defaultText: 'that of --console-listen',
+    defaultText: 'derived from --console-listen',
     parse: secureOrigin,
     // The page at this address receives the sign-in links of all tenants.
     needsApproval: true,

@@ -21,7 +21,7 @@ const places = (access: Access, ...paths: readonly (string | null | undefined)[]
 const needs: Readonly<Record<TextSetting, Needs>> = {
   data: (settings) => places('write', ...dataFolders(settings).map(({ folder }) => folder)),
   backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : places('write', backup)),
-  loneSnapshots: ({ loneSnapshots }) => places('write', loneSnapshots),
+  onDemandBackups: ({ onDemandBackups }) => places('write', onDemandBackups),
   // The custody report looks whether the seal's copy is still on the machine.
   recoveryFolder: ({ recoveryFolder }) => places('list', recoveryFolder),
   // It also looks for the files of HSMs that a restore has replaced. The front sees only their names.

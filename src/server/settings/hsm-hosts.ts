@@ -47,7 +47,7 @@ export const hsmHostRows: readonly SettingRow[] = [
   row('hsmFiles', {
     takes: '<folder>',
     description:
-      'where the server’s own HSMs keep their files, out of the sandbox’s reach; a start moves them there',
+      'the folder for the files of the server’s own HSMs, outside the sandbox; the server moves them there at startup',
     default: '',
     defaultText: '<data>-hsm-files, or else the data folder',
     parse: optionalPath,
@@ -90,7 +90,8 @@ export const hsmHostRows: readonly SettingRow[] = [
   }),
   row('hsmAllowList', {
     takes: '<networks>',
-    description: 'the networks in which tenants may add HSM machines; 0.0.0.0/0 means all public addresses',
+    description:
+      'the networks in which tenants may add their own HSM hosts; 0.0.0.0/0 means all public addresses',
     default: '',
     defaultText: 'none',
     parse: networks,

@@ -52,7 +52,7 @@ const issuerFiles: Parser<readonly IssuerFile[]> = records(
 export const issuerRows: readonly SettingRow[] = [
   row('webIdentityIssuers', {
     takes: '<urls>',
-    description: 'OpenID Connect issuers whose tokens can be exchanged for a role, separated by commas',
+    description: 'the OIDC issuers whose tokens can be exchanged for role credentials, separated by commas',
     default: '',
     defaultText: 'none',
     parse: issuers,
@@ -64,7 +64,7 @@ export const issuerRows: readonly SettingRow[] = [
   row('webIdentityKeys', {
     takes: '<yaml>',
     description:
-      'more such issuers, each with its keys in a file and its accounts: docs/identity/workload-identity.md',
+      'additional OIDC issuers, each with a file of signing keys and a list of accounts; see docs/identity/workload-identity.md',
     default: '[]',
     defaultText: 'none',
     parse: issuerFiles,

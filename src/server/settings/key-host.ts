@@ -7,7 +7,7 @@ import type { Settings } from './values.ts';
 export const keyHostRows: readonly SettingRow[] = [
   row('keyHost', {
     takes: '<host:port>',
-    description: 'the address of the key host, in place of that in the setting machines',
+    description: 'the address of the key host; overrides the address in the machines setting',
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -19,7 +19,7 @@ export const keyHostRows: readonly SettingRow[] = [
   }),
   row('keyHostKey', {
     takes: '<file>',
-    description: 'the pre-shared key of the key host, in place of that in the setting machines',
+    description: 'the file with the key host’s pre-shared key; overrides the file in the machines setting',
     default: (data) => join(data, 'key-host-key'),
     defaultText: '<data>/key-host-key',
     parse: path,
@@ -51,7 +51,7 @@ export function keyHostProblems({
   const namesSeal = seal !== join(data, 'seal') || sealCommand !== null || sealPkcs11 !== null;
   if (keyHost === null || !namesSeal) return [];
   return [
-    'a key-host cannot be combined with seal, seal-command or seal-pkcs11: a seal that is opened here gives this ' +
+    'a key-host cannot be combined with seal, seal-command or seal-pkcs11: a seal that is unsealed here gives this ' +
       'machine the root key. To use another seal, start a second key host with it',
   ];
 }

@@ -153,7 +153,7 @@ export const machinesRow: WrittenRow = {
   env: 'LOCKHOLM_MACHINES',
   takes: '<yaml>',
   description:
-    'the other machines, as `lockholm machine add` writes them; another volume host needs approval: docs/deployment/hosts.md',
+    'the enrolled key, HSM and volume hosts, as written by `lockholm machine add`; changing the volume host needs approval; see docs/deployment/hosts.md',
   default: '[]',
   defaultText: 'none',
   reloads: false,

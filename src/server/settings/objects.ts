@@ -13,7 +13,7 @@ export const DEFAULT_GRACE_DAYS = 30;
 export const objectRows: readonly SettingRow[] = [
   row('objects', {
     takes: '<url>',
-    description: 'keep the encrypted content of objects in s3://BUCKET/PREFIX of another S3 store',
+    description: 'store encrypted object content in an external S3 bucket: s3://BUCKET/PREFIX',
     default: '',
     defaultText: 'the data folder',
     parse(raw, folder) {
@@ -26,7 +26,7 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsEndpoint', {
     takes: '<url>',
-    description: 'address of the store for --objects, such as https://s3.eu-west-1.amazonaws.com',
+    description: 'the S3 endpoint for --objects, such as https://s3.eu-west-1.amazonaws.com',
     default: '',
     defaultText: 'none',
     parse: optionalEndpoint,
@@ -36,9 +36,9 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsRegion', {
     takes: '<name>',
-    description: 'Region of the bucket for --objects',
+    description: 'the Region of the bucket for --objects',
     default: '',
-    defaultText: 'the one that the store names',
+    defaultText: 'the Region that the endpoint reports',
     parse: storeRegion,
     isObsolete: true,
     needsApproval: false,
@@ -47,9 +47,9 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsCa', {
     takes: '<file>',
-    description: 'certificates in PEM to trust for --objects-endpoint',
+    description: 'the CA certificates to trust for --objects-endpoint (PEM)',
     default: '',
-    defaultText: 'the usual authorities',
+    defaultText: 'the public CAs',
     parse: optionalPath,
     needsApproval: false,
     isShared: false,
@@ -57,7 +57,7 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsCredentials', {
     takes: '<file>',
-    description: 'AWS credentials file whose [default] has the access key for --objects',
+    description: 'an AWS credentials file whose [default] profile can access the bucket for --objects',
     default: '',
     defaultText: 'none',
     parse: optionalPath,
@@ -67,7 +67,7 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsGraceDays', {
     takes: '<days>',
-    description: 'how long deleted content stays in the bucket of --objects',
+    description: 'how long deleted content stays in the external bucket',
     default: String(DEFAULT_GRACE_DAYS),
     parse: integer(1, 3_650),
     needsApproval: true,
@@ -76,7 +76,7 @@ export const objectRows: readonly SettingRow[] = [
   }),
   row('objectsUploadMemory', {
     takes: '<size>',
-    description: 'memory for uploads on their way to the bucket of --objects',
+    description: 'the memory for buffering uploads to the external bucket',
     default: '128MiB',
     parse: size('64MiB', '64GiB'),
     needsApproval: false,

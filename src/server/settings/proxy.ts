@@ -28,14 +28,14 @@ export const proxyRows: readonly SettingRow[] = [
     ...facts,
     takes: '<url>',
     description:
-      'the proxy for outgoing HTTPS to buckets, issuers and witnesses: docs/deployment/proxies-and-private-cas.md',
+      'the proxy for outgoing HTTPS requests to buckets, OIDC issuers and witnesses; see docs/deployment/proxies-and-private-cas.md',
     parse: proxyUrl,
     isSecret: true,
   }),
   row('httpProxy', {
     ...facts,
     takes: '<url>',
-    description: 'the proxy for outgoing plain HTTP',
+    description: 'the proxy for outgoing plain HTTP requests',
     parse: proxyUrl,
     isSecret: true,
   }),

@@ -1,4 +1,4 @@
-/** The names that some settings had in 0.4.0. They still work as flags, variables and keys of the file. */
+/** The names that some settings had in earlier releases. They still work as flags, variables and keys. */
 import { accountInArn } from '../../base/ids.ts';
 import { namesOf, type SettingRow, type WrittenRow } from './row.ts';
 import type { Settings } from './values.ts';
@@ -23,6 +23,7 @@ export const renamings: readonly Renaming[] = [
   renamed('consoleOidcClient', 'signInClient'),
   // The new setting takes only the account from the ARN of the role.
   renamed('consoleOidcRole', 'signInAccount', (arn) => accountInArn(String(arn))),
+  renamed('loneSnapshots', 'onDemandBackups'),
 ];
 
 /** Returns how the setting with this present key was renamed, if it was. */

@@ -21,7 +21,7 @@ const optionalKeyUri: Parser<string | null> = (raw, folder) => {
 export const sealRows: readonly SettingRow[] = [
   row('seal', {
     takes: '<file>',
-    description: 'the file that unlocks the data; keep it on another disk than the data',
+    description: 'the seal file, which protects the root key; keep it on a different disk from the data',
     default: (data) => join(data, 'seal'),
     defaultText: '<data>/seal',
     parse: path,
@@ -31,7 +31,7 @@ export const sealRows: readonly SettingRow[] = [
   }),
   row('sealCommand', {
     takes: '<command>',
-    description: 'a shell command that prints the key of the seal’s command slot',
+    description: 'a shell command that prints the unseal key, for auto-unseal with a command slot',
     default: '',
     defaultText: 'none',
     parse: optionalText,
@@ -42,7 +42,7 @@ export const sealRows: readonly SettingRow[] = [
   }),
   row('sealPkcs11', {
     takes: '<uri>',
-    description: 'the PKCS#11 URI of the device and key of the seal’s pkcs11 slot',
+    description: 'the PKCS#11 URI of the token and key, for auto-unseal with a pkcs11 slot',
     default: '',
     defaultText: 'none',
     parse: optionalKeyUri,
@@ -53,7 +53,8 @@ export const sealRows: readonly SettingRow[] = [
   }),
   row('recoveryFolder', {
     takes: '<folder>',
-    description: 'where `lockholm doctor` looks for the copy of the seal; its disk need not stay connected',
+    description:
+      'the recovery folder, in which `lockholm doctor` checks the copy of the seal; its disk does not need to stay connected',
     default: '',
     defaultText: 'none',
     parse: optionalPath,

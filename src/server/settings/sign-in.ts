@@ -46,40 +46,42 @@ export const signInRows: readonly SettingRow[] = [
   row('signIn', {
     ...none,
     takes: '<url>',
-    description: 'the issuer of the OpenID Connect provider at which people sign in',
+    description: 'the issuer URL of the identity provider for single sign-on (SSO, OIDC)',
     parse: optional((raw, folder) => issuers([raw], folder)[0] ?? null),
   }),
   row('signInClient', {
     ...none,
     takes: '<id>',
-    description: "this server's client id at that provider",
+    description: 'this server’s client ID at the identity provider',
     parse: optional(word),
   }),
   row('signInSecret', {
     ...none,
     takes: '<text>',
-    description: 'the secret of a public client, which Google requires; the server publishes it',
+    description:
+      'the client secret of a public client, which Google requires; the server publishes this value',
     parse: optional(word),
   }),
   row('signInClaim', {
     ...facts,
     takes: '<claim>',
-    description: "the claim with a person's name; an email address must be verified",
+    description: 'the token claim that contains the user’s name; an email address must be verified',
     default: 'email',
     parse: word,
   }),
   row('signInAccount', {
     ...facts,
     takes: '<number>',
-    description: "the company's account, whose roles people are offered, and which can remove people",
+    description:
+      'the company’s account: SSO users are offered its roles, and its administrators can offboard users',
     defaultText: 'the first account',
     parse: account,
   }),
   row('signInCa', {
     ...facts,
     takes: '<base64>',
-    description: "the certificate of the provider's private certificate authority, as DER in base64",
-    defaultText: 'public authorities',
+    description: 'the certificate of the identity provider’s private CA, as base64-encoded DER',
+    defaultText: 'the public CAs',
     parse: optional(certificate),
   }),
 ];

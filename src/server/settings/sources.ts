@@ -86,7 +86,7 @@ function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    throw new SettingsError([`${path}: the settings file cannot be read: ${(error as Error).message}`]);
+    throw new SettingsError([`${path}: the configuration file cannot be read: ${(error as Error).message}`]);
   }
 }
 

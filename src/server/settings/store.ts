@@ -29,7 +29,8 @@ const optionalSize: Parser<number> = (raw, folder) =>
 export const storeRows: readonly SettingRow[] = [
   row('store', {
     takes: '<url>',
-    description: 'run as one node of several, on the database postgres://USER@HOST/DATABASE',
+    description:
+      'the PostgreSQL database that the nodes share, for high availability: postgres://USER@HOST/DATABASE',
     default: '',
     defaultText: 'SQLite in the data folder',
     parse: optionalDatabase,
@@ -40,7 +41,7 @@ export const storeRows: readonly SettingRow[] = [
   }),
   row('storePasswordFile', {
     takes: '<file>',
-    description: 'a file with the password for --store; read again for each connection',
+    description: 'a file with the database password; it is read again for each connection',
     default: '',
     defaultText: 'the password in the URL',
     parse: optionalPath,
@@ -50,7 +51,8 @@ export const storeRows: readonly SettingRow[] = [
   }),
   row('storeSize', {
     takes: '<size>',
-    description: 'the room that the database of --store has, to throttle floods and warn before it is full',
+    description:
+      'the disk space available to the database, used to throttle request floods and to warn before it is full',
     default: '0',
     defaultText: 'not known',
     parse: optionalSize,
@@ -61,7 +63,7 @@ export const storeRows: readonly SettingRow[] = [
   }),
   row('storeWait', {
     takes: '<seconds>',
-    description: 'how long a call waits while the database of --store is away, as in a failover',
+    description: 'how long a request waits while the database is unavailable, as during a failover',
     default: '45',
     parse: integer(5, 55),
     needsApproval: false,
@@ -70,7 +72,7 @@ export const storeRows: readonly SettingRow[] = [
   }),
   row('nodes', {
     takes: '<number>',
-    description: 'run so many nodes on one port, to use more cores; needs --store and Linux',
+    description: 'the number of nodes to run on one port, to use more CPU cores; requires --store and Linux',
     default: '1',
     parse: integer(1, 64),
     needsApproval: false,

@@ -46,7 +46,8 @@ export const IN_MEMORY = ':memory:';
 export const settingRows: readonly SettingRow[] = [
   row('data', {
     takes: '<folder>',
-    description: 'the data folder, created by the first start; :memory: for one that is removed at the end',
+    description:
+      'the data folder, created at the first start; :memory: uses a temporary folder that is removed at shutdown',
     default: './data',
     parse: (raw, folder) => (raw === IN_MEMORY ? IN_MEMORY : path(raw, folder)),
     needsApproval: false,
@@ -58,7 +59,7 @@ export const settingRows: readonly SettingRow[] = [
   row('listen', {
     takes: '<host:port>',
     description:
-      'where clients connect; [v6]:port for IPv6, [::]:port for all IPv4 and IPv6 addresses, port 0 for any free one',
+      'the listen address of the API; use [v6]:port for IPv6, [::]:port for all IPv4 and IPv6 addresses, and port 0 for any free port',
     default: '127.0.0.1:4566',
     parse: listenAddress,
     needsApproval: false,
@@ -68,9 +69,9 @@ export const settingRows: readonly SettingRow[] = [
   row('publicUrl', {
     takes: '<url>',
     description:
-      'the address at which clients reach the server, for join files and the certificate of --tls auto',
+      'the URL at which clients reach the server, used in join files and in the certificate of --tls auto',
     default: '',
-    defaultText: 'that of --listen',
+    defaultText: 'derived from --listen',
     parse: httpsOrigin,
     // New tenants send their plaintext to this address.
     needsApproval: true,
@@ -79,7 +80,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('adminListen', {
     takes: '<host:port>',
-    description: 'where /metrics, /livez and /readyz are served, without authentication',
+    description: 'the listen address for /metrics, /livez and /readyz, which need no authentication',
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -90,7 +91,7 @@ export const settingRows: readonly SettingRow[] = [
   row('adminPeers', {
     takes: '<host:port>',
     description:
-      'a name for the --admin-listen of all nodes; one that alone loses the database turns unready',
+      'a DNS name that resolves to the --admin-listen addresses of all nodes; a node then reports unready if it alone loses the database',
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -103,7 +104,8 @@ export const settingRows: readonly SettingRow[] = [
   ...volumeRows,
   row('dev', {
     takes: '',
-    description: 'for tests: any access key and signature is accepted; permanently marks the data folder',
+    description:
+      'development mode, for tests only: accept any access key and signature; this permanently marks the data folder',
     default: 'off',
     parse: flag,
     needsApproval: false,
@@ -112,7 +114,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('devOpen', {
     takes: '',
-    description: 'like --dev, but other machines may connect; needed in a container',
+    description: 'like --dev, but also accept connections from other machines; required in a container',
     default: 'off',
     parse: flag,
     needsApproval: false,
@@ -121,7 +123,8 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('init', {
     takes: '<file>',
-    description: 'a YAML file, or a folder of them, with keys, users, buckets and more to create at startup',
+    description:
+      'a YAML file, or a folder of YAML files, that lists keys, users, buckets and other resources to create at startup',
     default: '',
     defaultText: 'none',
     parse: optionalPath,
@@ -132,7 +135,7 @@ export const settingRows: readonly SettingRow[] = [
   row('s3Domain', {
     takes: '<names>',
     description:
-      'names of the server whose subdomains are S3 buckets: keys.example.com for BUCKET.keys.example.com',
+      'the domains for virtual-hosted-style S3 requests, such as keys.example.com for BUCKET.keys.example.com',
     default: '',
     defaultText: 'only localhost',
     parse: hostNames,
@@ -142,7 +145,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('s3CustomerKeys', {
     takes: '<tls|http>',
-    description: 'http: also accept customer-provided S3 keys (SSE-C) over plain HTTP',
+    description: 'set to http to also accept customer-provided keys (SSE-C) over plain HTTP',
     default: 'tls',
     parse: oneOf(['tls', 'http']),
     needsApproval: false,
@@ -151,7 +154,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('s3OldSignatures', {
     takes: '<on|off>',
-    description: 'off: refuse S3 URLs and forms with Signature Version 2',
+    description: 'set to off to refuse presigned S3 URLs and forms that use Signature Version 2',
     default: 'on',
     parse: oneOf(['on', 'off']),
     needsApproval: false,
@@ -163,7 +166,8 @@ export const settingRows: readonly SettingRow[] = [
   ...keyHostRows,
   row('sandbox', {
     takes: '<on|off>',
-    description: 'off: let the processes that serve clients read the seal: docs/deployment/sandbox.md',
+    description:
+      'set to off to disable the sandbox, which stops the API process from reading the seal; see docs/deployment/sandbox.md',
     default: 'on',
     parse: oneOf(['on', 'off']),
     // The sandbox is entered before the custodians' rules can be read.
@@ -173,7 +177,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('regions', {
     takes: '<names>',
-    description: 'the Regions that are served, separated by commas; others are refused',
+    description: 'the Regions to serve, separated by commas; requests for other Regions are refused',
     default: '',
     defaultText: 'every Region',
     parse: regions,
@@ -183,7 +187,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('logLevel', {
     takes: '<level>',
-    description: `${levels.join(', ')}; debug has a line for each request`,
+    description: `the level of the server log: ${levels.join(', ')}; debug logs every request`,
     default: 'info',
     parse: oneOf(levels),
     reloads: true,
@@ -193,7 +197,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('journalSegmentSize', {
     takes: '<size>',
-    description: 'size at which a new segment of the audit log begins',
+    description: 'the size at which a new audit log segment starts',
     default: '256MiB',
     parse: size('64KiB', '4GiB'),
     // Segments end daily anyway.
@@ -205,7 +209,7 @@ export const settingRows: readonly SettingRow[] = [
   row('auditBudget', {
     takes: '<size>',
     description:
-      'daily space in the audit log for the refused calls of an account, and for its unsigned ones',
+      'the daily audit log space for each account’s denied requests, and for its unsigned requests',
     default: '1GiB',
     parse: size('1MiB', '65536GiB'),
     reloads: true,
@@ -215,7 +219,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('auditRetentionDays', {
     takes: '<days>',
-    description: 'age at which segments of the audit log are removed; 0 keeps them',
+    description: 'the age at which audit log segments are deleted; 0 keeps them indefinitely',
     default: '0',
     parse: integer(0, 36_500),
     storedKey: 'journal-retention-days',
@@ -226,7 +230,8 @@ export const settingRows: readonly SettingRow[] = [
   witnessesRow,
   row('domainKeyRotationDays', {
     takes: '<days>',
-    description: 'age at which the key that wraps all stored keys is replaced; 0 for manual rotation only',
+    description:
+      'the age at which the domain key, which encrypts all stored keys, is rotated; 0 disables automatic rotation',
     default: '30',
     parse: integer(0, 3_650),
     reloads: true,
@@ -237,7 +242,7 @@ export const settingRows: readonly SettingRow[] = [
   ...objectRows,
   row('abandonedUploadDays', {
     takes: '<days>',
-    description: 'age at which incomplete multipart uploads to S3 are removed; 0 keeps them',
+    description: 'the age at which incomplete S3 multipart uploads are deleted; 0 keeps them indefinitely',
     default: '7',
     parse: integer(0, 3_650),
     reloads: true,
@@ -248,7 +253,8 @@ export const settingRows: readonly SettingRow[] = [
   ...backupRows,
   row('anonymousRequests', {
     takes: '<number>',
-    description: 'unsigned requests per second allowed to the public buckets of an account; 0 refuses them',
+    description:
+      'the maximum rate of unsigned requests per second to an account’s public buckets; 0 refuses them all',
     default: '100',
     parse: integer(0, 100_000),
     reloads: true,
@@ -258,7 +264,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('jsonValues', {
     takes: '<number>',
-    description: 'names and values allowed in one JSON request',
+    description: 'the maximum number of names and values in one JSON request',
     default: '20000',
     parse: integer(20_000, 1_000_000),
     needsApproval: false,
@@ -267,7 +273,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('drainTimeout', {
     takes: '<seconds>',
-    description: 'how long a stop waits for pending requests',
+    description: 'how long a shutdown waits for running requests',
     default: '10',
     parse: integer(0, 3_600),
     needsApproval: false,
@@ -276,7 +282,8 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('maxConnections', {
     takes: '<number>',
-    description: 'maximum open connections; at the limit, the oldest without a signed request is closed',
+    description:
+      'the maximum number of open connections; at the limit, the oldest connection without a signed request is closed',
     default: '10000',
     parse: integer(1, 1_000_000),
     needsApproval: false,
@@ -285,7 +292,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('maxConnectionsPerAddress', {
     takes: '<number>',
-    description: 'maximum open connections from one address or one IPv6 /64 network',
+    description: 'the maximum number of open connections from one address or one IPv6 /64 network',
     default: '1000',
     parse: integer(1, 1_000_000),
     needsApproval: false,
@@ -294,7 +301,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('trustedProxies', {
     takes: '<networks>',
-    description: 'addresses and networks of TLS-terminating proxies whose forwarding headers are trusted',
+    description: 'the addresses and networks of TLS-terminating proxies whose forwarding headers are trusted',
     default: '',
     defaultText: 'none',
     parse: networks,
@@ -305,7 +312,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('keyQuota', {
     takes: '<number>',
-    description: 'customer managed KMS keys that an account may have in a Region',
+    description: 'the maximum number of customer managed keys per account and Region',
     default: '100000',
     parse: integer(1, 10_000_000),
     reloads: true,
@@ -315,7 +322,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('requestQuotas', {
     takes: '<off|aws>',
-    description: 'aws: throttle the KMS requests of each account at the same rates as AWS',
+    description: 'set to aws to throttle each account’s KMS requests at the same rates as AWS',
     default: 'off',
     parse: oneOf(['off', 'aws']),
     reloads: true,
@@ -325,7 +332,7 @@ export const settingRows: readonly SettingRow[] = [
   }),
   row('attestationRoots', {
     takes: '<file>',
-    description: 'root certificates of the attestation documents in `Recipient`, PEM',
+    description: 'the root certificates to trust for attestation documents in `Recipient` (PEM)',
     default: '',
     defaultText: "AWS's root for Nitro Enclaves and NitroTPM",
     parse: optionalPath,
@@ -339,7 +346,7 @@ export const settingRows: readonly SettingRow[] = [
   xksAllowListRow,
   row('hsmNetwork', {
     takes: '<network>',
-    description: 'the network of the addresses of HSMs: 127.0.0.0/16 to 127.255.0.0/16',
+    description: 'the loopback network from which HSM addresses are assigned: 127.0.0.0/16 to 127.255.0.0/16',
     default: '127.96.0.0/16',
     parse: loopbackNetwork,
     needsApproval: false,
@@ -349,7 +356,7 @@ export const settingRows: readonly SettingRow[] = [
   row('hsmPort', {
     takes: '<port>',
     description:
-      'the port of every HSM; on another machine the port of the first one, and the next ports for others',
+      'the port of every HSM; on an HSM host, the first HSM uses this port and the others use the following ports',
     default: '2223',
     parse: integer(1, 65_535),
     needsApproval: false,
@@ -359,7 +366,8 @@ export const settingRows: readonly SettingRow[] = [
   ...hsmHostRows,
   row('devices', {
     takes: '<file>',
-    description: 'the PKCS#11 devices that HSM clusters may keep their keys in: docs/kms/hardware-hsms.md',
+    description:
+      'a file that lists the hardware HSMs (PKCS#11 tokens) in which clusters may store their keys; see docs/kms/hardware-hsms.md',
     default: '',
     defaultText: 'none',
     parse: devices,
@@ -368,7 +376,7 @@ export const settingRows: readonly SettingRow[] = [
     ifOutdated: 'unsafe',
   }),
   row('facts', {
-    description: 'declared facts for the custody report: docs/reference/declared-facts.md',
+    description: 'declared facts for the custody report; see docs/reference/declared-facts.md',
     default: '[]',
     defaultText: 'none',
     parse: declaredFacts,

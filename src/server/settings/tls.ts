@@ -5,7 +5,8 @@ import { row, type SettingRow } from './row.ts';
 export const tlsRows: readonly SettingRow[] = [
   row('tls', {
     takes: '<off|auto>',
-    description: 'auto: serve HTTPS with a CA kept in the data folder, for trials and private networks',
+    description:
+      'set to auto to serve HTTPS with a CA that the server creates in its data folder, for trials and private networks',
     default: 'off',
     parse: oneOf(['off', 'auto']),
     needsApproval: false,
@@ -14,7 +15,7 @@ export const tlsRows: readonly SettingRow[] = [
   }),
   row('tlsCert', {
     takes: '<file>',
-    description: 'HTTPS with this certificate and its chain, PEM; read again when it changes',
+    description: 'the TLS certificate and its chain (PEM); it is reloaded when the file changes',
     default: '',
     defaultText: 'none',
     parse: optionalPath,
@@ -24,7 +25,7 @@ export const tlsRows: readonly SettingRow[] = [
   }),
   row('tlsKey', {
     takes: '<file>',
-    description: 'its private key, PEM',
+    description: 'the private key of the TLS certificate (PEM)',
     default: '',
     defaultText: 'none',
     parse: optionalPath,

@@ -56,7 +56,7 @@ export interface Settings extends ServiceSettings {
   /** The bytes that the scrub may read from each bucket in a month. */
   readonly scrubBudget: number;
   /** Absolute path of the only folder below which lone snapshots are written. */
-  readonly loneSnapshots: string | null;
+  readonly onDemandBackups: string | null;
   /** Absolute path of certificates in PEM; null: AWS's. */
   readonly attestationRoots: string | null;
   /** Whether new key material is created while it cannot be backed up. */

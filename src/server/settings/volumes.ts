@@ -7,7 +7,7 @@ import type { Settings } from './values.ts';
 export const volumeRows: readonly SettingRow[] = [
   row('volumeListen', {
     takes: '<host:port>',
-    description: 'where NBD clients connect to attached volumes, always with TLS',
+    description: 'the listen address for NBD connections to attached volumes, which always use TLS',
     default: '',
     defaultText: 'port 10809 on the host of --listen',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
@@ -17,7 +17,7 @@ export const volumeRows: readonly SettingRow[] = [
   }),
   row('volumeHost', {
     takes: '<host:port>',
-    description: 'the address of the volume host, which keeps the volumes of several nodes',
+    description: 'the address of the volume host, which stores the volumes of a high-availability deployment',
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),

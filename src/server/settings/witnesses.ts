@@ -25,7 +25,8 @@ const witnesses: Parser<readonly Witness[]> = (raw) => {
 
 export const witnessesRow = row('witnesses', {
   takes: '<list>',
-  description: 'witnesses that cosign checkpoints, each as `KEY URL`: docs/audit/verifying-the-audit-log.md',
+  description:
+    'the witnesses that cosign audit log checkpoints, each as `KEY URL`; see docs/audit/verifying-the-audit-log.md',
   default: '',
   defaultText: 'none',
   parse: witnesses,

@@ -44,7 +44,8 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
   // A changed seal is written beside the old one.
   seal: ({ seal }) => [{ id: 'seal', folder: dirname(seal) }],
   backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : [{ id: 'backup', folder: backup }]),
-  loneSnapshots: ({ loneSnapshots: folder }) => (folder === null ? [] : [{ id: 'lone-snapshots', folder }]),
+  onDemandBackups: ({ onDemandBackups: folder }) =>
+    folder === null ? [] : [{ id: 'lone-snapshots', folder }],
 
   attestationRoots: 'none',
   backupCa: 'none',

@@ -18,7 +18,7 @@ const file = { ...none, takes: '<file>', parse: optionalPath };
 export const xksAllowListRow = row('xksAllowList', {
   takes: '<file>',
   description:
-    'the private addresses, ports and CAs that external key stores may use: docs/kms/external-key-stores.md',
+    'a file that lists the private addresses, ports and CAs that external key stores may use; see docs/kms/external-key-stores.md',
   default: '',
   defaultText: 'public addresses only',
   parse: xksAllowList,
@@ -32,7 +32,7 @@ export const xksRows: readonly SettingRow[] = [
   row('xksListen', {
     ...none,
     takes: '<host:port>',
-    description: 'where AWS KMS calls the XKS proxies; nothing else is served there',
+    description: 'the listen address for XKS proxy requests from AWS KMS; nothing else is served there',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
     needsApproval: false,
     isShared: false,
@@ -40,9 +40,9 @@ export const xksRows: readonly SettingRow[] = [
   }),
   row('xksUrl', {
     takes: '<url>',
-    description: 'the address at which AWS KMS reaches that listener',
+    description: 'the URL at which AWS KMS reaches the XKS listener',
     default: '',
-    defaultText: 'that of --xks-listen',
+    defaultText: 'derived from --xks-listen',
     parse: httpsOrigin,
     // Tenants send their provider to this address.
     needsApproval: true,
@@ -51,22 +51,23 @@ export const xksRows: readonly SettingRow[] = [
   }),
   row('xksTlsCert', {
     ...file,
-    description: 'its certificate and chain, PEM; read again when it changes',
-    defaultText: 'that of the API',
+    description:
+      'the TLS certificate and chain of the XKS listener (PEM); it is reloaded when the file changes',
+    defaultText: 'the same as for the API',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
   row('xksTlsKey', {
     ...file,
-    description: 'the private key of that certificate, PEM',
+    description: 'the private key of the XKS listener’s certificate (PEM)',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
   }),
   row('xksClientCa', {
     ...file,
-    description: 'require a client certificate from one of these authorities, PEM',
+    description: 'require XKS clients to present a certificate from one of these CAs (PEM)',
     needsApproval: false,
     isShared: false,
     ifOutdated: 'unsafe',
@@ -74,7 +75,7 @@ export const xksRows: readonly SettingRow[] = [
   row('xksClientName', {
     ...none,
     takes: '<name>',
-    description: 'the name that the client certificate must have',
+    description: 'the name that the XKS client certificate must contain',
     parse: hostName,
     needsApproval: false,
     isShared: false,

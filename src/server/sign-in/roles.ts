@@ -26,7 +26,7 @@ class NoRole extends ServiceError {
   readonly answer: Roles;
 
   constructor(answer: Roles) {
-    super('AccessDeniedException', 'No role of the account admits this person.');
+    super('AccessDeniedException', 'No role of the account trusts this person.');
     this.answer = answer;
   }
 }

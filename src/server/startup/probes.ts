@@ -24,10 +24,13 @@ export function httpServer(answer: (request: IncomingMessage) => Reply | Promise
  */
 export async function answerProbes(
   address: ListenAddress,
-  problem: 'Sealed' | 'KeyHostUnavailable' | 'Starting' | 'Held',
+  problem: 'Sealed' | 'KeyHostUnavailable' | 'Starting' | 'RecoveryMode',
   reason: string | (() => string),
 ): Promise<() => void> {
-  const metrics = `# TYPE lockholm_problem gauge\nlockholm_problem{kind="${problem}"} 1\n`;
+  // The alert rules of 0.5.0 know recovery mode as `Held`.
+  const kinds = problem === 'RecoveryMode' ? [problem, 'Held'] : [problem];
+  const samples = kinds.map((kind) => `lockholm_problem{kind="${kind}"} 1\n`);
+  const metrics = `# TYPE lockholm_problem gauge\n${samples.join('')}`;
   const answer = ({ url = '' }: IncomingMessage): Reply => {
     const path = url.split('?')[0];
     if (path === '/livez') return [200, 'ok\n'];

@@ -169,7 +169,7 @@ export function requireWholeFolder(data: string): void {
   if (!existsSync(journal) && existsSync(node))
     throw missing(
       journal,
-      `Put it back, ${RESTORE}. If it is lost for good, create an empty folder in its place: the new audit log records that ` +
+      `Put it back, ${RESTORE}. If it is permanently lost, create an empty folder in its place: the new audit log records that ` +
         'the older one is missing',
     );
 }

@@ -288,7 +288,7 @@ class Running implements Supervisor {
     if (this.isStopping || this.#restart !== undefined) return false;
     if (code !== FATAL_EXIT && this.#frontState === 'ready') this.#frontState = 'starting';
     if (this.#isFrontDisturbed) this.#restartWithKeys();
-    else if (code === FATAL_EXIT) this.#fail('the front refused to start');
+    else if (code === FATAL_EXIT) this.#fail('the API process refused to start');
     else return true;
     return false;
   }

@@ -176,8 +176,8 @@ async function setUpLoneSnapshots(t: TestContext) {
   const { promise: recorded, resolve: append } = Promise.withResolvers();
   const events = { clock: source.clock, journal: { append }, encodeEvent: () => ({}) };
   const snapshots = new LoneSnapshots(source, events as unknown as EventParts, log);
-  const begin = (path: string, loneSnapshots: string | null = folder) =>
-    snapshots.begin(path, { loneSnapshots, seal: join(folder, 'seal') }, ignore);
+  const begin = (path: string, onDemandBackups: string | null = folder) =>
+    snapshots.begin(path, { onDemandBackups, seal: join(folder, 'seal') }, ignore);
   return { source, folder, cutPower, snapshots, begin, recorded };
 }
 

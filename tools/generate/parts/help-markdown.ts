@@ -1,13 +1,23 @@
 /** Turns the plain text of `--help` into Markdown for the pages in docs/reference/. */
+import { readFileSync } from 'node:fs';
+import { assertDefined } from '../../../src/base/ids.ts';
 
 /** Words that a reader would type, or that Markdown would take for markup or a link. */
 const LITERAL = /^--\w|^\.?\/\w|:\/\/|^:\w|[_<>*~@=[\]{}\\]/;
 
+function titleOf(page: string): string {
+  const text = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), 'utf8');
+  return assertDefined(/^# (.+)$/m.exec(text)?.[1], `title of ${page}`);
+}
+
+/** Replaces each path such as `docs/kms/signing.md` with a link that shows the page's title. */
+export const linkPages = (text: string): string =>
+  text.replace(/\bdocs\/([a-z]+\/[a-z0-9-]+\.md)/g, (_, page: string) => `[${titleOf(page)}](../${page})`);
+
 function wordToMarkdown(word: string): string {
   const [, before = '', core = '', after = ''] =
     /^([("]*)(.*?(?:\.\.\.|:memory:)?)([)",.;:]*)$/.exec(word) ?? [];
-  const page = /^docs\/(.+\.md)$/.exec(core)?.[1];
-  if (page !== undefined) return `${before}[${page}](../${page})${after}`;
+  if (/^docs\/.+\.md$/.test(core)) return `${before}${linkPages(core)}${after}`;
   return LITERAL.test(core) ? `${before}\`${core}\`${after}` : word;
 }
 

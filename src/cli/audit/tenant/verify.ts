@@ -42,7 +42,7 @@ const AFTER_LOSS = [
   'A recovery from a lost disk or database begins a new log, and retention removes old entries. But both can also hide',
   'entries, and the server cannot prove its reason. Your saved state is unchanged.',
   '  1. Keep the evidence: a copy of your saved state, and lockholm audit export FILE',
-  '  2. Ask the operator what happened and when. After a restore or lockholm recover, ask which time the data went back to.',
+  '  2. Ask the operator what happened and when. After a restore or lockholm recover, ask to which time the data was rolled back.',
   '  3. If the answer explains it, run this once with --accept-loss. That checks the remaining log, and shows the times to compare.',
   '  4. After a new log, repeat your recent revocations: removed access and disabled keys may work again.',
 ];

@@ -14,34 +14,42 @@ import type { ObjectSelection } from './contract.ts';
 export function defineCommand(backup: Command, settings: BackupSettings) {
   const command = backup
     .command('retrieve')
-    .description('copy an object, a folder or a bucket from the backup into the running server')
-    .argument('<name>', 's3://BUCKET, s3://BUCKET/FOLDER/ or s3://BUCKET/OBJECT', toSelection)
+    .description('Restore an object, a folder or a bucket from the backup into the running server')
+    .argument(
+      '<name>',
+      'what to restore: s3://BUCKET, s3://BUCKET/FOLDER/ or s3://BUCKET/OBJECT',
+      toSelection,
+    )
     .requiredOption(
       '--at <time>',
-      'required: use the last point up to this time, such as 2026-11-24T15:45:00Z',
+      'required: use the last recovery point at or before this time, such as 2026-11-24T15:45:00Z',
       parseInstant,
     )
-    .option('--to <bucket>', 'another bucket of the same account, as s3://BUCKET', toDestination)
-    .option('--overwrite', 'also replace objects that exist')
+    .option('--to <bucket>', 'restore into another bucket of the same account (s3://BUCKET)', toDestination)
+    .option('--overwrite', 'also replace existing objects')
     .option(
       '--approval <file>',
-      'with custodians: the request for this command that they have signed',
+      'on a server with custodians: the signed request for this command',
       parsePath,
     )
-    .option('--backup <repository>', 'a folder or s3://BUCKET/PREFIX (LOCKHOLM_BACKUP)', parsePath)
+    .option(
+      '--backup <repository>',
+      'the backup repository: a folder or s3://BUCKET/PREFIX (LOCKHOLM_BACKUP)',
+      parsePath,
+    )
     .option(
       '--scratch <folder>',
-      'where to make the temporary copy (default: the data folder)',
+      'the folder for the temporary copy (default: the data folder)',
       toScratchFolder,
     )
-    .option('--data <folder>', 'data folder of the server (LOCKHOLM_DATA; default: ./data)')
+    .option('--data <folder>', 'the server’s data folder (LOCKHOLM_DATA; default: ./data)')
     .option('--json', 'print JSON');
   return addSealOptions(
     addBucketOptions(addProfileOptions(withRequestOptions(withDataFolder(command))), settings),
     settings,
   ).addHelpText(
     'after',
-    '\nRun it as root or as the server’s user, with a profile of the bucket’s account.\nExit code 3 means that some versions did not come back.',
+    '\nRun it as root or as the server’s user, with a profile of the bucket’s account.\nExit code 3 means that some versions could not be restored.',
   );
 }
 

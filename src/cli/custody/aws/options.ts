@@ -10,32 +10,40 @@ const LIVE = ['profile', 'role', 'organization', 'region'];
 
 const addFlags = optionGroup((command) =>
   command
-    .option('--profile <name>', "a profile of AWS's configuration; repeat it for several accounts", repeat)
+    .option(
+      '--profile <name>',
+      'a profile from your AWS configuration; repeat it for several accounts',
+      repeat,
+    )
     .option(
       '--role <arn>',
-      'examine the account of this role, assumed with the profile; may be repeated',
+      'assume this role with the profile, and examine its account; may be repeated',
       repeat,
     )
     .addOption(
       new Option(
         '--organization <role>',
-        "examine all accounts of the profile's AWS Organization, through the role of this name in each",
+        'examine all accounts of the profile’s AWS Organization, by assuming the role with this name in each',
       ).conflicts('role'),
     )
-    .option('--region <name>', 'examine only this Region, not all enabled ones; may be repeated', repeat)
+    .option(
+      '--region <name>',
+      'examine only this Region, instead of all enabled Regions; may be repeated',
+      repeat,
+    )
     .option(
       '--data <folder>',
-      'data folder of a local server, whose profiles may use only access keys (LOCKHOLM_DATA; default: ./data)',
+      'the data folder of a local Lockholm server, whose profiles may use only access keys (LOCKHOLM_DATA; default: ./data)',
     )
-    .option('--config <file>', 'its settings file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
+    .option('--config <file>', 'that server’s configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .option(
       '--only <selector>',
-      'judge only the resources that match arn:PATTERN, kind:KIND or tag:KEY=VALUE; may be repeated',
+      'evaluate only the resources that match arn:PATTERN, kind:KIND or tag:KEY=VALUE; may be repeated',
       repeat,
     )
     .option(
       '--except <selector>',
-      'leave out the resources, keys and roles that match; may be repeated',
+      'exclude the resources, keys and roles that match; may be repeated',
       repeat,
     )
     .option(
@@ -44,22 +52,26 @@ const addFlags = optionGroup((command) =>
       parsePath,
     )
     .option('--html <file>', 'write the report as a self-contained HTML page', parsePath)
-    .option('--csv <file>', 'write a row for each resource and key', parsePath)
+    .option('--csv <file>', 'write a CSV file with a row for each resource and key', parsePath)
     .option('--json', 'print the whole report as JSON')
-    .option('--save <file>', 'write what was kept of the answers, for --from', parsePath)
+    .option(
+      '--save <file>',
+      'save the data collected from AWS to this file, for --from or --baseline',
+      parsePath,
+    )
     .addOption(
-      new Option('--from <file>', 'judge a saved file, without credentials')
+      new Option('--from <file>', 'evaluate a file from --save; this needs no credentials')
         .argParser(parsePath)
         .conflicts([...LIVE, 'save']),
     )
-    .addOption(new Option('--demo', 'show the report of a made-up account').conflicts([...LIVE, 'from']))
+    .addOption(new Option('--demo', 'show the report for a fictional account').conflicts([...LIVE, 'from']))
     .option(
       '--fail-if <condition>',
-      'exit with 3 only for this level (for-ever, for-now) or kind of finding (cheap-way, imported, unencrypted, public, other-accounts, key-at-risk), and with 4 if it cannot be excluded; may be repeated',
+      'exit with 3 only for this level of access (for-ever: permanent; for-now: until revoked) or kind of finding (cheap-way: a key exported from CloudHSM; imported, unencrypted, public, other-accounts, key-at-risk), and with 4 if it cannot be ruled out; may be repeated',
       repeat,
     )
     .addOption(
-      new Option('--print-policy', 'print the least IAM policy that this command needs').conflicts([
+      new Option('--print-policy', 'print the least-privilege IAM policy for this command').conflicts([
         'html',
         'csv',
         'save',

@@ -8,10 +8,11 @@ import { auditLines, entryOf } from './read.ts';
 export function registerList(audit: Command): void {
   const command = audit
     .command('list')
+    .summary('Show the audit log of the first HSM that responds')
     .description(
-      'show the audit log of the first HSM that responds, one entry per line; --json prints JSON lines',
+      'Show the audit log of the first HSM that responds. The output has one entry per line. With --json, each line is a JSON object.',
     )
-    .option('--first <sequence>', 'start at this entry', sequence, 1);
+    .option('--first <sequence>', 'the number of the first entry to include', sequence, 1);
   addLoginOptions(command).action(async (options) => {
     const show = options.json ? (entry: AuditEntry) => printableJson(entry) : auditLine;
     await withUserSession(options, async ({ connection }) => {

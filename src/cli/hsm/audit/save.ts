@@ -13,9 +13,9 @@ const defineCommand = (audit: Command) =>
   addLoginOptions(
     audit
       .command('save')
-      .description('save the signed audit log and the public key of the first HSM that responds')
-      .requiredOption('--path <file>', 'a new file; the public key goes into FILE.pem', parsePath)
-      .option('--first <sequence>', 'start at this entry', sequence, 1),
+      .description('Save the signed audit log and the public key of the first HSM that responds')
+      .requiredOption('--path <file>', 'the file to create; the public key is written to FILE.pem', parsePath)
+      .option('--first <sequence>', 'the number of the first entry to include', sequence, 1),
   );
 
 type Options = OptionsOf<typeof defineCommand>;

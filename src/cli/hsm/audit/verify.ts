@@ -28,16 +28,20 @@ const defineCommand = (audit: Command) =>
     addProfileOptions(
       audit
         .command('verify')
-        .argument('<file>', 'what `audit save` wrote', parsePath)
+        .argument('<file>', 'a file from `lockholm hsm audit save`', parsePath)
+        .summary('Verify a saved HSM audit log offline')
         .description(
-          'check a saved audit log without any HSM: no gap, no altered entry, each signed by the HSM',
+          'Verify a saved HSM audit log offline. This checks that no entry is missing or altered, and that the HSM signed each entry.',
         )
         .requiredOption(
           '--public-key <file>',
           'the HSM’s public key (PEM), from a source you trust',
           parsePath,
         )
-        .option('--journal', 'also compare it with the heads that the server recorded in your account’s log'),
+        .option(
+          '--journal',
+          'also compare the file with the log heads that the server recorded in your account’s audit log',
+        ),
     ),
   );
 

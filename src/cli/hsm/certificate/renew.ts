@@ -14,19 +14,20 @@ const defineCommand = (certificate: Command) =>
   addLoginOptions(
     certificate
       .command('renew')
+      .summary('Replace the cluster’s certificate or its CA')
       .description(
-        'replace the cluster’s certificate or its CA, before or after they expire, with all HSMs active',
+        'Replace the cluster’s certificate or its CA. This works before or after they expire. All HSMs must be active.',
       )
       .option(
         '--signed-cert <file>',
-        'your CA’s new certificate for the key and subject that `certificate show` has',
+        'the new certificate from your CA, with the same key and subject as in `certificate show`',
         parsePath,
       )
-      .option('--new-trust-anchor <file>', 'the certificate of that CA, if it has changed', parsePath)
+      .option('--new-trust-anchor <file>', 'the CA’s certificate, if it has changed', parsePath)
       .addOption(
         new Option(
           '--create-ca <file>',
-          'instead, sign with a new CA that never expires; keep only its certificate, in this file',
+          'instead, sign with a new CA that never expires, and write its certificate to this file; the CA’s key is discarded',
         )
           .argParser(parsePath)
           .conflicts(['signedCert', 'newTrustAnchor']),

@@ -10,7 +10,7 @@ import { addHsmOptions } from '../selection.ts';
 export function registerShow(certificate: Command): void {
   const command = certificate
     .command('show')
-    .description('print the cluster’s certificate in PEM, even if it has expired');
+    .description('Print the cluster’s certificate in PEM, even if it has expired');
   setAnswerAction(addHsmOptions(command), (options) =>
     withAnyHsm({ ...options, allowExpired: true }, async ({ connection: { peer } }) => ({
       data: { certificate: peer.clusterCertificate },

@@ -6,8 +6,9 @@ import { savePin } from './pins.ts';
 export function registerReplace(clusterKey: Command): void {
   const command = clusterKey
     .command('replace')
+    .summary('Replace the cluster key, which certifies the HSMs')
     .description(
-      'replace the key that certifies the HSMs; run it on the machine of an HSM, with all HSMs active',
+      'Replace the cluster key, which certifies the HSMs. Run this command on the machine of an HSM. All HSMs must be active.',
     );
   setChangeAction(addLoginOptions(command), (options) =>
     withUserSession(options, async ({ connection }) => {

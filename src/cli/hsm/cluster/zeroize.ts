@@ -11,10 +11,11 @@ const defineCommand = (cluster: Command) =>
   addLoginOptions(
     cluster
       .command('zeroize')
+      .summary('Erase every HSM of the cluster')
       .description(
-        'erase every HSM of the cluster: all of them have to be selected, by --cluster-id or one --hsm each',
+        'Erase every HSM of the cluster. Select all HSMs, either with --cluster-id or with one --hsm for each.',
       )
-      .option('--yes', 'erase them'),
+      .option('--yes', 'confirm that the HSMs are to be erased'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;
@@ -34,7 +35,7 @@ export function registerZeroize(cluster: Command): void {
     }
     return {
       data: { message: 'Zeroized', 'hsm-ids': erased },
-      text: `Zeroized: ${erased.join(', ')}. Backups of the cluster, or its device, still hold its keys: aws cloudhsmv2 describe-backups`,
+      text: `Zeroized: ${erased.join(', ')}. Backups of the cluster, or its hardware HSM, still hold its keys: aws cloudhsmv2 describe-backups`,
     };
   });
 }

@@ -11,8 +11,8 @@ const IV_SIZE = 12;
 const TAG_SIZE = 16;
 
 export function registerDecrypt(crypto: Command): void {
-  const group = crypto.command('decrypt').description('decrypt inside an HSM');
-  const command = group.command('aes-gcm').description('decrypt what `crypto encrypt aes-gcm` wrote');
+  const group = crypto.command('decrypt').description('Decrypt data inside an HSM');
+  const command = group.command('aes-gcm').description('Decrypt the output of `crypto encrypt aes-gcm`');
   setAnswerAction(addLoginOptions(addTextOptions(command)), decrypt);
 }
 

@@ -16,35 +16,41 @@ import { addLoginOptions, withUserSession } from '../login.ts';
 import { parseCount } from '../number.ts';
 
 const commands = [
-  { name: 'ecdsa', scheme: 'ecdsa', description: 'ECDSA; a signature is r || s' },
-  { name: 'rsa-pkcs', scheme: 'pkcs1', description: 'RSASSA-PKCS1-v1_5' },
-  { name: 'rsa-pkcs-pss', scheme: 'pss', description: 'RSASSA-PSS' },
-  { name: 'ed25519', scheme: 'eddsa', description: 'Ed25519, of a message of up to 512 KiB' },
+  { name: 'ecdsa', scheme: 'ecdsa', description: 'Use ECDSA; the signature format is r || s' },
+  { name: 'rsa-pkcs', scheme: 'pkcs1', description: 'Use RSASSA-PKCS1-v1_5' },
+  { name: 'rsa-pkcs-pss', scheme: 'pss', description: 'Use RSASSA-PSS' },
+  { name: 'ed25519', scheme: 'eddsa', description: 'Use Ed25519, for a message of up to 512 KiB' },
 ] as const;
 
 const addDigestOptions = optionGroup((command) =>
   addHashOption(command).addOption(
-    new Option('--data-type <type>', 'whether the data are hashed already')
+    new Option('--data-type <type>', 'whether the data is the raw message or its digest')
       .choices(['raw', 'digest'])
       .default('raw'),
   ),
 );
 
 const addPssOptions = optionGroup((command) =>
-  addMgfOption(command).option('--salt-length <bytes>', 'default: the length of the hash', parseCount),
+  addMgfOption(command).option(
+    '--salt-length <bytes>',
+    'the salt length in bytes (default: the length of the hash)',
+    parseCount,
+  ),
 );
 
 const addSignatureOptions = optionGroup((command) =>
   command
     .option('--signature <base64>', 'the signature, in base64')
-    .option('--signature-path <file>', 'the signature, in a file', parsePath),
+    .option('--signature-path <file>', 'a file with the signature', parsePath),
 );
 
 type Options = OptionsOf<typeof addCommand>;
 
 export function registerSignatures(crypto: Command): void {
-  const signing = crypto.command('sign').description('sign inside an HSM, and print the signature in base64');
-  const verifying = crypto.command('verify').description('verify a signature inside an HSM');
+  const signing = crypto
+    .command('sign')
+    .description('Sign data inside an HSM, and print the signature in base64');
+  const verifying = crypto.command('verify').description('Verify a signature inside an HSM');
   for (const each of commands) {
     setAnswerAction(addCommand(signing, each), (options) => sign(each.scheme, options));
     const command = addSignatureOptions(addCommand(verifying, each));

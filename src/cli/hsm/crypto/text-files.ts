@@ -13,8 +13,8 @@ import { STDIN } from '../secrets.ts';
 export const addTextOptions = optionGroup((command) =>
   command
     .addOption(filterOption('--filter').makeOptionMandatory())
-    .option('--in <file>', 'the input file; - is standard input', parsePath, STDIN)
-    .option('--out <file>', 'the output file; - is standard output', parsePath, STDIN)
+    .option('--in <file>', 'the input file, or - for standard input', parsePath, STDIN)
+    .option('--out <file>', 'the output file, or - for standard output', parsePath, STDIN)
     .option('--aad <text>', 'additional authenticated data: not secret, and required again to decrypt')
     .option('--aad-file <file>', 'read the additional authenticated data from a file', parsePath),
 );

@@ -20,7 +20,7 @@ const DEADLINE_MS = 120_000;
 const PATIENCE = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
 const TOO_SLOW = `it takes more than ${CALL_MS / 1000} seconds to generate a key and find it again`;
 const BEFORE_DECLARING =
-  'Before you declare the device with --hardware, ask its maker whether the PIN can extract a key that way.';
+  'Before you declare the token with --hardware, ask its vendor whether the PIN can extract a key that way.';
 const DERIVATION_TEXTS: Readonly<Record<Derivation, string>> = {
   possible: `the PIN can enable CKA_DERIVE on a key or its copy. ${BEFORE_DECLARING}`,
   refused: 'the token refused to enable CKA_DERIVE on the test key and on its copies',
@@ -40,14 +40,20 @@ interface Target {
 export function registerDeviceCheck(device: Command): void {
   const command = device
     .command('check')
-    .argument('<device>', 'its name in the file of --devices, or the PKCS#11 URI of a seal')
-    .description('test whether a device on this machine can serve a seal and a key store, and how fast it is')
+    .argument('<device>', 'the token’s name in the --devices file, or the PKCS#11 URI of a seal')
+    .summary('Test a PKCS#11 token on this machine')
+    .description(
+      'Test a PKCS#11 token on this machine. This checks whether the token can protect a seal and a custom key store, and measures its speed.',
+    )
     .addOption(
-      new Option('--devices <file>', 'the file of the setting devices')
+      new Option('--devices <file>', 'the file that the devices setting names')
         .env('LOCKHOLM_DEVICES')
         .argParser(parsePath),
     )
-    .option('--pin-file <file>', 'the PIN, or - for standard input (default: that of the URI, or a prompt)')
+    .option(
+      '--pin-file <file>',
+      'a file with the PIN, or - for standard input (default: the PIN in the URI, or a prompt)',
+    )
     .option('--json', 'print JSON');
   setAnswerAction(command, async (options, given) => {
     const target = given.startsWith('pkcs11:') ? targetOfUri(given) : findDevice(options.devices, given);
@@ -62,7 +68,7 @@ export function registerDeviceCheck(device: Command): void {
       if (!(error instanceof HsmError)) throw error;
       if (error.code === 'unavailable') broker.kill();
       throw new Failure(
-        `The device ${target.name} cannot be used: ${explain(error, target)}`,
+        `The PKCS#11 token ${target.name} cannot be used: ${explain(error, target)}`,
         undefined,
         error,
       );
@@ -75,7 +81,7 @@ export function registerDeviceCheck(device: Command): void {
 function explain({ code, message }: HsmError, { hint }: Target): string {
   if (code === 'unavailable') return 'its module crashed or hangs.';
   if (code === 'wrong-credential')
-    return `${message}. Check the PIN before you try again, because devices lock or erase themselves.`;
+    return `${message}. Check the PIN before you try again, because tokens lock or erase themselves.`;
   return `${message}.${hint}`;
 }
 

@@ -8,7 +8,7 @@ import { addLoginOptions, credentials, withSession } from '../login.ts';
 import { readSecret } from '../secrets.ts';
 import { offlineMembers } from '../unreached.ts';
 
-export const PIN_HELP = `the PIN of the device, or - for a line of standard input (${HSM_DEVICE_PIN}; default: prompt)`;
+export const PIN_HELP = `a file with the token’s PIN, or - to read a line from standard input (${HSM_DEVICE_PIN}; default: prompt)`;
 
 export const readPin = (file: string | undefined): Promise<string> =>
   readSecret({
@@ -16,7 +16,7 @@ export const readPin = (file: string | undefined): Promise<string> =>
     option: '--pin-file',
     file,
     variable: HSM_DEVICE_PIN,
-    question: 'PIN of the device',
+    question: 'PIN of the token',
     twice: false,
   });
 
@@ -27,7 +27,7 @@ export async function sendPin(connection: HsmConnection, pin: string): Promise<s
   } catch (error) {
     if (!(error instanceof HsmError) || error.code !== 'wrong-credential') throw error;
     throw new Failure(
-      `The PIN was tried once: ${error.message}. Check it before you try again, because devices lock or erase themselves.`,
+      `The PIN was tried once: ${error.message}. Check it before you try again, because tokens lock or erase themselves.`,
     );
   }
 }
@@ -35,7 +35,7 @@ export async function sendPin(connection: HsmConnection, pin: string): Promise<s
 export function registerDeviceLogin(device: Command): void {
   const command = device
     .command('login')
-    .description('give a cluster the PIN of its device, which its HSMs then store')
+    .description('Store the PIN of the cluster’s PKCS#11 token in its HSMs')
     .option('--pin-file <file>', PIN_HELP);
   setChangeAction(addLoginOptions(command), async (options) => {
     const who = await credentials(options);
@@ -46,7 +46,7 @@ export function registerDeviceLogin(device: Command): void {
     }));
     return {
       data: { device: name },
-      text: `The device ${name} accepted the PIN, and the HSMs have stored it.`,
+      text: `The PKCS#11 token ${name} accepted the PIN, and the HSMs have stored it.`,
       unreached: { members, effect: 'The PIN may not be stored there.' },
     };
   });

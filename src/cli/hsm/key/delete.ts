@@ -11,9 +11,10 @@ import { filterOption, findOne } from './key-filter.ts';
 export function registerDelete(key: Command): void {
   const command = key
     .command('delete')
-    .description('erase a key that you own on every HSM; earlier backups still contain it')
+    .summary('Delete a key that you own from every HSM')
+    .description('Delete a key that you own from every HSM. Earlier backups still contain the key.')
     .addOption(filterOption('--filter').makeOptionMandatory())
-    .option('--receipt <file>', 'write the signed receipt of the deletion into a new file', parsePath);
+    .option('--receipt <file>', 'write the signed deletion receipt to this new file', parsePath);
   setChangeAction(addLoginOptions(command), (options) =>
     writeReceipt(options.receipt, async (write) => {
       const { handle, members } = await withUserSession(options, async ({ connection }) => {
@@ -24,7 +25,7 @@ export function registerDelete(key: Command): void {
       });
       return {
         data: { message: 'Key deleted successfully', 'key-reference': keyReference(handle) },
-        text: `The key ${keyReference(handle)} is erased${whereConfirmed(members)}. Earlier backups still contain it, unless it was in a device.`,
+        text: `The key ${keyReference(handle)} is erased${whereConfirmed(members)}. Earlier backups still contain it, unless it was in a hardware HSM.`,
         unreached: {
           members,
           effect:

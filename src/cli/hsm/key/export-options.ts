@@ -17,7 +17,7 @@ export const addExportOptions = optionGroup((command) =>
             'the usage of a key pair in KMS (default: SIGN_VERIFY if it may sign)',
           ).choices(['SIGN_VERIFY', 'ENCRYPT_DECRYPT', 'KEY_AGREEMENT']),
         )
-        .option('--yes', 'export it without being asked'),
+        .option('--yes', 'do not ask for confirmation'),
     ),
   ),
 );

@@ -9,9 +9,10 @@ import { exportWarning } from './export-warning.ts';
 export function registerExportToKms(key: Command): void {
   const command = key
     .command('export-to-kms')
-    .argument('<alias>', 'the name of the KMS key', parseAlias)
+    .argument('<alias>', 'the alias of the new KMS key', parseAlias)
+    .summary('Export an extractable key from the HSMs to KMS')
     .description(
-      'copy an extractable key into KMS, where the HSMs no longer protect it: docs/kms/exporting-from-cloudhsm.md',
+      'Export an extractable key from the HSMs to KMS. The HSMs do not protect the copy in KMS. See docs/kms/exporting-from-cloudhsm.md.',
     );
   addExportOptions(command).action(async (alias, options) => {
     printNotice(exportWarning());

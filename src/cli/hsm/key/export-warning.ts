@@ -3,7 +3,7 @@ import { HOURS_PER_YEAR, prices } from '../../../custody/prices.ts';
 const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 
 /** What any export gives up. Its approvers see this too. */
-export const EXPORT_GIVES_UP = `You give up: anyone who can unwrap the copy has the key. In KMS, that includes the server's operator, root on its
+export const EXPORT_GIVES_UP = `The risk: anyone who can unwrap the copy has the key. In KMS, that includes the server's operator, root on its
   machine, and any government that can compel them. Locking or erasing the HSMs does not stop them, and the HSMs do
   not log their use of the key.`;
 

@@ -16,12 +16,22 @@ type Options = OptionsOf<typeof addPairOptions> & TemplateOptions;
 const ID_SIZE = 16;
 
 export function registerGenerateAsymmetricPair(key: Command): void {
-  const group = key.command('generate-asymmetric-pair').description('generate a key pair inside the HSMs');
+  const group = key.command('generate-asymmetric-pair').description('Generate a key pair inside the HSMs');
   const rsa = group
     .command('rsa')
-    .description('generate an RSA key pair')
-    .option('--modulus-size-bits <bits>', '2048 to 4096, in steps of 256', parseCount, 2048)
-    .option('--public-exponent <number>', 'an odd number, at least 65537', parseCount, 65_537)
+    .description('Generate an RSA key pair')
+    .option(
+      '--modulus-size-bits <bits>',
+      'the key size in bits: 2048 to 4096, in steps of 256',
+      parseCount,
+      2048,
+    )
+    .option(
+      '--public-exponent <number>',
+      'the public exponent: an odd number, at least 65537',
+      parseCount,
+      65_537,
+    )
     .addOption(templateOption('unwrap'));
   setAnswerAction(addPairOptions(rsa), (options) =>
     generate(options, CKM.RSA_PKCS_KEY_PAIR_GEN, {
@@ -31,8 +41,10 @@ export function registerGenerateAsymmetricPair(key: Command): void {
   );
   const ec = group
     .command('ec')
-    .description('generate a key pair on an elliptic curve')
-    .addOption(new Option('--curve <name>', 'the curve').choices(namesOf(curveNames)).makeOptionMandatory())
+    .description('Generate an elliptic curve key pair')
+    .addOption(
+      new Option('--curve <name>', 'the elliptic curve').choices(namesOf(curveNames)).makeOptionMandatory(),
+    )
     .addOption(templateOption('derive'));
   setAnswerAction(addPairOptions(ec), (options) =>
     generate(options, options.curve === 'ed25519' ? CKM.EC_EDWARDS_KEY_PAIR_GEN : CKM.EC_KEY_PAIR_GEN, {
@@ -47,7 +59,7 @@ const addPairOptions = optionGroup((command) =>
       .requiredOption('--public-label <label>', 'the label of the public key, which every user can see')
       .requiredOption(
         '--private-label <label>',
-        'the label of the private key, which never leaves unless it has extractable=true',
+        'the label of the private key, which can be exported only if it has extractable=true',
       )
       .addOption(attributesOption('--public-attributes', 'the public key'))
       .addOption(attributesOption('--private-attributes', 'the private key')),

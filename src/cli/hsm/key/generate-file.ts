@@ -10,10 +10,10 @@ import { filterOption, findOne, hasAttribute } from './key-filter.ts';
 export function registerGenerateFile(key: Command): void {
   const command = key
     .command('generate-file')
-    .description('write the public key of a pair into a file')
+    .description('Write the public key of a key pair to a file')
     .addOption(filterOption('--filter').makeOptionMandatory())
-    .requiredOption('--path <file>', 'the file', parsePath)
-    .option('--encoding <encoding>', 'only pem', requirePem);
+    .requiredOption('--path <file>', 'the file to write', parsePath)
+    .option('--encoding <encoding>', 'the file format; only pem is supported', requirePem);
   setAnswerAction(addLoginOptions(command), async (options) => {
     const { attributes } = await withUserSession(options, ({ connection }) =>
       findOne(connection, options.filter, 'key', hasAttribute('verify-recover')),

@@ -24,7 +24,10 @@ const defineCommand = (group: Command, { name, what, lengths }: (typeof kinds)[n
     addNewKeyOptions(
       group
         .command(name)
-        .description(`generate ${what} inside the HSMs; succeeds once every HSM of the cluster has it`)
+        .summary(`Generate ${what} inside the HSMs`)
+        .description(
+          `Generate ${what} inside the HSMs. The command succeeds when every HSM of the cluster has the key.`,
+        )
         .option('--key-length-bytes <bytes>', lengths, parseCount, DEFAULT_LENGTH),
     ),
   );
@@ -32,7 +35,7 @@ const defineCommand = (group: Command, { name, what, lengths }: (typeof kinds)[n
 type Options = OptionsOf<typeof defineCommand>;
 
 export function registerGenerateSymmetric(key: Command): void {
-  const group = key.command('generate-symmetric').description('generate a secret key inside the HSMs');
+  const group = key.command('generate-symmetric').description('Generate a symmetric key inside the HSMs');
   for (const kind of kinds) {
     setAnswerAction(defineCommand(group, kind), (options) =>
       withUserSession(options, async ({ connection }) =>

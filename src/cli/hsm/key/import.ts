@@ -13,14 +13,14 @@ import { describeKey, keyAnswer } from './describe.ts';
 import { storedTemplate } from './new-key.ts';
 
 export function registerImport(key: Command): void {
-  const group = key.command('import').description('import a public key');
+  const group = key.command('import').description('Import a public key');
   const command = group
     .command('pem')
-    .description('import a public key, to verify signatures or to wrap keys under it')
+    .description('Import a public key from a PEM file, to verify signatures or wrap keys')
     .requiredOption('--label <label>', 'the key’s label')
-    .requiredOption('--path <file>', 'the public key, PEM', parsePath)
+    .requiredOption('--path <file>', 'the PEM file with the public key', parsePath)
     .addOption(
-      new Option('--key-type-class <type>', 'the expected type').choices(['rsa-public', 'ec-public']),
+      new Option('--key-type-class <type>', 'the expected key type').choices(['rsa-public', 'ec-public']),
     )
     .addOption(attributesOption('--attributes', 'the key'));
   setAnswerAction(addLoginOptions(command), async (options) => {

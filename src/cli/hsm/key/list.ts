@@ -19,12 +19,13 @@ It is "no longer" for a key that cannot leave now, but came from outside or was 
 export function registerList(key: Command): void {
   const command = key
     .command('list')
+    .summary('List the keys that you can use')
     .description(
-      'list the keys that you own or that are shared with you, and all public keys and certificates',
+      'List the keys that you can use. This includes your own keys, keys shared with you, and all public keys and certificates.',
     )
     .addOption(filterOption('--filter', 'only these keys'))
-    .option('--max-items <count>', 'list at most so many (default: all)', parseCount)
-    .option('--starting-token <token>', 'the next_token of the previous page', parseCount)
+    .option('--max-items <count>', 'list at most this many keys (default: all)', parseCount)
+    .option('--starting-token <token>', 'continue from the next_token of the previous page', parseCount)
     .option('--verbose', 'show all attributes of each key')
     .addHelpText('after', EXPORT_HELP);
   setAnswerAction(addLoginOptions(command), async (options) => {

@@ -7,7 +7,7 @@ import { namesOf, type OptionsOf, optionGroup } from '../../options.ts';
 
 export const addHashOption = optionGroup((command) =>
   command.addOption(
-    new Option('--hash-function <hash>', 'the hash').choices(namesOf(hashes)).default('sha256'),
+    new Option('--hash-function <hash>', 'the hash function').choices(namesOf(hashes)).default('sha256'),
   ),
 );
 
@@ -28,18 +28,18 @@ export const hashParameters = ({ hashFunction = 'sha256', mgf = `mgf1-${hashFunc
 });
 
 const wrappings = [
-  { name: 'rsa-oaep', type: CKM.RSA_PKCS_OAEP, description: 'under an RSA key, by OAEP' },
+  { name: 'rsa-oaep', type: CKM.RSA_PKCS_OAEP, description: 'Use RSA-OAEP' },
   {
     name: 'rsa-aes',
     type: CKM.RSA_AES_KEY_WRAP,
-    description: 'under a temporary AES key, which is wrapped under an RSA key',
+    description: 'Use a temporary AES key that is wrapped with an RSA key',
   },
-  { name: 'aes-no-pad', alias: 'aes-kw', type: CKM.AES_KEY_WRAP, description: 'under an AES key (RFC 3394)' },
+  { name: 'aes-no-pad', alias: 'aes-kw', type: CKM.AES_KEY_WRAP, description: 'Use AES key wrap (RFC 3394)' },
   {
     name: 'aes-zero-pad',
     alias: 'aes-kwp',
     type: CKM.AES_KEY_WRAP_KWP,
-    description: 'under an AES key (RFC 5649)',
+    description: 'Use AES key wrap with padding (RFC 5649)',
   },
 ];
 

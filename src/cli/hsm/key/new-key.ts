@@ -21,7 +21,7 @@ const usages = keyUsages.filter((usage) => usage !== 'public');
 export const templateOption = <Verb extends 'unwrap' | 'derive'>(verb: Verb) =>
   new Option(
     `--${verb}-template <name=value...>`,
-    `fixed attributes of every key that it ${verb}s, such as key-type=aes (default: sensitive=true extractable=false)`,
+    `attributes to enforce on every key that this key ${verb}s, such as key-type=aes (default: sensitive=true extractable=false)`,
   ).argParser(parseAttribute);
 
 /**
@@ -48,13 +48,13 @@ export const addNewKeyOptions = optionGroup((command) =>
     .addOption(
       new Option(
         '--usage <usage>',
-        'its one use: data to encrypt or sign, wrap for other keys, kms for a key store',
+        'the key’s only purpose: data (encrypt or sign), wrap (wrap other keys) or kms (a custom key store)',
       )
         .choices([...usages])
         .default('data'),
     )
     .option('--extractable', 'allow exporting the key, wrapped under another key', false)
-    .option('--no-extractable', 'it never leaves the cluster’s HSMs (the default)')
+    .option('--no-extractable', 'never allow the key to leave the cluster’s HSMs (the default)')
     .addOption(attributesOption('--attributes', 'the key'))
     .addOption(templateOption('unwrap')),
 );

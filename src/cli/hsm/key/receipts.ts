@@ -13,9 +13,13 @@ import { filterOption, findOne } from './key-filter.ts';
 export function registerReceipts(key: Command): void {
   const command = key
     .command('receipts')
-    .description('list the exports of a key, from the receipts that the HSM keeps')
+    .description('List the export receipts that the HSM has for a key')
     .addOption(filterOption('--filter').makeOptionMandatory())
-    .option('--folder <folder>', 'write each receipt into this folder, named by its hash', parsePath);
+    .option(
+      '--folder <folder>',
+      'write each receipt to this folder, in a file named after its hash',
+      parsePath,
+    );
   setAnswerAction(addLoginOptions(command), async (options) => {
     const { receipts, exports } = await withUserSession(options, async ({ connection, role, user }) => {
       if (role === 'admin')

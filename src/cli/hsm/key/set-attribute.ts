@@ -13,10 +13,11 @@ const defineCommand = (key: Command) =>
   addLoginOptions(
     key
       .command('set-attribute')
-      .description('change an attribute of a key that you own; only an administrator sets `trusted`')
+      .summary('Change an attribute of a key that you own')
+      .description('Change an attribute of a key that you own. Only an administrator can set `trusted`.')
       .addOption(filterOption('--filter').makeOptionMandatory())
       .requiredOption('--name <name>', 'the attribute, such as label or extractable')
-      .requiredOption('--value <value>', 'its new value'),
+      .requiredOption('--value <value>', 'the new value of the attribute'),
   );
 
 type Options = OptionsOf<typeof defineCommand>;

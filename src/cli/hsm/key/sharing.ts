@@ -18,7 +18,7 @@ export function registerSharing(key: Command, { name, message, description, done
     .command(name)
     .description(description)
     .addOption(filterOption('--filter').makeOptionMandatory())
-    .requiredOption('--username <name>', 'the other user')
+    .requiredOption('--username <name>', 'the name of the other crypto user')
     .addOption(roleOption());
   setChangeAction(addLoginOptions(command), async (options) => {
     const { username, filter } = options;

@@ -28,7 +28,9 @@ const addUnwrapOptions = optionGroup((command) => {
     .addOption(filterOption('--wrapping-filter').conflicts('filter').hideHelp())
     .addOption(new Option('--path <file>').argParser(parsePath).conflicts('dataPath').hideHelp())
     .addOption(
-      new Option('--key-type-class <type>', 'what was wrapped').choices(namesOf(typeClasses)).default('aes'),
+      new Option('--key-type-class <type>', 'the type of the wrapped key')
+        .choices(namesOf(typeClasses))
+        .default('aes'),
     )
     .addOption(templateOption('derive'));
   return addDataOptions(addLoginOptions(addNewKeyOptions(withOwn)), 'the wrapped key');
@@ -39,7 +41,8 @@ type Options = OptionsOf<typeof addUnwrapOptions>;
 export function registerUnwrap(key: Command): void {
   const group = key
     .command('unwrap')
-    .description('import a wrapped key; it is recorded as having existed outside the HSMs');
+    .summary('Import a wrapped key')
+    .description('Import a wrapped key. The HSM records that the key has existed outside the cluster.');
   registerWrappings(group, (command, mechanismOf) => {
     setAnswerAction(addUnwrapOptions(command), async (options) => {
       const filter = options.filter ?? options.wrappingFilter;

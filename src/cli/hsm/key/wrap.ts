@@ -19,7 +19,7 @@ const addWrapOptions = optionGroup((command) =>
       .addOption(filterOption('--wrapping-filter', 'the key to wrap it under').makeOptionMandatory())
       .option(
         '--path <file>',
-        'a new file for the wrapped key; the receipt goes into FILE.receipt (default: print it in base64)',
+        'write the wrapped key to this new file, and the receipt to FILE.receipt (default: print the key in base64)',
         parsePath,
       ),
   ),
@@ -30,7 +30,7 @@ type Options = OptionsOf<typeof addWrapOptions>;
 export function registerWrap(key: Command): void {
   const group = key
     .command('wrap')
-    .description('export an extractable key, wrapped, with a receipt that the HSM signs');
+    .description('Export an extractable key in wrapped form, with a receipt signed by the HSM');
   registerWrappings(group, (command, mechanismOf) => {
     setAnswerAction(addWrapOptions(command), (options) => {
       printNotice(exportWarning());

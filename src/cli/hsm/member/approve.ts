@@ -19,12 +19,17 @@ const defineCommand = (member: Command) =>
   addLoginOptions(
     member
       .command('approve')
-      .argument('<hsm-id>', 'the HSM awaiting approval: hsm-...')
-      .description('let an HSM into the cluster: from then on it holds the cluster’s keys')
-      .option('--joining <host:port>', 'its address, if --cluster-id does not find it', parseAddress)
+      .argument('<hsm-id>', 'the ID of the HSM that is waiting for approval (hsm-...)')
+      .summary('Approve a new HSM as a member of the cluster')
+      .description('Approve a new HSM as a member of the cluster. The HSM then receives the cluster’s keys.')
+      .option(
+        '--joining <host:port>',
+        'the new HSM’s address, if --cluster-id does not find it',
+        parseAddress,
+      )
       .option(
         '--identity <fingerprint>',
-        'the identity that hsm info shows on its machine (default: prompt)',
+        'the new HSM’s identity, as shown by hsm info on its machine (default: prompt)',
         fingerprint,
       ),
   );

@@ -7,7 +7,10 @@ import { addLoginOptions, withUserSession } from '../login.ts';
 export function registerList(member: Command): void {
   const command = member
     .command('list')
-    .description('list the HSMs of the cluster: who approved each, when, and whether it is reachable');
+    .summary('List the HSMs of the cluster')
+    .description(
+      'List the HSMs of the cluster. The output shows who approved each HSM, when, and whether it is reachable.',
+    );
   setAnswerAction(addLoginOptions(command), async (options) => {
     const { members } = await withUserSession(options, ({ connection }) =>
       connection.call('listMembers', {}),

@@ -18,11 +18,12 @@ const defineCommand = (hsm: Command) =>
     addLoginOptions(
       hsm
         .command('approve')
-        .argument('[id]', 'the request to approve (default: list them)', parseId)
+        .argument('[id]', 'the ID of the request to approve (default: list the pending requests)', parseId)
+        .summary('List or approve requests that need quorum approval')
         .description(
-          'list the requests that wait for the quorum, or approve one: docs/kms/hsm-quorum-authentication.md',
+          'List or approve requests that need quorum approval. See docs/kms/hsm-quorum-authentication.md.',
         )
-        .option('--yes', 'do not ask'),
+        .option('--yes', 'do not ask for confirmation'),
     ),
   );
 

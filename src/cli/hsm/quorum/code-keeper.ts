@@ -10,23 +10,22 @@ import { changePasswordCommand } from './state.ts';
 
 /** The steps up to the replacement of the code. */
 export const keeperSteps = (clusterId: string): string =>
-  `The unlock code and a backup yield EVERY key, without approval. So the custody report counts the quorum only once
-a keeper alone has the code. Unless you have done this since the quorum last changed:
-  1. Choose a keeper who has no password of the HSMs, no access key of the account, and no access to the machines
+  `The unlock code and a backup yield EVERY key, without approval. So the custody report counts the quorum only when a separate unlock-code holder alone has the code. Unless you have done this since the quorum last changed:
+  1. Choose an unlock-code holder who has no password of the HSMs, no access key of the account, and no access to the machines
      or their backups.
-  2. On the keeper's machine, an administrator runs this, has it approved, and runs it again:
+  2. On the holder's machine, an administrator runs this, has it approved, and runs it again:
        lockholm hsm unlock-code replace --cluster-id ${clusterId} --user NAME
-  3. The keeper stores the new code, and the administrator follows the steps that are printed with it.`;
+  3. The holder stores the new code, and the administrator follows the steps that are printed with it.`;
 
 /** The steps after `user` has replaced the code. */
 export const stepsAfterReplacement = (clusterId: string, user: string): string =>
-  `The cluster has a quorum. If only the keeper has seen this code, continue on another machine:
+  `The cluster has a quorum. If only the unlock-code holder has seen this code, continue on another machine:
   1. Change the password that you typed here:
        ${changePasswordCommand(user)}
-  2. Give the keeper the former unlock code too. Only that code opens the earlier backups.
-  3. Delete the line unlock-code from every copy of the store's file of secrets, and erase every other copy of the code.
+  2. Give the holder the former unlock code too. Only that code opens the earlier backups.
+  3. Delete the line unlock-code from every copy of the store's secrets file, and erase every other copy of the code.
      Keep the rest, but erase it from the machines of the server and the HSMs (default: ~/lockholm-secrets/${clusterId}*).
-  4. Only then tell the custody report, which cannot check it, that the files are gone and a keeper has the code:
+  4. Only then tell the custody report, which cannot check it, that the files are gone and an unlock-code holder has the code:
        ${secretsTagCommand(clusterId, 'keeper')}
   5. See how to get rid of the earlier backups:
        lockholm custody ask "HSM user" ${clusterId} --steps

@@ -43,7 +43,7 @@ function publicKeyLines(fingerprint: string, found: Recipient = { type: 'unknown
           `The audit log, which lists the public keys of KMS, was not read: ${printable(problem)}`,
           'To read it, add --profile with a profile that has the permission lockholm:ListEvents.',
         ]),
-    'The holder may be the requester, who then gets the key IN CLEAR. Approve only if the intended recipient',
+    'The holder may be the requester, who then gets the key UNENCRYPTED. Approve only if the intended recipient',
     'has told you this fingerprint directly: openssl pkey -pubin -in KEY.pem -outform DER | sha256sum',
   ];
 }
@@ -67,7 +67,7 @@ function exportWording(
   found: Recipient | undefined,
 ): Wording {
   const [who, ...more] =
-    recipient === undefined ? ['the requester, IN CLEAR'] : wrappingKeyLines(recipient, found);
+    recipient === undefined ? ['the requester, UNENCRYPTED'] : wrappingKeyLines(recipient, found);
   return {
     purpose: `export the key ${keyText(key)}`,
     details: [
@@ -140,7 +140,7 @@ function wordingOf({ action, recipient }: ShownRequest): Wording {
         purpose: 'replace the unlock code',
         risk:
           'The new code is shown where the requester repeats the command. With a backup, it yields EVERY key, without\n' +
-          'approval. Check that this happens on the machine of its keeper.',
+          'approval. Check that this happens on the machine of the unlock-code holder.',
       };
     case 'replaceClusterKey':
       return {

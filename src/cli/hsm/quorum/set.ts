@@ -11,11 +11,16 @@ import { changePasswordCommand } from './state.ts';
 export function registerQuorum(hsm: Command): void {
   const command = hsm
     .command('quorum')
-    .argument('[number]', 'how many administrators must agree; 1 turns it off (default: show it)', parseSize)
-    .description(
-      'require several administrators for every export, and every change that leads to keys: docs/kms/hsm-quorum-authentication.md',
+    .argument(
+      '[number]',
+      'how many administrators must approve; 1 turns quorum authentication off (default: show the current number)',
+      parseSize,
     )
-    .option('--yes', 'do not ask');
+    .summary('Show or set quorum authentication (M of N)')
+    .description(
+      'Show or set quorum authentication (M of N). With a quorum, several administrators must approve every key export, and every change that could give access to keys. See docs/kms/hsm-quorum-authentication.md.',
+    )
+    .option('--yes', 'do not ask for confirmation');
   setAnswerAction(addLoginOptions(command), async (options, size) => {
     const who = await credentials(options);
     const before = await withSession(options, who, readQuorum);
@@ -70,7 +75,7 @@ const effectsOf = (quorum: Quorum, size: number): readonly string[] => [
 ];
 
 const UNATTENDED =
-  "The cluster is unattended, so the server's operator can decrypt its files without approval. To end that:\n" +
+  "The cluster is in automatic unlock (unattended) mode, so the server's operator can decrypt its files without approval. To end that:\n" +
   '  lockholm hsm mode attended';
 
 function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuorum>>): Answer {

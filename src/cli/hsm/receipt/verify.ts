@@ -10,15 +10,19 @@ import { readVerifiedReceipt } from './read.ts';
 export function registerVerify(receipt: Command): void {
   const command = receipt
     .command('verify')
-    .argument('<file>', 'a receipt', parsePath)
-    .description('check a receipt of an HSM without any HSM, and show what it states')
+    .argument('<file>', 'the receipt file', parsePath)
+    .description('Verify an HSM receipt offline, and show its contents')
     .addOption(trustAnchorOption().makeOptionMandatory())
     .option(
       '--cluster-certificate <file>',
-      'what your CA signed for the cluster (customerHsmCertificate.crt): accept only this certificate and its renewals',
+      'accept only this cluster certificate (customerHsmCertificate.crt) and its renewals',
       parsePath,
     )
-    .option('--cluster-key <fingerprint>', 'refuse a receipt under an earlier cluster key', fingerprint)
+    .option(
+      '--cluster-key <fingerprint>',
+      'the current cluster key; a receipt signed under an earlier cluster key is refused',
+      fingerprint,
+    )
     .option('--json', 'print JSON');
   setAnswerAction(command, async ({ trustAnchor, clusterCertificate, clusterKey }, file = '') => {
     const cluster = clusterCertificate && (await readInput(clusterCertificate)).toString();

@@ -17,19 +17,20 @@ import { recordSavedCode } from './record-saved.ts';
 
 const NOT_CONFIRMED = 'Keep both unlock codes: it is not known whether the old one is still valid';
 const UPDATE_FILE =
-  'If a key store’s file of secrets has the old code, change every copy: rename its line unlock-code to\n' +
+  'If a key store’s secrets file has the old code, change every copy: rename its line unlock-code to\n' +
   'former-unlock-code, because only that code opens the earlier backups, and add the line "unlock-code: NEW-CODE".';
 
 export function registerReplace(unlockCode: Command): void {
   const command = unlockCode
     .command('replace')
+    .summary('Replace the unlock code')
     .description(
-      'make a new unlock code for all HSMs of the cluster, and a backup that it opens; backups made before need ' +
-        'the old code: keep it as long as you keep them, and delete them if it leaked',
+      'Replace the unlock code on all HSMs of the cluster, and create a backup under the new code. Earlier backups still need ' +
+        'the old code, so keep it for as long as you keep them. If the old code has leaked, delete those backups.',
     )
     .option(
       '--unlock-code-file <file>',
-      'write the unlock code into a new file instead of showing it',
+      'write the unlock code to this new file, instead of printing it',
       parsePath,
     );
   setAnswerAction(addLoginOptions(command), async (options) => {

@@ -11,10 +11,11 @@ import { whereConfirmed } from '../unreached.ts';
 export function registerChangePassword(user: Command): void {
   const command = user
     .command('change-password')
+    .summary('Change the password of an HSM user')
     .description(
-      'set a password: your own, or any user’s if you are an administrator, which also unlocks the user',
+      'Change the password of an HSM user. An administrator can change any user’s password, which also unlocks that user.',
     )
-    .option('--username <name>', 'the user to change (default: the one that logs in)')
+    .option('--username <name>', 'the user whose password to change (default: the user who logs in)')
     .addOption(roleOption());
   setChangeAction(addLoginOptions(addNewPasswordOptions(command)), async (options) => {
     const who = await credentials(options);

@@ -10,7 +10,8 @@ import { offlineMembers } from '../unreached.ts';
 export function registerCreate(user: Command): void {
   const command = user
     .command('create')
-    .description('create a user: a crypto-user owns keys, an admin manages users and approves HSMs')
+    .summary('Create an HSM user')
+    .description('Create an HSM user. A crypto-user owns keys. An admin manages users and approves HSMs.')
     .requiredOption('--username <name>', 'the new user’s name: 1 to 31 letters, digits or _.@-')
     .addOption(
       new Option('--role <role>', 'the new user’s role').choices([...assignableRoles]).makeOptionMandatory(),

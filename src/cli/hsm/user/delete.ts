@@ -7,7 +7,7 @@ import { offlineMembers, whereConfirmed } from '../unreached.ts';
 export function registerDelete(user: Command): void {
   const command = user
     .command('delete')
-    .description('delete a user that owns no keys')
+    .description('Delete an HSM user who owns no keys')
     .requiredOption('--username <name>', 'the user to delete')
     .addOption(roleOption());
   setChangeAction(addLoginOptions(command), async (options) => {

@@ -7,7 +7,8 @@ import { roleText } from '../roles.ts';
 export function registerList(user: Command): void {
   const command = user
     .command('list')
-    .description('list users; failures and sessions are those of the HSM that answers');
+    .summary('List HSM users')
+    .description('List HSM users. The counts of failed logins and sessions come from the HSM that responds.');
   setAnswerAction(addLoginOptions(command), async (options) => {
     const { users } = await withUserSession(options, ({ connection }) => connection.call('listUsers', {}));
     const listed = users.map((each) => ({

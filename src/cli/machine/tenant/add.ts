@@ -45,7 +45,7 @@ export async function openAccount(options: AddOptions): Promise<ApiClient> {
   const { protocol, hostname, origin } = api.endpoint;
   if (protocol === 'http:' && !isOwnAddress(await resolveName(hostname)))
     throw new Failure(
-      `${origin} has no TLS, so the key of this machine would cross the network in clear. Use https.`,
+      `${origin} has no TLS, so the key of this machine would cross the network unencrypted. Use https.`,
     );
   return api;
 }
@@ -187,7 +187,7 @@ export function nextCommands(
   const hsmsOn = isOwnAddress(Address) ? [] : ['--hsms-on', Address, '--secrets-on', 'hsms'];
   const unlocks = Clusters.filter(({ HsmIds }) => HsmIds.length > 0).map(
     ({ ClusterId, Region: region }) =>
-      `${commandLine({ profile, region }, 'key-store', 'restore', ClusterId, ...flags)}  # unlocks its HSMs`,
+      `${commandLine({ profile, region }, 'key-store', 'unlock', ClusterId, ...flags)}  # unlocks its HSMs`,
   );
   if (unlocks.length > 0) return unlocks;
   return [commandLine({ profile }, 'key-store', 'create', 'my-store', ...hsmsOn, ...flags)];
@@ -206,7 +206,7 @@ export function custodyNotes(
     return ["This is one of the server's machines, so the custody report counts it as the operator's."];
   if (Provider !== undefined) return [];
   return [
-    `Custody answers count this machine as rented, under any law. If it is your own:\n  ${declareOwnMachine(MachineId, profile)}`,
+    `The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own:\n  ${declareOwnMachine(MachineId, profile)}`,
   ];
 }
 

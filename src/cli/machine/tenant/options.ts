@@ -17,13 +17,13 @@ export const addRegistrationOptions = optionGroup((command) =>
     )
     .option(
       '--provider <name>',
-      `with --profile: who rents this machine out, or ${OWN_HARDWARE} if it is your own`,
+      `with --profile: the hosting provider of this machine, or ${OWN_HARDWARE} if you own it`,
     )
-    .option('--provider-law <laws>', 'the law of that company, such as US')
+    .option('--provider-law <laws>', 'the hosting provider’s jurisdiction, such as US')
     .option('--address <host>', 'with --profile: where the server reaches this machine, if not at --listen')
     .option(
       '--zones <zones>',
-      'with --profile: the zones whose HSMs it gets, separated by commas (default: all)',
+      'with --profile: the availability zones whose HSMs it runs, separated by commas (default: all)',
     ),
 );
 
@@ -35,7 +35,7 @@ export const addBackupOptions = optionGroup((command) =>
     .addOption(
       new Option(
         '--recovery-key <file>',
-        'for a tenant’s HSMs: send backups to the server, encrypted to this key; it is created if missing (default: ~/lockholm-secrets/recovery-key.txt)',
+        'for a tenant’s HSM host: send backups to the server, encrypted to this key; it is created if missing (default: ~/lockholm-secrets/recovery-key.txt)',
       )
         .argParser(parsePath)
         .conflicts(['backupFolder', 'backupToServer']),
@@ -43,25 +43,28 @@ export const addBackupOptions = optionGroup((command) =>
     .addOption(
       new Option(
         '--backup-folder <folder>',
-        'for a tenant’s HSMs: write backups to this folder, and send none to the server',
+        'for a tenant’s HSM host: write backups to this folder instead of sending them to the server',
       )
         .argParser(parsePath)
         .conflicts('backupToServer'),
     )
-    .option('--backup-to-server', 'for the operator’s HSMs: send backups without a recovery key')
+    .option(
+      '--backup-to-server',
+      'for the operator’s HSM host: send backups to the server without a recovery key',
+    )
     .option(
       '--from <folder>',
-      'to restore a server: use this run of a pulled copy; a tenant’s HSMs: the backups in this folder, not the server’s',
+      'restore a server from this run of an off-site backup, or a tenant’s HSMs from the backups in this folder instead of the server’s',
       parsePath,
     )
-    .option('--user <name>', `to restore a tenant’s HSMs: ${USER_HELP}`)
-    .option('--yes', 'to restore a tenant’s HSMs: do not ask'),
+    .option('--user <name>', `when restoring a tenant’s HSMs: ${USER_HELP}`)
+    .option('--yes', 'when restoring a tenant’s HSMs: do not ask for confirmation'),
 );
 
 export const addRecoveryOptions = optionGroup((command) =>
   addBackupOptions(command).option(
     '--restore <secrets>',
-    'with --profile: replace a lost machine, given the folder of your secrets',
+    'with --profile: replace a lost machine, using the secrets in this folder',
     parsePath,
   ),
 );

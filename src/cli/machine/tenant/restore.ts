@@ -113,7 +113,8 @@ async function findMachines(
     const { Machines } = await api.call(model, 'ListHsmMachines', {});
     const own = Machines.find(isOwn);
     const replaced = Machines.filter((each) => !isOwn(each) && hasZones(each));
-    if (own?.GivenUp !== undefined) throw new Failure('This machine was given up: use a new data folder.');
+    if (own?.GivenUp !== undefined)
+      throw new Failure('This machine was marked as lost: use a new data folder.');
     const answering = replaced.find(({ Connected }) => Connected);
     if (answering === undefined) {
       if (zones === undefined)
@@ -136,7 +137,7 @@ function requireOneLost(replaced: readonly model.HsmMachine[], all: readonly mod
   if (silent.length < 2 || !silent.some((each) => replaced.includes(each))) return;
   throw new Failure(
     `Several machines do not answer: ${silent.map(({ Address }) => Address).join(', ')}. Give the --zones of the lost one, ` +
-      'as in lockholm machine list. If it has none, first run lockholm machine give-up for it. Nothing was changed.',
+      'as in lockholm machine list. If it has none, first run lockholm machine mark-lost for it. Nothing was changed.',
     EXIT_USAGE,
   );
 }

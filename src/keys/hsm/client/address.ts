@@ -19,11 +19,11 @@ export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
  * missing secrets.
  */
 export const openStoreCommand = (clusterId: string, region: string): string =>
-  `lockholm key-store restore ${clusterId} --region ${region}`;
+  `lockholm key-store unlock ${clusterId} --region ${region}`;
 
-/** The same after a restore of the server, for a machine without a saved profile. */
+/** The command that brings the HSMs back after a restore of the server, for a machine without a saved profile. */
 export const restoreCommand = (clusterId: string, region: string): string =>
-  `${openStoreCommand(clusterId, region)} --secrets FOLDER`;
+  `lockholm key-store restore ${clusterId} --region ${region} --secrets FOLDER`;
 
 /**
  * The command that ends the outage of a cluster whose certificate has expired. It needs an administrator's

@@ -88,7 +88,7 @@ export class NbdServer implements Observer, Disposable {
   /** Lists a failure among the problems for ten minutes. Returns false if it is listed already. */
   addProblem(failure: string): boolean {
     if (this.#problems.has(failure)) return false;
-    this.#problems.set(failure, `${failure}: check the output of the server and the disk`);
+    this.#problems.set(failure, `${failure}: check the server log and the disk`);
     setTimeout(() => this.#problems.delete(failure), FAILURE_MS).unref();
     return true;
   }

@@ -68,9 +68,12 @@ export function currentBackup(record: BackupRecord, { lone, continuous }: Backup
   const losses = [...shown.Losses];
   if (record.incomplete && record.status !== 'Deleted') {
     const { from, to } = record.incomplete;
-    losses.push(`some points from ${isoTime(from)} to ${isoTime(to)} lack content, because it was full`);
+    losses.push(
+      `some recovery points from ${isoTime(from)} to ${isoTime(to)} lack content, because it was full`,
+    );
   }
-  if (shortfall && id === record.id) losses.push(`its newest points lack ${shortfallText(shortfall)}`);
+  if (shortfall && id === record.id)
+    losses.push(`its newest recovery points lack ${shortfallText(shortfall)}`);
   return { ...shown, Losses: losses };
 }
 

@@ -90,7 +90,7 @@ export const cancelHandOver = ({ handOver, path }: WatchedBackup) =>
         throw validationError('Start this server with its repository, which must learn of this.');
       const next = ['draining', 'failed'].includes(stored.value.stage)
         ? ({ stage: 'failed', detail: 'it was cancelled' } as const)
-        : ({ stage: 'resuming', detail: 'writing a point' } as const);
+        : ({ stage: 'resuming', detail: 'writing a recovery point' } as const);
       await call.commit(handOverTable.update(stored, { ...stored.value, ...next }));
       await handOver.load();
       return {};

@@ -117,7 +117,7 @@ async function checkRepository(
 ): Promise<void> {
   if (isUpToDate && newestPoint === null)
     throw validationError(
-      'This server went back in time, so it is not up to date: revoked access and destroyed keys may be back. ' +
+      'This server was restored to an earlier recovery point, so it is not up to date: revoked access and destroyed keys may be back. ' +
         'Promote it without --up-to-date and with a new repository, then resume each account.',
     );
   if (isUpToDate && continuous === undefined)
@@ -127,7 +127,7 @@ async function checkRepository(
   });
   if (isUpToDate && head?.hash !== newestPoint)
     throw validationError(
-      'The restored point is not the newest of the repository. If the old server still runs, stop it and restore again.',
+      'The restored recovery point is not the newest of the repository. If the old server still runs, stop it and restore again.',
     );
   if (!isUpToDate && head !== undefined)
     throw validationError(

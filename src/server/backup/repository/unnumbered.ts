@@ -32,6 +32,6 @@ export function unnumberedIn(head: RecordHead, body: Buffer): readonly EncodedEv
   try {
     return decodeBlock(body);
   } catch {
-    throw new BackupError('damaged', 'a point has a damaged block of the audit log');
+    throw new BackupError('damaged', 'a recovery point has a damaged block of the audit log');
   }
 }

@@ -100,7 +100,7 @@ export async function planRestore(
   const oldest = later !== undefined && later.time > at ? `: it begins at ${isoTime(later.time)}` : '';
   throw new BackupError(
     'damaged',
-    [`the repository has no point${when} that can be restored${oldest}`, ...damage].join('; '),
+    [`the repository has no recovery point${when} that can be restored${oldest}`, ...damage].join('; '),
   );
 }
 

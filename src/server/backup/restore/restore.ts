@@ -235,7 +235,7 @@ async function restorePoint(
   if (options.needsNewest && plan.damage.length > 0)
     throw new BackupError(
       'damaged',
-      `${plan.damage[0]} in ${path}: use another copy of the backup, or go back with --at ${new Date(point.time).toISOString()}. Nothing was changed`,
+      `${plan.damage[0]} in ${path}: use another copy of the backup, or choose an earlier recovery point with --at ${new Date(point.time).toISOString()}. Nothing was changed`,
     );
   const { staleClusters, clusters: images } = selection ? { staleClusters: [], clusters: [] } : point;
   const warnings = snapshotWarnings(plan.snapshot.summary);

@@ -76,7 +76,7 @@ export class TargetLog {
         continue;
       const problem = `${copyName(logFilePath(file))} is missing or damaged`;
       if (await this.#addIfExact(file, (take) => readFromPoints(repository, file, take))) {
-        this.losses.push(`${problem}, but earlier points had its entries`);
+        this.losses.push(`${problem}, but earlier recovery points had its entries`);
         continue;
       }
       this.#addPlaceholders(

@@ -128,5 +128,9 @@ async function drain(parts: HandOverParts, record: HandOverRecord, writer: Backu
   });
   const { lost } = await writer.drain(cancellation.signal).finally(stopReporting);
   if (lost !== undefined) losses.push(lost);
-  await handOver.update(record, () => ({ stage: 'closing', losses, detail: 'writing the last point' }));
+  await handOver.update(record, () => ({
+    stage: 'closing',
+    losses,
+    detail: 'writing the last recovery point',
+  }));
 }

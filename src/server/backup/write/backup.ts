@@ -10,7 +10,7 @@ import type { VolumeAge } from '../volumes/changes.ts';
 import type { SaveWait } from './deadlines.ts';
 
 /** The `problem` of a backup whose repository works, but whose next point is slow. */
-export const POINT_IS_WAITING = 'a point is waiting for the database, an engine or an HSM';
+export const POINT_IS_WAITING = 'a recovery point is waiting for the database, an engine or an HSM';
 
 /** The bytes that bulk work could add once all content from before `time` was copied (bulk-space.ts). */
 export interface MeasuredSpace {

@@ -42,7 +42,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
     if (failed.length > 0)
       throw new BackupError(
         'unavailable',
-        `${failed.join(', ')} could not be captured, as the server’s output explains`,
+        `${failed.join(', ')} could not be captured, as the server log explains`,
       );
   }
 
@@ -80,7 +80,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
         : []),
       ...(points > 0 ? [`copying the content of ${counted(points, 'point')}`] : []),
     ];
-    return work.join(' and ') || 'capturing new volumes and writing a point';
+    return work.join(' and ') || 'capturing new volumes and writing a recovery point';
   }
 
   return {

@@ -40,7 +40,7 @@ import type { BackupSource } from './source.ts';
 const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.partial`;
 
 /** The settings that limit where a snapshot is written. */
-export type TargetBounds = Pick<Settings, 'loneSnapshots' | 'seal'>;
+export type TargetBounds = Pick<Settings, 'onDemandBackups' | 'seal'>;
 
 export class LoneSnapshots {
   readonly #source: BackupSource;
@@ -149,7 +149,7 @@ export class LoneSnapshots {
     const access = accessThrough(child, this.#abort.signal);
     const { failed, captured } = await source.captures.take(true);
     const losses = failed.map(
-      (disk) => `the content of ${disk} could not be read: the server's output has the reason`,
+      (disk) => `the content of ${disk} could not be read: the server log has the reason`,
     );
     const point = await new PointWriter({
       source,
@@ -179,7 +179,7 @@ export class LoneSnapshots {
     const { rows, clock } = this.#source;
     const { id, path, created } = record;
     const isComplete = (await backupIdAt(path)) === id;
-    // The setting lone-snapshots may have named another folder when the snapshot began.
+    // The setting on-demand-backups may have named another folder when the snapshot began.
     const isOutOfReach = (await isRefusedBySandbox(partialPath(record))) || (await isRefusedBySandbox(path));
     if (!isOutOfReach && (await isFolder(partialPath(record)))) await removeRepository(partialPath(record));
     const stored = assertDefined(await getBackup(rows, id), 'record');
@@ -215,11 +215,11 @@ async function backupTarget(
   path: string,
   id: string,
   data: string,
-  { loneSnapshots: allowed, seal }: TargetBounds,
+  { onDemandBackups: allowed, seal }: TargetBounds,
 ): Promise<string> {
   if (allowed === null)
     throw refuse(
-      'No folder is set for lone snapshots: name one in the setting lone-snapshots, and run lockholm admin reload',
+      'No folder is set for on-demand backups: name one in the setting on-demand-backups, and run lockholm admin reload',
     );
   if (!isAbsolute(path)) throw refuse(`${path} is not an absolute path`);
   const found = await stat(path).catch(() => undefined);
@@ -232,10 +232,10 @@ async function backupTarget(
   if (isWithin(parent, await realpath(data)))
     throw refuse(`${target} is in the data folder: choose a place outside, best on another disk`);
   if (!isWithin(parent, await realpath(allowed).catch(() => allowed)))
-    throw refuse(`${target} is not below ${allowed}, which the setting lone-snapshots names`);
+    throw refuse(`${target} is not below ${allowed}, which the setting on-demand-backups names`);
   if (await isRefusedBySandbox(parent))
     throw refuse(
-      `The server's sandbox does not cover ${allowed} yet, which the setting lone-snapshots names: try again in a few seconds`,
+      `The server's sandbox does not cover ${allowed} yet, which the setting on-demand-backups names: try again in a few seconds`,
     );
   const name = basename(target);
   if (name.startsWith(basename(seal)) && parent === (await realpath(dirname(seal)).catch(() => undefined)))

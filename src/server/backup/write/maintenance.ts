@@ -222,12 +222,12 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
     throw new BackupError(
       'damaged',
       `a new snapshot lacks ${shortfallText({ since: newest.time, bytes: newest.skipped })}. ` +
-        `Add space, or give up the last point that has all its content with ${ALLOW_INCOMPLETE}`,
+        `Add space, or discard the last recovery point that has all its content with ${ALLOW_INCOMPLETE}`,
     );
   if (unread.length > 0 && !allowsIncomplete)
     throw new BackupError(
       'damaged',
-      `${unread.join(', ')} could not be read, so nothing is pruned: see the server's output, or use ${ALLOW_INCOMPLETE}`,
+      `${unread.join(', ')} could not be read, so nothing is pruned: see the server log, or use ${ALLOW_INCOMPLETE}`,
     );
   await pruneBefore(parts, newest, allowsIncomplete);
   reserve.resume();

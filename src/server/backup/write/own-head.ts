@@ -71,13 +71,13 @@ const doubtAbout = (relation: Relation, message: string): BackupError =>
 const otherHistory = (finding: string, relation: Relation): BackupError =>
   doubtAbout(
     relation,
-    `${finding} That point belongs to another history: check that --backup names this server's current repository`,
+    `${finding} That recovery point belongs to another history: check that --backup names this server's current repository`,
   );
 const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
   doubtAbout(
     relation,
     `${name} cannot be authenticated. Check that --backup names this server's current repository. If it does, ` +
-      'either another server has replaced this one, or the point was forged and this server needs a new repository',
+      'either another server has replaced this one, or the recovery point was forged and this server needs a new repository',
   );
 
 /**
@@ -89,7 +89,10 @@ export async function readHead(repository: Repository, source: BackupSource) {
   const storedId = async () => (await readIdentity(repository)).id;
   if (isNew) return { id: await storedId(), head, damaged };
   if (head === undefined)
-    throw new BackupError('damaged', 'its points were removed, or are all damaged: use a new repository');
+    throw new BackupError(
+      'damaged',
+      'its recovery points were removed, or are all damaged: use a new repository',
+    );
   // The point cannot be authenticated, because the key of its MAC is gone. That is safe: the next point is a
   // snapshot, and uses only this one's number and hash.
   if (isOfEarlierSeal(head.summary, source)) return { id: await storedId(), head, damaged };
@@ -169,7 +172,7 @@ async function unnumberedOf(repository: Repository, point: Archive<Point>): Prom
 
 /** Returns the first sentence of every message about a point that the server lacks. */
 export const behindText = (path: string, { time }: Point): string =>
-  `This server is behind its backup repository ${path}, whose point of ${isoTime(time)} it does not have.`;
+  `This server is behind its backup repository ${path}, whose recovery point of ${isoTime(time)} it does not have.`;
 
 /**
  * Reads the newest point. Rejects with BackupError `behind` if the point is ahead of this server's data, or
@@ -181,7 +184,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   if (head?.summary.isLone)
     throw new BackupError(
       'target',
-      'it is a lone snapshot, which pruning would erase: create a repository with lockholm backup init',
+      'it is an on-demand backup, which pruning would erase: create a repository with lockholm backup init',
     );
   if (head === undefined) return { id, head, damaged };
   const isAuthentic = !isOfEarlierSeal(head.summary, source);

@@ -81,7 +81,7 @@ export const nothingPruned = (reason: string): BackupError =>
   new BackupError(
     'damaged',
     `${reason}, so nothing is pruned: lockholm admin scrub names all damage, and repairs what it can; ` +
-      `restore or delete the rest, or give it up with ${ALLOW_INCOMPLETE}`,
+      `restore or delete the rest, or discard it with ${ALLOW_INCOMPLETE}`,
   );
 
 /** Returns the error for an incomplete snapshot, after the last complete point has made way for it. */
@@ -91,6 +91,6 @@ export function noCompletePoint(newest: KnownSnapshot | undefined): BackupError 
     : `${lacking(newest)}. Run lockholm admin scrub, which names all damage, and repairs what it can`;
   return new BackupError(
     'damaged',
-    `overwritten and deleted content was removed to make space, and no point is complete now: ${reason}`,
+    `overwritten and deleted content was removed to make space, and no recovery point is complete now: ${reason}`,
   );
 }

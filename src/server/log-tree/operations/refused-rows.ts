@@ -38,7 +38,7 @@ interface HeldCall {
 export function requireAllowedWhileHeld({ caller, bound: { operation } }: HeldCall): void {
   if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
     return;
-  throw new RefusedRowError('the server is held by refused rows: run lockholm recover');
+  throw new RefusedRowError('the server is in recovery mode because of refused rows: run lockholm recover');
 }
 
 /** Orders name accounts too, but their notice may be delayed. So tenants learn of these tables only. */

@@ -103,7 +103,7 @@ async function refuseThiefsRecipient(
   if (theft === undefined || account === undefined || Number.isFinite(accessEnded(theft, account))) return;
   if ((await findConfirmedRecipient(rows, account.id, time)) !== recipient)
     throw validationError(
-      `The thief may have set the recipient of account ${id}, because custodians have not confirmed it. ` +
+      `The attacker may have set the recipient of account ${id}, because custodians have not confirmed it. ` +
         'Its owner sets the confirmed one again with lockholm account recipient, or a quorum uses lockholm account announce-recipient.',
     );
 }

@@ -32,7 +32,7 @@ const settingFiles = {
   data: 'collected',
   hsmFiles: 'collected',
   backup: 'collected',
-  loneSnapshots: 'collected',
+  onDemandBackups: 'collected',
   recoveryFolder: 'collected',
   seal: 'collected',
   sealCommand: 'collected',

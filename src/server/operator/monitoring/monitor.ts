@@ -26,9 +26,10 @@ const ownProblems: Problems<Monitor, undefined> = {
     StateUnreadable: {
       level: 'critical',
       minutes: 5,
-      summary: 'The state of HSMs, key stores and backups cannot be read, so their problems may be missed.',
+      summary:
+        'The state of HSMs, key stores and backups cannot be read, so their problems may go undetected.',
       advice:
-        'If an engine is unavailable, fix that first. Otherwise look in the server’s output for a database error ' +
+        'If an engine is unavailable, fix that first. Otherwise look in the server log for a database error ' +
         'or a row that is not authentic, and check whether the machine is overloaded.',
       detect: (monitor) => monitor.unreadable,
     },

@@ -18,16 +18,14 @@ export interface Eraser {
  * is retried.
  */
 export function createEraser(store: Pick<Store, 'erase'>, failedPath: string, log: Log): Eraser {
-  let problem = existsSync(failedPath)
-    ? 'it failed before the last restart; see the server’s output'
-    : undefined;
+  let problem = existsSync(failedPath) ? 'it failed before the last restart; see the server log' : undefined;
   const erase = coalesceRuns(async () => {
     try {
       await store.erase();
       if (problem !== undefined) await rm(failedPath, { force: true });
       problem = undefined;
     } catch (error) {
-      problem = error instanceof StoreError ? error.message : 'an internal error; see the server’s output';
+      problem = error instanceof StoreError ? error.message : 'an internal error; see the server log';
       log('erasure-failed', { problem, ...errorOrigin(error) });
       await replaceFileDurably(failedPath, '', 0o600).catch((cause: unknown) =>
         log('erasure-failure-not-stored', errorOrigin(cause)),

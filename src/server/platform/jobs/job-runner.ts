@@ -219,7 +219,7 @@ export class JobRunner {
       this.#options.log('job-failed', {
         kind,
         id,
-        reason: `${lease.crashes} runs in a row were cut off, perhaps by a crash`,
+        reason: `${lease.crashes} runs in a row were interrupted, perhaps by a crash`,
       });
       await lease.retry(now + pauseAfterCrashes(excess)).catch(logFailure('job-not-given-back'));
       return false;

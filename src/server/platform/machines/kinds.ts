@@ -62,7 +62,7 @@ export interface MachineKind {
   readonly loss: string;
   /** A sentence that says what a thief of the machine gains. */
   readonly theft: string;
-  /** Whether `machine give-up` can make the server refuse it for ever. */
+  /** Whether `machine mark-lost` can make the server refuse it for ever. */
   readonly giveUp: 'yes' | Not;
   /** Whether `machine remove` can take it out of use while it is intact. */
   readonly remove: 'yes' | Not;
@@ -87,7 +87,7 @@ const commonChecks: readonly MachineCheck[] = [
 const GUIDE = 'docs/deployment/hosts.md';
 const NO_RELOAD: Not = { not: 'It reads its settings only at its start. Restart its service.' };
 const STOP_HSMS: Not = {
-  not: 'Stop its service instead. That ends all connections, and also locks its attended HSMs.',
+  not: 'Stop its service instead. That ends all connections, and also locks its HSMs that use manual unlock.',
 };
 
 export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
@@ -104,7 +104,7 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     checks: [...commonChecks, 'addresses', 'seal', 'seal-copy', 'use-record'],
     secrets: 'It sees the root key, and all key material that KMS stores.',
     loss: 'Its loss costs no key while you have its recovery folder.',
-    theft: 'A thief gains every key, unless the seal needs people or another machine.',
+    theft: 'Anyone who steals it gains every key, unless the seal needs people or another machine.',
     giveUp: {
       not:
         'The server verifies its rows with the key host, so no row can refuse one. Replace it with ' +
@@ -126,7 +126,7 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     checks: [...commonChecks, 'addresses', 'hsm-backup'],
     secrets: 'It sees the keys of its unlocked HSMs, and its own seal.',
     loss: 'Its loss costs no KMS key of a key store whose tenant has the secrets to restore it.',
-    theft: 'A thief gains the keys of its unattended HSMs.',
+    theft: 'Anyone who steals it gains the keys of its HSMs that unlock automatically.',
     giveUp: 'yes',
     remove: 'yes',
     cutOff: STOP_HSMS,
@@ -145,7 +145,8 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     checks: [...commonChecks, 'account', 'hsm-backup'],
     secrets: 'It sees the keys of its unlocked HSMs, its own seal, and the access key of its profile.',
     loss: 'Its loss costs no KMS key while you have the secrets of its key stores.',
-    theft: 'A thief gains the keys of its unattended HSMs, the access key, and any secrets left on it.',
+    theft:
+      'Anyone who steals it gains the keys of its HSMs that unlock automatically, the access key, and any secrets left on it.',
     giveUp: 'yes',
     remove: 'yes',
     cutOff: STOP_HSMS,
@@ -163,9 +164,10 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     checks: [...commonChecks, 'addresses'],
     secrets: 'It sees the data keys and the content of the volumes in use.',
     loss: 'Its loss costs what was written to volumes since the backup last captured them.',
-    theft: 'A thief gains the unencrypted volumes, and the pre-shared key of its link to the server.',
+    theft:
+      'Anyone who steals it gains the unencrypted volumes, and the pre-shared key of its link to the server.',
     giveUp: 'yes',
-    remove: { not: 'The server keeps volumes nowhere else. To replace a lost one, give it up.' },
+    remove: { not: 'The server keeps volumes nowhere else. To replace a lost one, mark it as lost.' },
     cutOff: { not: 'Stop its service instead. That ends all connections, and it forgets its data keys.' },
   },
 };

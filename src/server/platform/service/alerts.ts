@@ -7,14 +7,19 @@
 export const sharedAlerts = {
   AuditLogAltered: 'The audit log may have been altered. Find out who did it, and compare it with your copy.',
   CertificateInvalid: 'A certificate in use is not valid, so connections fail. Replace its files.',
-  CertificateNeedsRenewal: 'A certificate still works, but not for long. Replace its files.',
-  ClusterNotBackedUp: 'The backup lacks keys of an HSM cluster. Inform the cluster’s owner.',
-  DiskAtReserve: 'A disk has space only for keys and rights, and not for content. Add space.',
-  DiskUnwritable: 'The disk under the database or the audit log takes no writes. Enlarge or repair it.',
-  Held: 'The server refuses clients, because its data may be out of date. Run `lockholm recover`.',
-  JobFailing: 'Background work cannot finish. Remove the obstacle, and the server retries.',
+  CertificateNeedsRenewal:
+    'A certificate expires soon, or its new files cannot be loaded. Replace its files.',
+  ClusterNotBackedUp: 'Keys of an HSM cluster are missing from the backup. Inform the cluster’s owner.',
+  DiskAtReserve:
+    'A disk has only its reserve left, which is kept for keys and permissions. Content cannot be written. Add space.',
+  DiskUnwritable:
+    'The disk that holds the database or the audit log cannot be written. Enlarge or repair it.',
+  RecoveryMode:
+    'The server is in recovery mode: it refuses clients, because its data may be out of date. Run `lockholm recover`.',
+  JobFailing: 'A background job cannot finish. Fix the cause, and the server retries automatically.',
   RestoreUnfinished: 'A restored server is not fully in service. Take the next step of the restore.',
-  SettingsNotApplied: 'The settings in force are not those that were given. Apply the change, or undo it.',
+  SettingsNotApplied:
+    'The active settings differ from the configured settings. Apply the change, or undo it.',
 } as const;
 
 export type SharedAlert = keyof typeof sharedAlerts;

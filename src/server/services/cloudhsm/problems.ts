@@ -24,26 +24,26 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
     ClusterUnavailable: {
       level: 'degraded',
       minutes: 2,
-      summary: 'No HSM of a cluster runs, so KMS keys in it cannot be used.',
+      summary: 'No HSM of a cluster is running, so the cluster’s KMS keys cannot be used.',
       advice:
         '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
-        'A cluster that waits for the unlock code of its tenant, or is on machines of its tenant, does not count.',
+        'This alert ignores clusters that are waiting for a tenant’s unlock code, or that run on a tenant’s machines.',
       detect: ({ reconciler }) => listed(reconciler.degraded),
     },
     DeviceUnusable: {
       level: 'critical',
       minutes: 2,
       summary:
-        'The device of an HSM cluster is absent, fails or has no valid PIN, so its keys cannot be used.',
+        'The hardware HSM of a cluster is missing, is failing or has no valid PIN, so the cluster’s keys cannot be used.',
       advice:
-        '`lockholm status` shows the cause, and `lockholm hsm device check` probes the device. Calls resume automatically ' +
+        '`lockholm status` shows the cause, and `lockholm hsm device check` tests the hardware HSM. Calls resume automatically ' +
         'once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`.',
       detect: (_, inventory) => idsWhere(inventory?.devices, ({ state }) => state === 'unusable'),
     },
     HsmUnavailable: {
       level: 'warning',
       minutes: 10,
-      summary: 'An HSM is halted, erased, unreachable, out of disk space or without its device.',
+      summary: 'An HSM is halted, erased, unreachable, out of disk space or cannot use its hardware HSM.',
       advice:
         'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
       detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),
@@ -53,9 +53,9 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
       level: 'warning',
       minutes: 60,
       summary:
-        'The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.',
+        'The keys of an HSM cluster on another machine are not being backed up, so they would be lost with that machine.',
       advice:
-        '`lockholm status` shows the cause, and what the owner of that machine must do. If that is a tenant, inform it.',
+        '`lockholm status` shows the cause, and what the owner of that machine must do. If the owner is a tenant, inform the tenant.',
       detect: (_, inventory) => listed(inventory?.notBackedUp),
     },
     ClusterCertificateExpired: {

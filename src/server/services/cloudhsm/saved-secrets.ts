@@ -24,7 +24,7 @@ export function recordSecretsTag(
   if (tag.Value === WITH_KEEPER) {
     if (!cluster?.quorum || cluster.start !== 'attended')
       throw tagError(
-        `${SECRETS_TAG} can be ${WITH_KEEPER} only in an attended cluster with a quorum. Run lockholm hsm quorum, and then replace the unlock code.`,
+        `${SECRETS_TAG} can be ${WITH_KEEPER} only in a cluster with manual unlock and a quorum. Run lockholm hsm quorum, and then replace the unlock code.`,
       );
     return { secretsOn: { ...before, elsewhere: time }, quorum: { ...cluster.quorum, keeperSince: now } };
   }

@@ -133,11 +133,13 @@ export const admitHost = (rows: Rows, id: string, name: string, now: number): Pr
     const known = stored?.value ?? NO_HOST;
     const refusal = (text: string) => new VolumeError('refused', `The volume machine ${name} ${text}`);
     if (known.givenUp?.includes(id))
-      throw refusal('was given up, and its files are left as they are. Start a host on an empty folder.');
+      throw refusal(
+        'was marked as lost, and its files are left as they are. Start a host on an empty folder.',
+      );
     if (isGivenUp(stored)) throw refusal('is new, and the leader has yet to fill it from the backup.');
     if (known.id !== id && known.id !== '')
       throw refusal(
-        "does not have this server's volumes. If their host is lost for good, run: lockholm machine give-up volume-host",
+        "does not have this server's volumes. If their host is permanently lost, run: lockholm machine mark-lost volume-host",
       );
     const record = withHost(known, id, now);
     const host = historyOf(record, id);

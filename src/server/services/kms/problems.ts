@@ -19,8 +19,8 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       minutes: 5,
       summary: 'A custom key store has failed to connect, so its keys cannot be used.',
       advice:
-        '`lockholm status` shows the error code. The tenant disconnects the store, follows docs/kms/custom-key-stores.md ' +
-        'or external-key-store.md for that code, and connects it again.',
+        '`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and connects it again. See docs/kms/custom-key-stores.md ' +
+        'or docs/kms/external-key-stores.md for the error codes.',
       detect: (_, stores) => idsWhere(stores, ({ state }) => state === 'FAILED'),
     },
     ExternalKeyStoreFailing: {
@@ -29,7 +29,7 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       minutes: 20,
       summary: 'The latest call to the proxy of a connected external key store has failed.',
       advice:
-        'The server’s output has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
+        'The server log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
       detect: ({ proxies }, stores) =>
         idsWhere(stores, ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.isFailing(id)),
     },

@@ -19,9 +19,9 @@ export const s3Problems: Problems<Awaited<ReturnType<typeof startS3>>, undefined
     ObjectBucketFailing: {
       level: 'critical',
       minutes: 2,
-      summary: 'The bucket that has the content of objects does not answer, or refuses requests.',
+      summary: 'The external bucket that stores object content is not responding, or refuses requests.',
       advice:
-        'S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and the ' +
+        'S3 requests that need object content fail with status 503; the other services are not affected. Check the store, the network and the ' +
         'file in `--objects-credentials`. The server resumes automatically.',
       detect: ({ upkeep }) => upkeep?.failure,
     },

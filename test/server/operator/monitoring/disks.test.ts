@@ -24,7 +24,7 @@ const ignore = () => undefined;
 const noHosts = { hsmHost: { remote: [] }, volumeHost: new VolumeClient(ignore) };
 
 async function measure(cwd: string, hosts: Omit<Parameters<typeof diskGauges>[0], 'live'>) {
-  const flags = { seal: 'keys/seal', backup: 'repo', loneSnapshots: 'lone' };
+  const flags = { seal: 'keys/seal', backup: 'repo', onDemandBackups: 'lone' };
   const gauges = diskGauges({ live: { current: loadSettings({ flags, env: {}, cwd }) }, ...hosts });
   return (await Promise.all(gauges.map((gauge) => gauge.refresh(60_000)))).flat();
 }

@@ -41,7 +41,7 @@ export function answerPage({ page, log }: ListenerOptions, head: HttpHead): Prom
     return {
       status: 500,
       contentType: JSON_TYPE,
-      body: '{"message":"The page could not be read. See the output of the server."}',
+      body: '{"message":"The page could not be read. See the server log."}',
     };
   });
 }

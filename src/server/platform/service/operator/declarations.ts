@@ -8,10 +8,10 @@ import type { CoveredAction } from '../../../../verify/approvals/rules.ts';
 
 /** One operator may see these alone. */
 export const openlyRevealed = {
-  nothing: 'nothing beyond its own outcome',
+  nothing: 'only the result of the operation',
   server: 'the state of the server, its backups and its orders',
   inventory: 'the names, usage and permissions of accounts, users, keys, buckets, volumes and clusters',
-  log: 'the log, whose entries name the resources that calls have used, including objects',
+  log: 'the audit log, whose entries name the resources that calls have used, including objects',
   damage: 'the names of objects, rows and files that are damaged or missing',
   released: 'what an approved action has released, and nothing before that approval',
 } as const;
@@ -23,9 +23,9 @@ export const guardedRevealed = {
 
 /** One operator may change these alone. */
 export const openlyWritten = {
-  nothing: 'nothing but its entry in the log',
+  nothing: 'only its own audit log entry',
   server: "the server's own state and files, in places that the caller does not choose",
-  'lone-snapshot': 'a new folder below the one that the setting `lone-snapshots` names',
+  'lone-snapshot': 'a new folder inside the folder set by `on-demand-backups`',
   account: 'limits or records of one account, without giving access to its data or destroying any',
   sessions: 'the sessions of all accounts, which it can only end',
   development: 'everything, but it exists only with `--dev`, where there are no custodians',

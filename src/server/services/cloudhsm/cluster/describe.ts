@@ -74,7 +74,7 @@ function hsmState(
   host: HsmHosts,
 ): Pick<Hsm, 'State' | 'StateCode' | 'StateMessage'> {
   if (hsm.state === 'DELETE_IN_PROGRESS') {
-    const waits = `Its deletion waits until it runs and is unlocked. If it is lost for good: lockholm hsm give-up ${hsm.id}`;
+    const waits = `Its deletion waits until it runs and is unlocked. If it is permanently lost: lockholm hsm mark-lost ${hsm.id}`;
     return { State: hsm.state, ...(host.state(hsm.id) !== 'active' && { StateMessage: waits }) };
   }
   const problem = hsmProblem(cluster, hsm, host);

@@ -42,4 +42,4 @@ export function giveUpHsms(
 
 /** Returns the advice for an HSM that cannot be deleted in the usual way. */
 export const giveUpAdvice = ({ id }: HsmRecord): string =>
-  `If it is lost for good: lockholm hsm give-up ${id}`;
+  `If it is permanently lost: lockholm hsm mark-lost ${id}`;

@@ -90,7 +90,7 @@ export class RemoteImages {
   /** Returns why new keys are not backed up, and what to do. Without a cluster, they are the server's own. */
   whyNotBackedUp(cluster?: ClusterRecord): string | undefined {
     if (this.repository === undefined) return NO_REPOSITORY;
-    if (cluster?.device !== undefined) return `The keys are only in the device ${cluster.device}.`;
+    if (cluster?.device !== undefined) return `The keys are only in the hardware HSM ${cluster.device}.`;
     if (this.repository.isFailing && !this.repository.refusesInOutage) return FAILING;
     if (cluster?.elsewhere === undefined) return this.repository.isOnDataDisk ? SAME_DISK : undefined;
     const hosts = cluster.hsms.flatMap((hsm) => this.#parts.host.find(locationOf(cluster, hsm)) ?? []);

@@ -32,7 +32,7 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
       );
     if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
     if (name === OWN_HARDWARE && Laws.length > 0)
-      throw validationError('A machine of your own has the laws of your account. Leave out Laws.');
+      throw validationError('A machine of your own has the jurisdictions of your account. Leave out Laws.');
     const stored = await rows.get(tenantMachineTable, `${call.account}/${id}`);
     if (stored === undefined)
       throw new ServiceError(

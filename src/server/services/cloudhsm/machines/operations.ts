@@ -80,7 +80,7 @@ export const addHsmMachine = operation('AddHsmMachine', {
     if (stored?.value.givenUp !== undefined)
       throw new ServiceError(
         'MachineGivenUpException',
-        `This machine was given up, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm machine remove ${id}`,
+        `This machine was marked as lost, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm machine remove ${id}`,
       );
     requirePlace(
       zones,
@@ -189,7 +189,9 @@ export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
       const { id: clusterId, region, hsms, lost } = cluster.value;
       const hsm = hsms.find(isThere);
       if (hsm !== undefined)
-        throw conflict(`The machine has ${hsm.id} of ${clusterId} in ${region}. Give its HSMs up first.`);
+        throw conflict(
+          `The machine has ${hsm.id} of ${clusterId} in ${region}. Mark its HSMs as lost first.`,
+        );
       // An HSM that was deleted earlier would be erased if the machine came back.
       if (lost?.some(isThere)) changes.push(giveUpHsms(cluster, isThere, call.time, cloudHsm));
     }
@@ -215,7 +217,7 @@ export const removeHsmMachine = operation('RemoveHsmMachine', {
       const hsm = (isConnected ? value.hsms : membersOf(value)).find(({ machine }) => machine === id);
       if (hsm !== undefined)
         throw conflict(
-          `The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is lost for good: lockholm machine give-up ${id}`,
+          `The machine has ${hsm.id} of ${value.id} in ${value.region}. Delete its HSMs first. If it is permanently lost: lockholm machine mark-lost ${id}`,
         );
     }
     const ahead = await rows.get(settingTable, hostAheadRow(id));

@@ -74,6 +74,6 @@ function requireDeletable(
   if (state === 'zeroized' || nothingNew) return 'is-saved';
   throw invalidRequest(
     `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up: unlock it ` +
-      `first. To discard them, run: lockholm hsm give-up ${hsm.id} --erase`,
+      `first. To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`,
   );
 }

@@ -16,7 +16,7 @@ export const putResourcePolicy = operation('PutResourcePolicy', {
     if (Policy === undefined) throw invalidRequest('Policy is required.');
     // Another account's device of the same name would receive the PIN.
     if (device !== undefined)
-      throw invalidRequest(`The keys are in the device ${device}, which other accounts cannot use.`);
+      throw invalidRequest(`The keys are in the hardware HSM ${device}, which other accounts cannot use.`);
     await call.commit(putBackup(backup, { policy: await newBackupPolicy(Policy, account, parts) }));
     return { ResourceArn, Policy };
   },

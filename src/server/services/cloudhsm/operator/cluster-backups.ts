@@ -137,7 +137,7 @@ export class ClusterBackups {
     } catch (error) {
       if (error instanceof HsmError) return error.message;
       this.#parts.log('cluster-not-backed-up', { cluster: cluster.id, ...errorOrigin(error) });
-      return 'An internal error; the server’s output has more.';
+      return 'An internal error; the server log has more.';
     }
   }
 

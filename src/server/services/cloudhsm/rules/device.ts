@@ -23,7 +23,9 @@ export function chosenDevice(
 ): string | undefined {
   const name = tags.find(({ Key }) => Key === DEVICE_TAG)?.Value;
   if (source !== undefined && name !== undefined && name !== source.device)
-    throw invalidRequest(`The keys of the backup are not in the device ${name}, and cannot be moved there.`);
+    throw invalidRequest(
+      `The keys of the backup are not in the hardware HSM ${name}, and cannot be moved there.`,
+    );
   if (source !== undefined || name === undefined) return source?.device;
   if (!DEVICE_NAME.test(name)) throw tagError(`The value of ${DEVICE_TAG} must be the name of a device.`);
   if (parts.host.usableBy(account).length === 0 && findDevice(name, account, parts) === undefined)

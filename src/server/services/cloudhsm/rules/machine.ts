@@ -116,7 +116,7 @@ export async function placeHsm(
     throw invalidRequest(
       cluster.device === undefined
         ? `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`
-        : `The keys are in the device ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
+        : `The keys are in the hardware HSM ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
     );
   const change = row ? tenantMachineTable.update(row, row.value) : {};
   return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine, host, change };
@@ -150,7 +150,9 @@ export async function requireBackupAt(
     );
   }
   if (cluster.device !== undefined && !copies.includes(machine))
-    throw invalidRequest(`The keys are in the device ${cluster.device}, so the HSM must be on its machine.`);
+    throw invalidRequest(
+      `The keys are in the hardware HSM ${cluster.device}, so the HSM must be on its machine.`,
+    );
   const { exists } = await host.callAt(location, 'hasBackup', { backupId }).catch((error: unknown) => {
     throw error instanceof HsmError ? invalidRequest('The HSM machine did not answer: try again.') : error;
   });

@@ -39,7 +39,7 @@ const MAX_KEYS = 100;
 const INCOMPLETE: model.TheftItem = {
   Kind: 'server',
   Name: 'Damaged rows',
-  Why: 'Keys or rights may be missing from these lists. Remove the person again after the operator has repaired the rows.',
+  Why: 'Keys or permissions may be missing from these lists. Remove the person again after the operator has repaired the rows.',
   Steps: ['lockholm admin scrub'],
 };
 
@@ -116,7 +116,7 @@ const readLatest = async (rows: Rows, id: string): Promise<Stored<PersonRow>> =>
 
 async function undo(stored: Stored<PersonRow>, call: ServiceCall, isForAll: boolean, isDryRun: boolean) {
   if (!isForAll)
-    throw validationError('Only the account that sign-in-account names can admit a person again.');
+    throw validationError('Only the account that sign-in-account names can let a person sign in again.');
   const { removed, ...row } = stored.value;
   if (removed !== undefined && !isDryRun) {
     call.record.responseElements = { person: inEvent(row) };

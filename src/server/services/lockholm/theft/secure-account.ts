@@ -61,12 +61,12 @@ async function loadTheft({ caller, account }: ServiceCall, rows: Rows) {
 async function noConfirmedRecipient(rows: Rows, account: AccountId): Promise<ServiceError> {
   if ((await getRules(rows)) !== undefined)
     return validationError(
-      'The account has no recipient that custodians have confirmed, and the thief could have set any other. ' +
+      'The account has no recipient that custodians have confirmed, and the attacker could have set any other. ' +
         'If you had one, set it again with lockholm account recipient. Otherwise ask the custodians for lockholm account announce-recipient.',
     );
   const [join, secure] = secureWithIssuedKeyCommands(account);
   return validationError(
-    'The thief has this access key too, and the account has no recipient to which a new one could be encrypted. ' +
+    'The attacker has this access key too, and the account has no recipient to which a new one could be encrypted. ' +
       `Ask the operator to run "${issueRootKeyCommand(account)}" and to give you the file. Then run "${join}" and "${secure}".`,
   );
 }
@@ -105,7 +105,7 @@ export const secureAccount = operation('SecureAccount', {
     const { theft, key, stored, isSecured: wasSecured } = await loadTheft(call, rows);
     const stolenKeys = await findStolenAccessKeys(rows, theft, [stored.value]);
     if (wasSecured ? stolenKeys.some(({ id }) => id === key.id) : !isRecoveryKey(theft, key))
-      throw new ServiceError('StolenCredentialException', 'The thief may have this access key too.');
+      throw new ServiceError('StolenCredentialException', 'The attacker may have this access key too.');
     const rights = wasSecured
       ? []
       : [
@@ -164,7 +164,7 @@ async function findStolenPartners(rows: Rows, theft: Theft, own: AccountId, righ
 
 function describeRight({ Name, Why, Steps }: OutsideRight, stolenPartner: string | undefined): TheftItem {
   if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
-  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the thief can act there. If you cannot wait, remove it and add it again afterwards.`;
+  const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the attacker can act there. If you cannot wait, remove it and add it again afterwards.`;
   return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };
 }
 

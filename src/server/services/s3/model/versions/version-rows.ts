@@ -26,7 +26,7 @@ export const versionTable = defineTable<VersionRow>({
   sinceSchema: 9,
   secret: {
     kind: 'data-key',
-    renewal: { byOwner: 'It needs the owner’s rights on the KMS key: lockholm key rekey.' },
+    renewal: { byOwner: 'It needs the owner’s permissions on the KMS key: lockholm key rekey.' },
     isPerObject: true,
   },
   backup: 'async',

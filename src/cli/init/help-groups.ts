@@ -1,0 +1,53 @@
+/** Groups the options of `lockholm init` by task in its help. */
+import type { Option } from 'commander';
+
+/** The names of the options under each heading, in the order of the help. */
+const GROUPS = {
+  'General:': ['answers', 'dry-run', 'folder'],
+  'Network and TLS:': ['public-url', 'tls-cert', 'tls-key'],
+  'Data and seal:': ['data', 'seal', 'seal-needs', 'seal-command', 'recovery-folder'],
+  'Backup:': ['backup', 'backup-endpoint', 'backup-credentials'],
+  'Facts for the custody report:': ['law', 'provider', 'provider-law', 'root'],
+  'Account and single sign-on (SSO):': [
+    'account',
+    'sign-in',
+    'sign-in-client',
+    'sign-in-ca',
+    'administrators',
+    'groups-claim',
+    'replace-trust',
+    'sign-in-operator',
+    'sign-in-law',
+    'profile',
+  ],
+  'High availability:': [
+    'store',
+    'store-password-file',
+    'store-size',
+    'objects',
+    'objects-endpoint',
+    'objects-credentials',
+    'another-node',
+  ],
+  'Key, HSM and volume hosts:': [
+    'as',
+    'server',
+    'address',
+    'machine',
+    'key-file',
+    'existing-seal',
+    'zones',
+    'recovery-key',
+    'backup-folder',
+    'backup-to-server',
+  ],
+  'Disaster recovery:': ['restore', 'at', 'from', 'share', 'user', 'yes'],
+};
+
+/** Headings in their order. An option that no group names is listed under Commander's default heading. */
+export const INIT_HEADINGS = Object.keys(GROUPS);
+
+export function groupOptions(options: readonly Option[]): void {
+  for (const [heading, names] of Object.entries(GROUPS))
+    for (const option of options) if (names.includes(option.name())) option.helpGroup(heading);
+}
