@@ -9,8 +9,8 @@ groups:
           severity: critical
         annotations:
           summary: Prometheus cannot reach the server.
-          description: If the server has stopped, the last line of its output gives the reason. If it runs, check `admin-listen`,
-            the network, and that the scrape job is named `lockholm`.
+          description: If the server has stopped, the last line of the server log gives the reason. If it runs, check
+            `admin-listen`, the network, and that the scrape job is named `lockholm`.
       - alert: LockholmRestarting
         expr: changes(lockholm_start_time_seconds[15m]) > 2 or changes(lockholm_engine_restarts_total[15m]) > 2
         for: 0m
@@ -18,8 +18,7 @@ groups:
           severity: warning
         annotations:
           summary: A process restarted at least three times in 15 minutes.
-          description: Look for `child-restart` in the server’s output. `SIGKILL` there means that the process hung or ran out of
-            memory.
+          description: Look for `child-restart` in the server log. `SIGKILL` there means that the process hung or ran out of memory.
       - alert: LockholmServerErrors
         expr: sum by (job, instance) (rate(lockholm_call_errors_total{fault="server"}[5m])) / sum by (job, instance)
           (rate(lockholm_call_duration_seconds_count[5m])) > 0.01
@@ -27,9 +26,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: More than 1% of calls fail through a fault of the server.
-          description: The dashboard shows their operations and error codes, and the server’s output has the cause of each. If
-            engine queues are long, the server is overloaded.
+          summary: More than 1% of calls fail with a server error.
+          description: The dashboard shows their operations and error codes, and the server log has the cause of each. If engine
+            queues are long, the server is overloaded.
       - alert: LockholmStarting
         expr: lockholm_problem{kind="Starting"} == 1
         for: 10m
@@ -37,7 +36,8 @@ groups:
           severity: critical
         annotations:
           summary: The server has not finished starting.
-          description: Its output says what it waits for, such as the database. A large init file can also take this long.
+          description: The server log shows what it is waiting for, such as the database. A large init file can also delay the
+            start.
       - alert: LockholmDatabaseUnavailable
         expr: lockholm_problem{kind="DatabaseUnavailable"} == 1
         for: 1m
@@ -45,15 +45,15 @@ groups:
           severity: critical
         annotations:
           summary: PostgreSQL does not answer this node, so calls wait for `store-wait`, and then fail.
-          description: "The server’s output has the cause. Check the database, the network and the password. Do not restart the
-            node: it resumes automatically."
+          description: "The server log has the cause. Check the database, the network and the password. Do not restart the node:
+            it resumes automatically."
       - alert: LockholmClockOffset
         expr: lockholm_problem{kind="ClockOffset"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: The clock of this node differs from that of the database, so it refuses calls and does not lead.
+          summary: The clock of this node differs from that of the database, so it refuses calls and cannot become the leader.
           description: Find out which of the two is wrong, and synchronise it. The node resumes automatically.
       - alert: LockholmDiskUnwritable
         expr: lockholm_problem{kind="AuditLogUnwritable"} == 1
@@ -63,8 +63,8 @@ groups:
           cause: AuditLogUnwritable
         annotations:
           summary: The audit log cannot be written, so every call fails.
-          description: Find the cause in the server’s output. If the disk is full, free some space; the next successful call ends
-            the problem. After an I/O error, repair the disk and restart the server.
+          description: Find the cause in the server log. If the disk is full, free some space; the next successful call ends the
+            problem. After an I/O error, repair the disk and restart the server.
       - alert: LockholmDiskUnwritable
         expr: lockholm_problem{kind="DiskFull"} == 1
         for: 0m
@@ -82,18 +82,19 @@ groups:
           severity: critical
         annotations:
           summary: The key host is unreachable or sealed, so keys cannot be used.
-          description: "`lockholm seal show` and the server’s output name the cause. The server resumes automatically when the key
-            host is back. If it is sealed, its share holders run `lockholm seal unseal` there. After a cut-off, the
-            server needs a copy of the new pre-shared key. Replace a lost key host with `lockholm init --restore`."
+          description: "`lockholm seal show` and the server log name the cause. The server resumes automatically when the key host
+            is back. If it is sealed, its share holders run `lockholm seal unseal` there. After `lockholm machine
+            cut-off`, the server needs a copy of the new pre-shared key. Replace a lost key host with `lockholm init
+            --restore`."
       - alert: LockholmEngineUnavailable
         expr: lockholm_problem{kind="EngineUnavailable"} == 1
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: An engine does not answer, so keys cannot be used.
-          description: The server restarts it automatically. If the problem lasts, look for `child-restart` in the server’s
-            output, and check whether the machine has run out of memory.
+          summary: A cryptographic engine is not responding, so keys cannot be used.
+          description: The server restarts it automatically. If the problem lasts, look for `child-restart` in the server log, and
+            check whether the machine has run out of memory.
       - alert: LockholmSealed
         expr: lockholm_problem{kind="Sealed"} == 1
         for: 2m
@@ -101,34 +102,37 @@ groups:
           severity: critical
         annotations:
           summary: The server is sealed, and waits for its share holders or for the program of a slot.
-          description: "`lockholm seal show` says what it waits for. Share holders send their shares with `lockholm seal unseal`."
-      - alert: LockholmHeld
+          description: "`lockholm seal show` shows what the server is waiting for. Share holders send their shares with `lockholm
+            seal unseal`."
+      - alert: LockholmRecoveryMode
         expr: lockholm_problem{kind="StartedOnRefusedRows"} == 1
         for: 0m
         labels:
           severity: critical
           cause: StartedOnRefusedRows
         annotations:
-          summary: The server started on rows that contradict the audit log, so it serves only its operator.
-          description: Follow `lockholm recover`, then restart the server.
+          summary: The server started with database rows that contradict the audit log, so it accepts only operator commands.
+          description: Run `lockholm recover` and follow its steps, then restart the server.
       - alert: LockholmHandedOver
         expr: lockholm_problem{kind="HandedOver"} == 1
         for: 30m
         labels:
           severity: critical
         annotations:
-          summary: The server is handed over, and refuses all calls.
-          description: Stop it once its successor works. To use it again instead, run `lockholm backup hand-over --cancel`.
-      - alert: LockholmHeld
-        expr: lockholm_problem{kind="Held"} == 1
+          summary: The server has been handed over to a successor, and refuses all calls.
+          description: Stop this server when its successor is working. To use this server again instead, run `lockholm backup
+            hand-over --cancel`.
+      - alert: LockholmRecoveryMode
+        expr: lockholm_problem{kind="RecoveryMode"} == 1
         for: 1m
         labels:
           severity: critical
-          cause: Held
+          cause: RecoveryMode
         annotations:
-          summary: The server’s data has gone back in time or is a copy, and serving it could lose or revive keys and rights.
-          description: "`lockholm recover` says what was lost, and is the way out. If this is a copy that was started by mistake,
-            stop it."
+          summary: The server is in recovery mode, because its data was rolled back or is a copy. Serving that data could lose
+            keys and permissions, or bring back revoked ones.
+          description: Run `lockholm recover`, which shows what was lost and how to continue. If this is a copy that was started
+            by mistake, stop it.
       - alert: LockholmHsmTampered
         expr: lockholm_problem{kind="HsmTampered"} == 1
         for: 0m
@@ -145,9 +149,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No HSM of a cluster runs, so KMS keys in it cannot be used.
-          description: "`lockholm status` shows the state of each HSM and the command that fixes it. A cluster that waits for the
-            unlock code of its tenant, or is on machines of its tenant, does not count."
+          summary: No HSM of a cluster is running, so the cluster’s KMS keys cannot be used.
+          description: "`lockholm status` shows the state of each HSM and the command that fixes it. This alert ignores clusters
+            that are waiting for a tenant’s unlock code, or that run on a tenant’s machines."
       - alert: LockholmCertificateInvalid
         expr: lockholm_problem{kind="CertificateUnusable"} == 1
         for: 0m
@@ -164,16 +168,17 @@ groups:
           severity: critical
         annotations:
           summary: A custom key store has failed to connect, so its keys cannot be used.
-          description: "`lockholm status` shows the error code. The tenant disconnects the store, follows
-            docs/kms/custom-key-stores.md or external-key-store.md for that code, and connects it again."
+          description: "`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and
+            connects it again. See docs/kms/custom-key-stores.md or docs/kms/external-key-stores.md for the error
+            codes."
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: The device of an HSM cluster is absent, fails or has no valid PIN, so its keys cannot be used.
-          description: "`lockholm status` shows the cause, and `lockholm hsm device check` probes the device. Calls resume
+          summary: The hardware HSM of a cluster is missing, is failing or has no valid PIN, so the cluster’s keys cannot be used.
+          description: "`lockholm status` shows the cause, and `lockholm hsm device check` tests the hardware HSM. Calls resume
             automatically once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`."
       - alert: LockholmClusterCertificateExpired
         expr: lockholm_problem{kind="ClusterCertificateExpired"} == 1
@@ -200,9 +205,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The bucket that has the content of objects does not answer, or refuses requests.
-          description: S3 answers 503 when it needs content; the other services are not affected. Check the store, the network and
-            the file in `--objects-credentials`. The server resumes automatically.
+          summary: The external bucket that stores object content is not responding, or refuses requests.
+          description: S3 requests that need object content fail with status 503; the other services are not affected. Check the
+            store, the network and the file in `--objects-credentials`. The server resumes automatically.
       - alert: LockholmVolumesFailing
         expr: lockholm_problem{kind="VolumesFailing"} == 1
         for: 1m
@@ -211,8 +216,8 @@ groups:
         annotations:
           summary: The volume host does not answer, or cannot read or write volumes.
           description: "`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots;
-            writes then resume. After an I/O error, repair the disk and restart the server. If a separate host is lost
-            for good, run `lockholm machine give-up volume-host`."
+            writes then resume. After an I/O error, repair the disk and restart the server. If a separate host is
+            permanently lost, run `lockholm machine mark-lost volume-host`."
       - alert: LockholmVolumeNotServed
         expr: lockholm_problem{kind="VolumeNotServed"} == 1
         for: 5m
@@ -220,7 +225,7 @@ groups:
           severity: critical
         annotations:
           summary: An attached volume could not be opened again after a restart.
-          description: Look for `cannot be served` in the server’s output. Usually its KMS key is disabled, its key store is
+          description: Look for `cannot be served` in the server log. Usually its KMS key is disabled, its key store is
             disconnected or its grant was revoked. The tenant corrects that or detaches the volume; the server retries
             every minute.
       - alert: LockholmCertificateInvalid
@@ -240,18 +245,19 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No node is known to lead, so rotations, deletions and other background work may have stopped.
-          description: "`lockholm status` lists the nodes. A node can lead only if its clock is right and it can write to the
-            database."
+          summary: No node is known to be the leader, so rotations, deletions and other background work may have stopped.
+          description: "`lockholm status` lists the nodes. A node can become the leader only if its clock is right and it can
+            write to the database."
       - alert: LockholmSealSlotFailing
         expr: lockholm_problem{kind="SealSlotFailing"} == 1
         for: 65m
         labels:
           severity: critical
         annotations:
-          summary: The program or device of a slot does not open the seal, so the next start may stay sealed.
-          description: "`lockholm seal show --check` tries it again, and says why it fails. Do not restart the server until it
-            works, or until another slot is added and proved."
+          summary: A seal slot that uses a command or a PKCS#11 token is failing, so the server may stay sealed after its next
+            start.
+          description: "`lockholm seal show --check` tests the slot again, and shows why it fails. Do not restart the server until
+            it works, or until another slot is added and verified."
       - alert: LockholmAuditLogAltered
         expr: lockholm_problem{kind="AuditLogTruncated"} == 1
         for: 0m
@@ -261,7 +267,7 @@ groups:
         annotations:
           summary: Entries were removed from the end of the audit log before this start.
           description: If you have the files, stop the server and put them back. Otherwise find out who removed them, and compare
-            the audit log with your shipped copy.
+            the audit log with your external copy.
       - alert: LockholmAuditLogAltered
         expr: lockholm_problem{kind="AuditLogTampered"} == 1
         for: 0m
@@ -278,7 +284,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Rows of the database that affect authorization were changed, put back or removed outside Lockholm.
+          summary: Rows of the database that affect authorization were changed, rolled back or removed outside Lockholm.
           description: Find out who can write to the database, and check its disk. `lockholm admin scrub --report` lists the
             repaired rows. If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next
             steps. When you know the cause, run `lockholm admin scrub --acknowledge`.
@@ -288,10 +294,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No checkpoints of the log are signed, so later changes to it could not be detected.
+          summary: Audit log checkpoints are not being signed, so later changes to the log could not be detected.
           description: If `lockholm status` shows a full disk or an outage, fix that. Otherwise run `lockholm audit verify`. If
-            the audit log or the database was changed or put back, treat it as an intrusion. Restore a backup, or accept
-            the audit log as it is with `lockholm recover`.
+            the audit log or the database was changed or rolled back, treat it as an intrusion. Restore a backup, or
+            accept the audit log as it is with `lockholm recover`.
       - alert: LockholmAuditLogAltered
         expr: lockholm_problem{kind="WitnessDisagrees"} == 1
         for: 0m
@@ -300,8 +306,8 @@ groups:
           cause: WitnessDisagrees
         annotations:
           summary: A witness claims to have cosigned a log that this one does not extend.
-          description: "Either the log was put back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
-            checkpoint that you saved, and ask the other witnesses. If it was put back, revoked access works again:
+          description: "Either the log was rolled back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
+            checkpoint that you saved, and ask the other witnesses. If it was rolled back, revoked access works again:
             restore a backup, or accept the loss with `lockholm recover`."
       - alert: LockholmVolumeBackupStale
         expr: lockholm_problem{kind="VolumeBackupStale"} == 1
@@ -310,8 +316,8 @@ groups:
           severity: critical
         annotations:
           summary: The backup of a volume or snapshot is more than an hour overdue.
-          description: Look for `not captured` in the server’s output, and check that the repository is fast enough for the blocks
-            that change. The server retries at each `backup-volume-interval`.
+          description: Look for `not captured` in the server log, and check that the repository is fast enough for the blocks that
+            change. The server retries at each `backup-volume-interval`.
       - alert: LockholmBackupFailing
         expr: lockholm_problem{kind="BackupFailing"} == 1
         for: 5m
@@ -320,15 +326,16 @@ groups:
         annotations:
           summary: The backup repository cannot be written or pruned.
           description: Check that its disk is mounted and has space, or that its bucket can be reached; `lockholm status` shows
-            the reason. The server then catches up. While it cannot be written, new key material is refused and changes
-            are in no backup.
+            the reason. The server then catches up. While the repository cannot be written, new key material is refused
+            and changes are not backed up.
       - alert: LockholmBackupSlow
         expr: lockholm_problem{kind="BackupSlow"} == 1
         for: 0m
         labels:
           severity: critical
         annotations:
-          summary: The backup repository is so slow that a change to a key or a right is in force, but in no backup yet.
+          summary: The backup repository is so slow that a change to a key or a permission has taken effect, but is not backed up
+            yet.
           description: Check the repository’s disk or bucket, and the network to it. The problem ends when the change is saved. If
             the server is lost before that, promote its successor without `--up-to-date`.
       - alert: LockholmDiskAtReserve
@@ -338,10 +345,11 @@ groups:
           severity: critical
           cause: BackupContentBehind
         annotations:
-          summary: The backup repository has no space for content. Keys and rights are still saved.
-          description: Add space, and the content catches up. So it does after `lockholm backup prune --now`, which erases the
-            earlier restore points of all accounts, unless the present content alone does not fit. The repository keeps
-            overwritten and deleted content for `backup-days`, which no account’s limit counts.
+          summary: The backup repository has no space for content. Keys and permissions are still backed up.
+          description: Add space, and the backup catches up. You can also run `lockholm backup prune --now`, which erases the
+            earlier recovery points of all accounts. That frees enough space unless the current content alone does not
+            fit. The repository keeps overwritten and deleted content for `backup-days`. That content does not count
+            towards any account’s limit.
       - alert: LockholmDatabaseCorrupt
         expr: lockholm_problem{kind="DatabaseCorrupt"} == 1
         for: 0m
@@ -358,7 +366,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Data is damaged on the server or in its backup, and could not be repaired from the other side.
+          summary: Data is damaged on the server or in its backup, and could not be repaired from the other copy.
           description: "`lockholm admin scrub --report` names it, with the next steps. Check the disk that it names, and find out
             who can write there."
       - alert: LockholmStateUnreadable
@@ -367,9 +375,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The state of HSMs, key stores and backups cannot be read, so their problems may be missed.
-          description: If an engine is unavailable, fix that first. Otherwise look in the server’s output for a database error or
-            a row that is not authentic, and check whether the machine is overloaded.
+          summary: The state of HSMs, key stores and backups cannot be read, so their problems may go undetected.
+          description: If an engine is unavailable, fix that first. Otherwise look in the server log for a database error or a row
+            that is not authentic, and check whether the machine is overloaded.
       - alert: LockholmExternalKeyStoreFailing
         expr: lockholm_problem{kind="ExternalKeyStoreFailing"} == 1
         for: 20m
@@ -377,15 +385,15 @@ groups:
           severity: warning
         annotations:
           summary: The latest call to the proxy of a connected external key store has failed.
-          description: The server’s output has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the
-            tenant, who runs the proxy.
+          description: The server log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant,
+            who runs the proxy.
       - alert: LockholmHsmUnavailable
         expr: lockholm_problem{kind="HsmUnavailable"} == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: An HSM is halted, erased, unreachable, out of disk space or without its device.
+          summary: An HSM is halted, erased, unreachable, out of disk space or cannot use its hardware HSM.
           description: Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that
             fixes it.
       - alert: LockholmClusterNotBackedUp
@@ -395,9 +403,9 @@ groups:
           severity: warning
           cause: ClusterNotBackedUp
         annotations:
-          summary: The keys of an HSM cluster on another machine reach no backup, so they are lost with that machine.
-          description: "`lockholm status` shows the cause, and what the owner of that machine must do. If that is a tenant, inform
-            it."
+          summary: The keys of an HSM cluster on another machine are not being backed up, so they would be lost with that machine.
+          description: "`lockholm status` shows the cause, and what the owner of that machine must do. If the owner is a tenant,
+            inform the tenant."
       - alert: LockholmClusterCertificateExpiring
         expr: lockholm_problem{kind="ClusterCertificateExpiring"} == 1
         for: 10m
@@ -425,15 +433,16 @@ groups:
         annotations:
           summary: PostgreSQL replicates asynchronously, and there is no backup repository, so a failover can lose keys and undo
             revocations.
-          description: Give the nodes a repository with `backup`. Or make a standby synchronous, as docs/deployment/postgresql-failover.md
-            describes.
+          description: "Configure a backup repository with the `backup` setting, or make a standby synchronous: see
+            docs/deployment/postgresql-failover.md."
       - alert: LockholmLoneSynchronousStandby
         expr: lockholm_problem{kind="LoneSynchronousStandby"} == 1
         for: 30m
         labels:
           severity: warning
         annotations:
-          summary: PostgreSQL waits for a standby that has no substitute, so every call would fail while that standby is away.
+          summary: PostgreSQL waits for a synchronous standby that has no substitute, so every call would fail while that standby
+            is unavailable.
           description: Run PostgreSQL under Patroni with `synchronous_mode`, which stops waiting for a lost standby. Or add a
             standby, and list it in `synchronous_standby_names` without raising the number that commits wait for.
       - alert: LockholmNodeLost
@@ -443,8 +452,8 @@ groups:
           severity: warning
         annotations:
           summary: A node has stopped sending heartbeats without shutting down, so fewer nodes serve the calls.
-          description: "`lockholm status` names its host and data folder. Start it again, or another in its place. The problem
-            also ends after a day."
+          description: "`lockholm status` names its host and data folder. Start it again, or start another node to replace it. The
+            problem also ends after a day."
       - alert: LockholmDiskLow
         expr: lockholm_problem{kind="DiskLow"} == 1
         for: 10m
@@ -454,17 +463,17 @@ groups:
           summary: A disk of the server, its backup or its hosts has less than 10% and less than 50 GiB free. The disk of the
             backup is also low with less than 128 MiB free, once it is half full.
           description: Enlarge the disk before calls fail. `lockholm admin storage usage` shows what each account holds. The
-            backup also keeps overwritten and deleted content, which that does not show. A lower `backup-days` shrinks
-            it. The audit log grows without limit unless `audit-retention-days` is set. On nodes, raise `store-size`
-            with the disk, and run `lockholm admin reload`.
+            backup also keeps overwritten and deleted content, which that command does not show. A lower `backup-days`
+            shrinks it. The audit log grows without limit unless `audit-retention-days` is set. On nodes, raise
+            `store-size` with the disk, and run `lockholm admin reload`.
       - alert: LockholmStoreSizeUnknown
         expr: lockholm_problem{kind="StoreSizeUnknown"} == 1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: The room in PostgreSQL is not known, so one account can fill it without a warning.
-          description: Set `store-size` on every node to the size of the database's disk, less the room for its write-ahead log.
+          summary: The disk space available to PostgreSQL is not known, so one account could fill it without a warning.
+          description: Set `store-size` on every node to the size of the database's disk, minus the space for its write-ahead log.
             Nodes measure the disk themselves only if their role has `pg_execute_server_program`.
       - alert: LockholmCertificateNeedsRenewal
         expr: lockholm_problem{kind="CertificateRejected"} == 1
@@ -493,7 +502,7 @@ groups:
           severity: warning
         annotations:
           summary: At least 50 requests failed authentication within a minute.
-          description: "`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. Judge by
+          description: "`lockholm audit tail --json --event AuthenticationFailed` shows their addresses and access keys. Rely on
             the address, because any client can name your access key. Correct the credentials or the clock of your own
             clients, and block other addresses. The problem ends after 15 quiet minutes at most."
       - alert: LockholmCallsThrottled
@@ -504,7 +513,7 @@ groups:
         annotations:
           summary: Calls of an account are throttled to save space in the audit log.
           description: "`lockholm audit tail --json --event CallsThrottled` shows the callers. Stop the flood, or raise
-            `audit-budget` if the calls are wanted."
+            `audit-budget` if the calls are legitimate."
       - alert: LockholmJobFailing
         expr: lockholm_problem{kind="ErasureFailed"} == 1
         for: 15m
@@ -523,7 +532,7 @@ groups:
           cause: JobFailing
         annotations:
           summary: A background job, such as a rotation, a deletion or the scrub, is failing.
-          description: Look for `job-failed` in the server’s output, and fix the cause. The server retries automatically.
+          description: Look for `job-failed` in the server log, and fix the cause. The server retries automatically.
       - alert: LockholmSettingsNotApplied
         expr: lockholm_problem{kind="SettingsNotApproved"} == 1
         for: 15m
@@ -541,7 +550,7 @@ groups:
           severity: warning
           cause: SettingsDiffer
         annotations:
-          summary: This node was started with other settings than those that all nodes share.
+          summary: This node was started with settings that differ from the settings that all nodes share.
           description: If its own values are right, run `lockholm admin reload` on it to apply them to all. Otherwise correct
             them. Restart each node that still reports this.
       - alert: LockholmReviewsOverdue
@@ -569,15 +578,15 @@ groups:
           severity: warning
           cause: SecretsNotRenewed
         annotations:
-          summary: The seal was rotated, but some new data is still under keys that an earlier copy has.
-          description: "`lockholm status` names the obstacle. Remove it, and the server completes the renewal within a minute."
+          summary: The seal was rotated, but some new data is still encrypted under keys that an earlier copy of the server has.
+          description: "`lockholm status` shows the cause. Fix it, and the server completes the rotation within a minute."
       - alert: LockholmWitnessFailing
         expr: lockholm_problem{kind="WitnessFailing"} == 1
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: A witness does not cosign the checkpoints. Approved actions may be refused.
+          summary: A witness is not cosigning the checkpoints. Approved actions may be refused.
           description: Check its URL and key. After a restore, give it the new key from `lockholm audit checkpoint`. The server
             retries each minute.
       - alert: LockholmAuditLogGap
@@ -596,9 +605,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: There is no backup of the last hour, or of the last 26 hours without a repository.
-          description: Set up backups as docs/operations/backup-and-restore.md describes. If they are set up, check that their target is mounted
-            and has space. If this disk fails, keys created since the last backup are lost, with all data under them.
+          summary: There is no backup from the last hour, or from the last 26 hours if the server has no backup repository.
+          description: "Set up backups: see docs/operations/backup-and-restore.md. If they are already set up, check that their
+            target is mounted and has space. If this disk fails, keys created since the last backup are lost, with all
+            data under them."
       - alert: LockholmClusterNotBackedUp
         expr: lockholm_problem{kind="BackupIncomplete"} == 1
         for: 30m
@@ -623,9 +633,9 @@ groups:
           severity: warning
           cause: NotPromoted
         annotations:
-          summary: The server was restored and not promoted, so it writes no backup and runs no HSM or timer.
-          description: If it replaces a lost server, promote it as docs/operations/backup-and-restore.md describes. If this is a drill, stop it
-            when you are done.
+          summary: The server was restored but has not been promoted, so it writes no backups and runs no HSMs or scheduled jobs.
+          description: "If it replaces a lost server, promote it: see docs/operations/backup-and-restore.md. If this is a restore
+            drill, stop the server when you are done."
       - alert: LockholmRestoreUnfinished
         expr: lockholm_problem{kind="AccountsSuspended"} == 1
         for: 30m
@@ -634,5 +644,5 @@ groups:
           cause: AccountsSuspended
         annotations:
           summary: Accounts are still suspended after a restore.
-          description: The restore may have brought back access that was revoked. Review and resume each account as
-            docs/operations/backup-and-restore.md describes.
+          description: "The restore may have brought back access that was revoked. Review and resume each account: see
+            docs/operations/backup-and-restore.md."

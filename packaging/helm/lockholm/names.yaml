@@ -103,7 +103,7 @@ settings:
   - backup-volume-interval
   - scrub-days
   - scrub-budget
-  - lone-snapshots
+  - on-demand-backups
   - anonymous-requests
   - json-values
   - drain-timeout
@@ -136,6 +136,7 @@ settings:
   - facts
   - journal-budget
   - journal-retention-days
+  - lone-snapshots
   - console-oidc-issuer
   - console-oidc-client
   - console-oidc-role
