@@ -66,7 +66,7 @@ async function measure(endpoint: string, credentialsFile: string, pid?: number):
     const began = performance.now();
     await work(s3, { Bucket: 'bench', Key: 'large' });
     rates.push((parts * PART_MIB * 1000) / (performance.now() - began));
-    if (pid) console.log(`Peak memory of the front after the ${work.name}: ${peakMib(pid)} MiB`);
+    if (pid) console.log(`Peak memory of the API process after the ${work.name}: ${peakMib(pid)} MiB`);
   }
   s3.destroy();
   return rates;
@@ -79,7 +79,7 @@ const bucket = store.newPrefix();
 const direct = await measure(store.endpoint, bucket.credentials ?? '');
 const args = ['--objects', bucket.url, ...bucketFlags('objects', bucket)];
 const server = closing.adopt(await startServer({ args }), async (started) => void (await started.stop()));
-console.log(`Peak memory of the front after its start: ${peakMib(server.pid)} MiB`);
+console.log(`Peak memory of the API process after its start: ${peakMib(server.pid)} MiB`);
 const through = await measure(server.endpoint, server.credentialsFile, server.pid);
 console.log(
   `| ${parts * PART_MIB} MiB | SeaweedFS, MiB/s | through Lockholm, MiB/s | share |\n|---|---|---|---|`,

@@ -53,7 +53,7 @@ async function measure({ data, pid }: TestServer): Promise<void> {
   const seconds = (performance.now() - began) / 1000;
   const cpu = (cpuSeconds(pid) ?? 0) - cpuBefore;
   console.log(`${Bytes / MIB} MiB in ${seconds.toFixed(1)} s and ${cpu.toFixed(1)} CPU-seconds`);
-  console.log(`Peak memory of the front: ${peakMib(pid)} MiB, and ${before} MiB before the order`);
+  console.log(`Peak memory of the API process: ${peakMib(pid)} MiB, and ${before} MiB before the order`);
   await Array.fromAsync(readArchive(data, order.OrderId), ({ length }) => length);
   console.log(`After the export: ${peakMib(pid)} MiB`);
   if (peakMib(pid) >= LIMIT_MIB) process.exitCode = 1;

@@ -13,8 +13,8 @@ const defineCommand = (program: Command) =>
       .command('login')
       .summary('Sign in and create AWS CLI profiles')
       .description(
-        'get profiles for aws and lockholm: sign in at your company’s identity provider for a self-renewing ' +
-          'profile of each of your roles, or use a join file from the operator',
+        'Sign in and create profiles for the AWS CLI and lockholm. With a URL, you sign in with single sign-on, and get a self-renewing ' +
+          'profile for each of your roles. With a join file from the operator, you get a profile with an access key.',
       )
       .argument(
         '[url|file]',

@@ -95,6 +95,6 @@ const proofText = ({ Slots }: SealState): string =>
     'The share is right. The server was open already.',
     ...Slots.filter(({ Kind }) => Kind === 'quorum').map(
       (slot) =>
-        `${slotText(slot)}; ${slot.Proved ? 'proved to open' : `to prove it, it needs ${missingShares(slot)}`}`,
+        `${slotText(slot)}; ${slot.Proved ? 'verified' : `to verify it, it needs ${missingShares(slot)}`}`,
     ),
   ].join('\n');

@@ -88,7 +88,7 @@ test('the thief can neither open a new key nor have it encrypted to another reci
   assert.match((await call('lockholm:CreateRecoveryKey', {}, stolen)).text, /no recipient that custodians/);
   await assert.rejects(
     runApproved(data, 'CreateAccessKey', { AccountId: shop.AccountId }),
-    /thief may have set/,
+    /attacker may have set/,
   );
   assert.match(await shop.run(1, ...SECURE), /set it again with lockholm account recipient/);
   await shop.run(0, 'account', 'recipient', shop.Recipient);
@@ -123,7 +123,10 @@ test('an access key counts as the thief’s although the recovery key of another
   const { credentials } = await credentialsFrom('iam:CreateAccessKey', { UserName: 'spy' }, await enter());
   succeeded(await call('iam:DetachRolePolicy', { RoleName: 'door', PolicyArn }, stolen));
   succeeded(await call('iam:DeleteRole', { RoleName: 'door' }, stolen));
-  assert.match(await shop.run(0, 'custody', 'report'), new RegExp(`${credentials?.accessKeyId}: The thief`));
+  assert.match(
+    await shop.run(0, 'custody', 'report'),
+    new RegExp(`${credentials?.accessKeyId}: The attacker`),
+  );
 });
 
 test('one command replaces the keys of both profiles, and rotates the KMS keys', async () => {

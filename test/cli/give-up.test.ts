@@ -27,11 +27,11 @@ test('an HSM is erased only if the user types yes', async (t) => {
   const typing = (line: string) => {
     const input = Object.assign(Readable.from([`${line}\n`]), { isTTY: true });
     Object.assign(terminal, { input, output: new PassThrough() });
-    return run('hsm', 'give-up', 'hsm-lost', '--erase');
+    return run('hsm', 'mark-lost', 'hsm-lost', '--erase');
   };
   for (const line of ['', 'no', 'y']) assertRefused(await typing(line), /Nothing was changed\.\n$/);
   assert.ok(!calls.includes('GiveUpHsm'));
-  assert.match((await typing('yes')).stdout, /hsm-lost was given up/);
+  assert.match((await typing('yes')).stdout, /hsm-lost was marked as lost/);
 });
 
 const withOther = (State: Hsm['State']) => ({ Hsms: [lost, { HsmId: 'hsm-other', State }] });
@@ -41,11 +41,11 @@ for (const [what, changes, loss] of [
   ['has no backup, and only an empty HSM', withOther('CREATE_IN_PROGRESS'), /LOSES every key.*KMS keys: 2/],
 ] as const)
   test(`giving up an HSM shows the loss of a cluster that ${what}`, async (t) => {
-    assert.match((await withCluster(t, changes).run('hsm', 'give-up', 'hsm-lost', '--yes')).stderr, loss);
+    assert.match((await withCluster(t, changes).run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, loss);
   });
 
 test('an unknown HSM is not given up', async (t) => {
-  const outcome = await withCluster(t).run('hsm', 'give-up', 'hsm-typo', '--yes');
+  const outcome = await withCluster(t).run('hsm', 'mark-lost', 'hsm-typo', '--yes');
   assertRefused(outcome, /No cluster in us-east-1 has the HSM hsm-typo/);
 });
 
@@ -54,8 +54,8 @@ test('a tenant’s machine that is unknown or still answers is not given up', as
     ListHsmMachines: { Machines: [hsmMachine({ MachineId: 'machine_a', Connected: true })] },
   });
   for (const name of ['machine_a', 'a.test'])
-    assertRefused(await run('machine', 'give-up', name, '--yes'), /answers, so it is not lost/);
-  assertRefused(await run('machine', 'give-up', 'machine_b', '--yes'), /has no machine machine_b/);
+    assertRefused(await run('machine', 'mark-lost', name, '--yes'), /answers, so it is not lost/);
+  assertRefused(await run('machine', 'mark-lost', 'machine_b', '--yes'), /has no machine machine_b/);
 });
 
 const listed = (Kind: KindName, MachineId: string, more: Partial<ListedMachine> = {}): ListedMachine => ({
@@ -75,7 +75,7 @@ async function withMachines(t: TestContext, Machines: readonly ListedMachine[], 
   await server.openSocket();
   return {
     ...server,
-    giveUp: (name: string, ...flags: string[]) => server.run('machine', 'give-up', name, '--yes', ...flags),
+    giveUp: (name: string, ...flags: string[]) => server.run('machine', 'mark-lost', name, '--yes', ...flags),
     operations: () => server.calls.filter((name) => name !== 'ListMachines' && name !== 'healthz'),
   };
 }

@@ -70,7 +70,7 @@ test('unattended activation must be requested explicitly, and the mode is shown'
     await other.initialize(unattended);
     const commands = new HsmCommands(other, unattended);
     const given = ['cluster', 'activate', '--password-file', 'admin.txt', '--unlock-code-file', 'code.txt'];
-    await commands.fails(1, /is unattended.*Nothing was activated.*--unattended/, ...given);
+    await commands.fails(1, /automatic unlock.*Nothing was activated.*--unattended/, ...given);
     assert.equal((await unattended.describe()).activated, false);
     assert.ok(!existsSync(commands.path('code.txt')), 'no empty file is left');
     const done = await commands.run([...given, '--unattended']);

@@ -35,7 +35,7 @@ test('a label cannot add a line to a request, or end its quotes', () => {
 });
 
 test('an approver sees that a key was renamed, or would be read in clear', () => {
-  assert.match(exportOf({ ...key, label: 'scratch' }), /"scratch" .*FIRST NAMED "payroll".*IN CLEAR/s);
+  assert.match(exportOf({ ...key, label: 'scratch' }), /"scratch" .*FIRST NAMED "payroll".*UNENCRYPTED/s);
   assert.match(exportOf({ ...key, firstLabel: '' }), /first name is NOT KNOWN/);
 });
 

@@ -135,7 +135,7 @@ test('a machine that still answers is not replaced', async (t) => {
 
 test('a machine that was given up cannot replace another', async (t) => {
   const own = { ...machine, MachineId: tenantMachineId(account, 'own'), GivenUp: 1 };
-  assertRefused(await setUp(t, {}, [own]).replaceMachine(), /This machine was given up/);
+  assertRefused(await setUp(t, {}, [own]).replaceMachine(), /This machine was marked as lost/);
 });
 
 test('a hostile server cannot choose the path to which a backup is written', async (t) => {

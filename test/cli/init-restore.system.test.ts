@@ -96,11 +96,11 @@ test('bad input gives one sentence, and changes nothing', async () => {
   const files = readdirSync(cwd, { recursive: true });
   for (const [flags, code, message] of [
     ['nowhere', 2, /has no lockholm.yaml/],
-    ['stranger', 1, /stranger\/seal does not open the point/],
+    ['stranger', 1, /stranger\/seal cannot decrypt the recovery point/],
     ['garbled', 1, /garbled\/seal/],
     ['incomplete', 2, /name \S+roots.pem, but neither it nor \S+backup-ca exists/],
     ['safe --backup unmounted', 2, /has no backup: mount its disk/],
-    ['safe --backup damaged', 1, /is damaged.* go back with --at \d/],
+    ['safe --backup damaged', 1, /is damaged.* choose an earlier recovery point with --at \d/],
     ['safe --backup run', 2, /name it with --from/],
     ['safe --from run', 2, /needs a new repository/],
     ['safe --custodians ana.pub,ben.pub,cho.pub', 2, /takes only settings/],

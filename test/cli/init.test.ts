@@ -104,7 +104,7 @@ for (const [flags, code, message] of [
   ['--sign-in https://id.test --sign-in-client c', 2, /no terminal.*--administrators.*--sign-in-operator/s],
   [`${SIGN_IN} --sign-in-operator Microsoft`, 2, /no terminal.*--sign-in-law/s],
   [`${SIGN_IN} --administrators ,`, 2, /no terminal.*--administrators/s],
-  [`${SIGN_IN} --groups-claim aud`, 2, /could admit everybody/],
+  [`${SIGN_IN} --groups-claim aud`, 2, /could allow everybody/],
   [`${SIGN_IN} --sign-in-ca ana.pub`, 2, /a certificate in PEM/],
   [`${SIGN_IN} --sign-in ${provider.url}/liar`, 2, /calls itself \S+\/honest/],
   [`${SIGN_IN} --sign-in http://127.0.0.1:1`, 2, /could not be read.*check --sign-in/],
@@ -123,7 +123,7 @@ test('lone snapshots get a folder beside the backup, but not under custodians or
   const folderOf = async (flags: Record<string, string>) => (await planOf(flags)).settings.onDemandBackups;
   assert.equal(await folderOf({ backup: at('backup/repository') }), at('backup/repository-snapshots'));
   assert.equal(await folderOf({ backup: at('backup') }), null, 'beside a whole disk is another disk');
-  assert.equal(await folderOf({ 'lone-snapshots': at('stick/own') }), at('stick/own'));
+  assert.equal(await folderOf({ 'on-demand-backups': at('stick/own') }), at('stick/own'));
   const custodians = ['ana', 'ben', 'cho'].map((name) => at(`${name}.pub`)).join();
   assert.equal(await folderOf({ custodians }), null);
   const bucket = { 'backup-endpoint': 'https://s3.example.com', 'backup-credentials': at('used/seal') };

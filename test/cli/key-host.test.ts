@@ -41,7 +41,7 @@ test('cut-off keeps the key and fails if the key host refuses, or runs without a
   const { run, data, write, answers, openSocket } = setUp(t);
   const key = write('data/key-host-key', 'old');
   const unlock = await lockDataFolder(data, 'lock');
-  assertRefused(await run('machine', 'cut-off').finally(unlock), /The servers may NOT be cut off/);
+  assertRefused(await run('machine', 'cut-off').finally(unlock), /The servers may STILL have access/);
   answers.CutOff = new Error('The disk is full.');
   await openSocket();
   assertRefused(await run('machine', 'cut-off'), /^lockholm: The disk is full/);
@@ -51,7 +51,7 @@ test('cut-off keeps the key and fails if the key host refuses, or runs without a
 test('seal move needs the settings of a server that has no key host yet', async (t) => {
   const { run, write } = setUp(t);
   const move = () => run('move', '--key-host', '127.0.0.1:1', '--key-host-key', 'key', '--yes');
-  assertRefused(await move(), /Name the server’s settings file with --config/, 2);
+  assertRefused(await move(), /Name the server’s configuration file with --config/, 2);
   write('lockholm.yaml', 'key-host: 127.0.0.1:2\nkey-host-key: key\n');
   assertRefused(await move(), /names a key host already/, 2);
 });
@@ -105,7 +105,7 @@ test('a repeated init of a key host refuses other answers, and never replaces a 
   write('host/lockholm.yaml', stdout.slice(stdout.indexOf('# These are the settings')));
   write('host/recovery/seal', 'the only copy');
   assertRefused(await run(...CREATE, '192.0.2.2'), /with other answers for: machines\./, 2);
-  assertRefused(await run(...CREATE, '192.0.2.1'), /is gone, and a new seal would not open the data/);
+  assertRefused(await run(...CREATE, '192.0.2.1'), /is gone, and a new seal could not decrypt the data/);
   assert.ok(!existsSync(join(home, 'host/seal/seal')));
   write(`safe/${SETTINGS_COPY}`, OF_KEY_HOST);
   assertRefused(await run(...RESTORE, '--server', '192.0.2.2'), /other answers.*machines/, 2);

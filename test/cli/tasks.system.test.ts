@@ -172,10 +172,10 @@ test('material is not imported into an empty key that another client has named',
 
 test('an export to KMS warns first, needs consent, and leaves the HSM once even if interrupted', async () => {
   const shown = await run(shellScript('docs/kms/exporting-from-cloudhsm.md'));
-  assert.match(shown, /You give up[\s\S]*You save[\s\S]*Wrapping[\s\S]*who can access it/);
+  assert.match(shown, /The risk[\s\S]*You save[\s\S]*Wrapping[\s\S]*who can access it/);
   await encrypt('alias/archive');
   const again = `${ALICE}lockholm hsm key export-to-kms second --filter attr.label=archive`;
-  assert.match(await run(again, 2), /You give up[\s\S]*Nothing was exported/);
+  assert.match(await run(again, 2), /The risk[\s\S]*Nothing was exported/);
   const failure = await runWith({ lose: 'ImportKeyMaterial' }, `${again} --yes`);
   assert.match(failure, /left behind.*has been exported/s);
   await runWith({}, `${again} --yes --json`, 0);
@@ -199,14 +199,14 @@ lockholm hsm key generate-file --filter attr.label=${name} --path -`);
     });
     assert.equal(KeyUsage, usage);
     assert.ok(shown.includes(pemOfSpki(PublicKey)), shown);
-    assert.match(shown, /You give up[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
+    assert.match(shown, /The risk[\s\S]*RSA_AES_KEY_WRAP_SHA_256/);
   }
 });
 
 test('wrapping a key prints the same warning', async () => {
   const shown = await run(`${ALICE}lockholm hsm key generate-symmetric aes --label envelope --usage wrap
 lockholm hsm key wrap aes-kw --payload-filter attr.label=archive --wrapping-filter attr.label=envelope --path wrapped`);
-  assert.match(shown, /You give up[\s\S]*Wrapped into/);
+  assert.match(shown, /The risk[\s\S]*Wrapped into/);
 });
 
 test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
@@ -361,7 +361,7 @@ test('a cluster that the server could decrypt is not activated', async () => {
     SubnetIds: ['subnet-0000000a'],
     TagList,
   });
-  assert.match(await run('lockholm key-store create planted', 1), /is unattended/);
+  assert.match(await run('lockholm key-store create planted', 1), /is in automatic unlock/);
 });
 
 test('the password of a cluster that the server calls new is not overwritten', async () => {

@@ -59,7 +59,7 @@ test("the server's own actions are not shown as those of AWS, except in the exac
   const page = await open(t, '/activity');
   const own = page.getByRole('row', { name: /CreateKey.*this server/ });
   await own.getByRole('button').click();
-  await page.getByText('This server did this itself.').waitFor();
+  await page.getByText('The server performed this action itself.').waitFor();
   assert.doesNotMatch(await page.locator('body').innerText(), /AWS Internal|amazonaws/);
   await checkPage(page, 'log-internal');
   await page.getByRole('button', { name: "Record in CloudTrail's format" }).click();

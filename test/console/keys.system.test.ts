@@ -269,7 +269,7 @@ test('disabling and deleting a key first show the data that needs it', async (t)
   await dialog.getByRole('checkbox').check();
   await checkPage(page, 'key-deletion');
   await submit(dialog, 'Schedule deletion');
-  await sees(page, 'Will be deleted');
+  await sees(page, 'Scheduled deletion');
   await submit(await openDialog(page, 'Cancel deletion'), 'Cancel deletion');
   await submit(await openDialog(page, 'Enable'), 'Enable');
   assert.equal((await describeKey(KeyId)).KeyState, 'Enabled');

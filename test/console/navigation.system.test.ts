@@ -44,7 +44,7 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await button(page, 'Delete').waitFor({ state: 'detached' });
   await goTo(page, '/buckets/_create');
   await field(page, 'Bucket name').fill('My Reports');
-  await sees(page, 'A name cannot have capitals');
+  await sees(page, 'A name cannot contain uppercase letters');
   await field(page, 'Bucket name').fill('reports');
   await choose(page, 'KMS key', 'old');
   await button(page, 'Create bucket').click();

@@ -55,7 +55,7 @@ export interface ServerOptions {
 const WITHOUT_CONSOLE = { LOCKHOLM_CONSOLE_LISTEN: 'off' };
 let onDemandBackups = {};
 
-/** Lets this file's servers write lone snapshots anywhere. Their sandboxes then hide no file. */
+/** Lets this file's servers write on-demand backups anywhere. Their sandboxes then hide no file. */
 export function allowLoneSnapshots(): void {
   onDemandBackups = { LOCKHOLM_ON_DEMAND_BACKUPS: '/' };
 }

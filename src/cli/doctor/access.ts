@@ -115,7 +115,7 @@ function checkAccount(checkup: Checkup, issuer: string) {
       );
     case 'no-role':
       return fault(
-        `No one can sign in: no role of account ${signInAccount} trusts the identity provider. ${how}`,
+        `No one can sign in: no role of account ${signInAccount} trusts any SSO user or group. ${how}`,
         init,
       );
     case 'no-administrators':

@@ -127,7 +127,7 @@ async function removeSlot({ seal, keys }: OpenSeal, id: string, settings: SealSe
   const advice = problems.join('; ') || 'add another one first';
   throw new SealError(
     'refused',
-    `The slot ${id} stays, because no other slot is proved to open (${advice}).`,
+    `The slot ${id} stays, because no other slot has been verified (${advice}).`,
   );
 }
 

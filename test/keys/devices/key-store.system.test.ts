@@ -95,17 +95,20 @@ test('a wrong PIN is tried once, and the store is not finished without its devic
 });
 
 test('an SSE-KMS object is under a key that pkcs11-tool lists as never extractable, on both modules', async () => {
-  assert.match(await run(create), /No backup of Lockholm has them[\s\S]*This key is only in the device safe/);
-  const rehearse = 'lockholm key-store rehearse vault --from "$LOCKHOLM_DATA/hsm-backups"';
-  assert.match(await run(rehearse, 1), /only in the device safe.* LACKS the records of 1 of 1/);
+  assert.match(
+    await run(create),
+    /No backup of Lockholm has them[\s\S]*This key is only in the hardware HSM safe/,
+  );
+  const rehearse = 'lockholm key-store drill vault --from "$LOCKHOLM_DATA/hsm-backups"';
+  assert.match(await run(rehearse, 1), /only in the hardware HSM safe.* LACKS the records of 1 of 1/);
   await runOnNss(create.replace('safe', 'nss').replaceAll(/vault|payroll|reports/g, '$&2'));
   assert.deepEqual([await read(), await read('reports2')], ['secret', 'secret']);
   assert.deepEqual([keysIn(soft).length, keysIn(nss).length], [1, 1]);
   assert.match(
     await run(`${login}\nlockholm hsm backup`),
-    /WITHOUT its keys, which are only in the device safe/,
+    /WITHOUT its keys, which are only in the hardware HSM safe/,
   );
-  assert.match(await run(rehearse), /only in the device safe.* has the record of every KMS key/);
+  assert.match(await run(rehearse), /only in the hardware HSM safe.* has the record of every KMS key/);
 });
 
 test('only brokers have loaded a module, one for each cluster', () => {
@@ -164,7 +167,7 @@ test('a removed token stops reads and is reported, and they resume when it retur
   );
   soft.plugIn();
   await readsAgain();
-  await statusShows(/^(?![\s\S]*cannot be used)[\s\S]*keys in the device safe/);
+  await statusShows(/^(?![\s\S]*cannot be used)[\s\S]*keys in the hardware HSM safe/);
 });
 
 test('a module that crashes takes down only its broker, and the next one needs the token', async () => {

@@ -125,7 +125,7 @@ test('a rehearsal opens the backup that has a new key, and the repository has no
     /one disk only/,
   );
   assert.match(
-    await shell('laptop', `lockholm key-store rehearse vault --secrets safe/${clusterId}.txt --profile shop`),
+    await shell('laptop', `lockholm key-store drill vault --secrets safe/${clusterId}.txt --profile shop`),
     /secrets open .* every KMS key of the store \(1\)/,
   );
   const images = await readdir(path('repository', 'clusters'));
@@ -159,7 +159,7 @@ test('wrong secrets for a lost machine give one sentence, and change nothing', a
   }
   assert.match(
     (await run('second', `${restore} safe`)).output,
-    /gives up the machine .* every KMS key of the store \(2\).* add --yes/s,
+    /marks the machine .* every KMS key of the store \(2\).* add --yes/s,
   );
   assert.deepEqual(await readdir(path('second')), []);
   assert.equal((await clusterOf(shop)).Hsms?.length, 2);
@@ -187,7 +187,7 @@ test('a key that was seconds old outlasts a move to a bucket and a rotation, and
   assert.match(machine.output(), /The key store vault is CONNECTED/);
   await decrypts();
   await (await useNewKey(shop))();
-  assert.match(await status(), /given up\. Its machine may still have the keys/);
+  assert.match(await status(), /marked as lost\. Its machine may still have the keys/);
   const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'GiveUpHsm' }] as const;
   const events = await allPages(async (NextToken) => {
     const request = { LookupAttributes, ...(NextToken && { NextToken }) };
@@ -205,7 +205,7 @@ test('the command can be repeated, and then only unlocks', async () => {
 });
 
 test('the machine that was given up is refused, and keeps its files', async () => {
-  await assert.rejects(startMachine('stolen', SHOP), /This machine was given up/);
+  await assert.rejects(startMachine('stolen', SHOP), /This machine was marked as lost/);
   assert.equal((await readdir(path('stolen', 'hsms', 'hsm'))).length, 2);
 });
 
@@ -219,7 +219,7 @@ test('a machine without a recovery key keeps creating keys, and is reported as n
     /on one disk only.* --recovery-key/,
   );
   assert.match(await status(), /ClusterNotBackedUp.*NOT BACKED UP|NOT BACKED UP.*ClusterNotBackedUp/s);
-  const rehearsal = await run('laptop', 'lockholm key-store rehearse vault --secrets safe --profile shop');
+  const rehearsal = await run('laptop', 'lockholm key-store drill vault --secrets safe --profile shop');
   assert.equal(rehearsal.code, 1);
   assert.match(rehearsal.output, /LACKS 1 of 4 KMS keys/);
 });
@@ -238,7 +238,7 @@ test('a tenant that declines restores from its own folder, also if the store was
   );
   await shop.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId });
 
-  const rehearse = 'lockholm key-store rehearse vault --secrets safe --profile shop --from damaged';
+  const rehearse = 'lockholm key-store drill vault --secrets safe --profile shop --from damaged';
   const bytes = await readFile(path('nas', clusterId));
   await mkdir(path('damaged'));
   await writeFile(path('damaged', clusterId), bytes.with(-1, (bytes.at(-1) ?? 0) ^ 1));
@@ -247,7 +247,7 @@ test('a tenant that declines restores from its own folder, also if the store was
   const lost = await waitFor('the loss', async () =>
     (await machinesOf(shop)).find(({ Connected, GivenUp }) => !Connected && !GivenUp),
   );
-  await shell('laptop', `lockholm machine give-up ${lost.MachineId} --profile shop --yes`);
+  await shell('laptop', `lockholm machine mark-lost ${lost.MachineId} --profile shop --yes`);
   await shell('laptop', 'lockholm key-store disconnect vault --profile shop');
   machine = await startMachine('third', [...SHOP, '--restore', path('safe'), '--backup-folder', path('nas')]);
   await shell(
@@ -289,7 +289,7 @@ test('erased HSMs are not replaced from an earlier backup, and their restore can
 test("after the operator's host is lost, one command of the operator and one of the tenant bring a new key back", async () => {
   const bankDecrypts = await useNewKey(bank);
   assert.match(
-    await shell('bank', 'lockholm key-store rehearse vault --secrets bank-safe --profile bank'),
+    await shell('bank', 'lockholm key-store drill vault --secrets bank-safe --profile bank'),
     /every KMS key .* only the header/s,
   );
   const { ClusterId = '', Hsms: [{ HsmId = '' } = {}] = [] } = await clusterOf(bank);
@@ -313,7 +313,7 @@ test("after the operator's host is lost, one command of the operator and one of 
     async () => (await clusterOf(bank)).Hsms?.[0]?.StateMessage?.match(/It is not on/) ?? undefined,
   );
   assert.match(
-    await shell('server-home', 'lockholm machine give-up 127.0.0.1 --yes --data server'),
+    await shell('server-home', 'lockholm machine mark-lost 127.0.0.1 --yes --data server'),
     /keeps the keys in the server's backup/,
   );
   // With the unlock code, the whole image would yield keys that are not extractable.
@@ -337,7 +337,9 @@ test("after the operator's host is lost, one command of the operator and one of 
   server = await start();
   await waitFor('the refusal', async () => {
     const { HsmClusters } = await callOperator(data, 'GetStatus', {});
-    return HsmClusters.flatMap(({ Hsms }) => Hsms).find(({ Problem }) => Problem?.includes('was given up'));
+    return HsmClusters.flatMap(({ Hsms }) => Hsms).find(({ Problem }) =>
+      Problem?.includes('was marked as lost'),
+    );
   });
   assert.ok(existsSync(path('operator-1', 'hsms', 'hsm', HsmId, 'log')));
 });

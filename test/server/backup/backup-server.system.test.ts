@@ -24,7 +24,7 @@ let folder: Awaited<ReturnType<typeof temporaryFolder>>;
 let server: TestServer;
 before(async () => {
   folder = await temporaryFolder();
-  server = await startServer({ data: path('data'), args: ['--lone-snapshots', folder.path] });
+  server = await startServer({ data: path('data'), args: ['--on-demand-backups', folder.path] });
 });
 after(async () => {
   await server.stop();
@@ -58,7 +58,7 @@ test('a lone snapshot is written only below the folder that the settings name', 
   for (const target of [join(outside.path, 'seal.generation-1'), path('link/seal.new'), path('link')]) {
     const { code, stderr } = await lockholm(['backup', 'create', target, '--data', server.data]);
     assert.equal(code, 1);
-    assert.match(stderr, /is not below .* lone-snapshots/);
+    assert.match(stderr, /is not below .* on-demand-backups/);
   }
 });
 
@@ -113,7 +113,7 @@ test('a lost server is restored from a lone snapshot and the seal', async () => 
   await assert.rejects(again.send(new DecryptCommand({ CiphertextBlob })), /suspended/);
   assert.match(
     (await lockholm(['backup', 'promote', '--up-to-date', '--data', server.data])).stderr,
-    /went back in time/,
+    /restored to an earlier recovery point/,
   );
   await succeeds('backup', 'promote', '--data', server.data);
   assert.match(

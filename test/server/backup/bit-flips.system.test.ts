@@ -297,7 +297,7 @@ test('points stand in for a damaged log file, in a restore and for the server', 
   assert.equal(await entries(), 2);
   await server.flip(logFile, 30);
   assert.equal(await entries(), 2);
-  assert.match((await server.restore()).losses.join(), /earlier points had its entries$/);
+  assert.match((await server.restore()).losses.join(), /earlier recovery points had its entries$/);
   await server.maintain(true);
   assert.deepEqual((await server.restore()).losses, []);
 });

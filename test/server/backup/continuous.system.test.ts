@@ -135,7 +135,10 @@ test('after going back in time, old credentials and anonymous calls are refused 
         fetch(`${site.server().endpoint}/files/during`),
       ])
     ).map(({ status }) => status);
-  await assert.rejects(site.operator('PromoteServer', { UpToDate: true }), /went back in time/);
+  await assert.rejects(
+    site.operator('PromoteServer', { UpToDate: true }),
+    /restored to an earlier recovery point/,
+  );
   await site.operator('PromoteServer', { UpToDate: false });
   await site.operator('ResumeAccount', other);
   assert.deepEqual(await statuses(), [403, 403, 403]);

@@ -174,7 +174,7 @@ test('a lone snapshot is not used as a repository', async (t) => {
   const { change, open, maintain } = await withPoints(t, 0);
   await change();
   await (await open(Infinity, true)).save(true);
-  await assert.rejects(maintain(true), /lone snapshot/);
+  await assert.rejects(maintain(true), /on-demand backup/);
 });
 
 for (const name of ['partial', 'files/00'])

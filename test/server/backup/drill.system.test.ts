@@ -125,7 +125,7 @@ test('a volume that is too new for the backup is not proved, and is not called d
 
 test('a seal of another server fails the drill', async () => {
   await lockholm(['seal', 'create', path('other')]);
-  assert.match((await drill('--seal', path('other'))).stderr, /other does not open the point/);
+  assert.match((await drill('--seal', path('other'))).stderr, /other cannot decrypt the recovery point/);
   assert.equal((await readLastDrill(data))?.passed, false);
 });
 

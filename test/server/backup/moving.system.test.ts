@@ -185,7 +185,7 @@ test('a hand-over under load ends with a final point, and the old server stays o
   })();
   const { code, stdout, stderr } = await handOver();
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /lacks nothing/);
+  assert.match(stdout, /and is complete/);
   await writing;
   assert.equal(await putting, 503);
 
@@ -200,7 +200,10 @@ test('a hand-over under load ends with a final point, and the old server stays o
     assert.match(refused.stderr, /handed over/);
     const restored = await lockholm(['backup', 'restore', path('repo'), '--data', path('fourth')]);
     assert.equal(restored.code, 0, restored.stderr);
-    assert.match(restored.stdout, /handed over at this point, and left nothing behind.*To take over/s);
+    assert.match(
+      restored.stdout,
+      /handed over at this recovery point, so no changes were lost.*To take over/s,
+    );
     using moved = await takeOver('fourth');
     await assertWritten(moved);
     for (const key of objects) assert.equal((await site.s3('GET', key)).text, key);

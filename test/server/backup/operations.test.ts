@@ -155,7 +155,7 @@ refuses(
     'as up to date after another promotion': [PROMOTED, /already, as rolled-back/],
     'as up to date after a rollback': [
       { restore: { promoted: 'no', newestPoint: null } },
-      /went back in time/,
+      /restored to an earlier recovery point/,
     ],
     'as up to date without a repository': [{ ...DRILL, ...NO_REPOSITORY }, /that it was restored from/],
     'if the old server has written on': [

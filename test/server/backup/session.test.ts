@@ -148,7 +148,7 @@ test('a server continues the point that it was restored from, and its own point 
 test('a repository whose points were removed does not count as new', async () => {
   const { files, open } = await setUp();
   files.set(startName(2), EMPTY).delete(pointName(1));
-  await assert.rejects(open(), /its points were removed/);
+  await assert.rejects(open(), /its recovery points were removed/);
 });
 
 test('a copy of the data folder does not continue the repository of its original', async (t) => {
@@ -325,7 +325,7 @@ test('nothing is pruned if the snapshot to keep is damaged', async () => {
 test('no copy is pruned if another writer has added a point, or the disk lists no indexes', async () => {
   const { files, prune, repository, unguarded } = await beforePruning();
   files.set(copyName('notes/1'), EMPTY).set(endName(3), EMPTY);
-  await assert.rejects(prune(), /another process has changed its points/);
+  await assert.rejects(prune(), /another process has changed its recovery points/);
   files.delete(endName(3));
   repository.list = async (folder) => (folder === 'content' ? [] : unguarded.list(folder));
   await assert.rejects(prune(), /content.* is missing/);

@@ -164,7 +164,7 @@ test('after the loss of database and host, a restore has the same bytes, and mar
 
 test('after a host is abandoned, calls stop waiting, the old host is refused, and a new one is filled from the backup', async () => {
   const giveUp = (...flags: string[]) =>
-    lockholm(['machine', 'give-up', 'volume-host', '--data', server.data, ...flags]);
+    lockholm(['machine', 'mark-lost', 'volume-host', '--data', server.data, ...flags]);
   assert.match((await giveUp('--yes')).stderr, /answers, so it is not lost/);
   const unsaved = await newVolume();
   await host.stop('SIGKILL');
@@ -179,7 +179,7 @@ test('after a host is abandoned, calls stop waiting, the old host is refused, an
   const before = images();
   host = await startHost('new-host', host.address);
   await until(async () =>
-    JSON.stringify((await operator<Status>('GetStatus')).Problems).includes('was given up'),
+    JSON.stringify((await operator<Status>('GetStatus')).Problems).includes('was marked as lost'),
   );
   await host.stop('SIGTERM');
   assert.deepEqual(images(), before);
@@ -234,7 +234,7 @@ test('a hand-over pauses all nodes and the host, and the volumes move back into 
   }
   const { code, stdout, stderr } = await restore('back');
   assert.equal(code, 0, stderr);
-  assert.match(stdout, /left nothing behind/);
+  assert.match(stdout, /no changes were lost/);
   server = await start('back', ...backup);
   await operator('PromoteServer', { UpToDate: true });
   using client = await NbdClient.open(await attach(volume), volume);

@@ -41,7 +41,7 @@ test('a restore gets its backup key from the key host, and is refused a point of
   assert.equal(await check(own), 'opens');
   await assert.rejects(check(newSealKeys()), {
     code: 'refused',
-    message: /of generation 1, does not open the point of 1970.* with generation 3 /,
+    message: /of generation 1, cannot decrypt the recovery point of 1970.* with generation 3 /,
   });
 });
 
@@ -90,13 +90,16 @@ test('a key host admits no server while its key cannot be read or replaced', asy
 
   writeFileSync(host.keyFile, 'damaged');
   process.kill(host.pid, 'SIGHUP');
-  await until(() => host.logged().includes('The key host admits no server.'));
+  await until(() => host.logged().includes('The key host accepts no server.'));
   assert.deepEqual(await connections(), []);
   await assert.rejects(connect(), { code: 'unavailable' });
 
   rmSync(host.keyFile);
   mkdirSync(host.keyFile);
-  await assert.rejects(callUnchecked(host.data, 'CutOff', {}), /cut off, but a restart may admit them again/);
+  await assert.rejects(
+    callUnchecked(host.data, 'CutOff', {}),
+    /access is revoked, but a restart may restore it/,
+  );
 });
 
 test('a key host does not read an oversized share', async (t) => {

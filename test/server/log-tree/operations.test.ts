@@ -104,6 +104,6 @@ test('a held server lets only its operator read, repair, accept rows and begin a
   attempt('Operator', 'CheckRows', true);
   for (const name of ['StartScrub', 'PutBackRows', 'AcceptRows']) attempt('Operator', name);
   attempt('Operator', 'BeginNewLog');
-  assert.throws(() => attempt('Operator', 'CreateAccount'), /held by refused rows/);
-  assert.throws(() => attempt('Root', 'Decrypt', true), /held by refused rows/);
+  assert.throws(() => attempt('Operator', 'CreateAccount'), /in recovery mode because of refused rows/);
+  assert.throws(() => attempt('Root', 'Decrypt', true), /in recovery mode because of refused rows/);
 });

@@ -134,7 +134,7 @@ test('a node passes an open gate, unless another has yet to complete a restore',
 });
 
 test('a late node closes the gate again if the database has lost a change to a key or a right', async (t) => {
-  await assertHeld((await atGate(t)).attempt({ lost: LOST_DECISION }), /lost changes to keys or rights/);
+  await assertHeld((await atGate(t)).attempt({ lost: LOST_DECISION }), /lost changes to keys or permissions/);
 });
 
 for (const wasServing of [true, false])
@@ -187,7 +187,7 @@ test('a point that another node has found holds a node whose repository lacks it
   await holdForRepository(database, 2);
   await assertHeld(attempt(), /that this node cannot read/);
   await holdForRepository(database, FOREIGN_POINT);
-  await assertHeld(attempt(), /a point of another server/);
+  await assertHeld(attempt(), /a recovery point of another server/);
 });
 
 test('a database is rolled forward only by a node that was serving, and that can claim the repository', async (t) => {
@@ -228,7 +228,7 @@ test('a node without a repository does not warn that it cannot be read', async (
 
 test('a recovery is refused if there is no point to roll to, if nodes are running, or if it was run before', async (t) => {
   const { choose } = await atGate(t);
-  await assert.rejects(choose('forward'), /has no point of this server/);
+  await assert.rejects(choose('forward'), /has no recovery point of this server/);
   await put(nodeTable.name, NODE, { seen: 0 });
   await assert.rejects(choose('keep'), /has running nodes/);
   await put(restoreTable.name, RESTORE_ROW, { id: 'choice' });

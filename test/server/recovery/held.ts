@@ -30,8 +30,8 @@ export async function startHeld(data: string, args: readonly string[]) {
     });
   const stop = async () => void (child.kill('SIGTERM') && (await exited));
   const isSaying = () =>
-    callOperator(data, 'GetStatus', {}).catch((error: Error) => /is held/.test(error.message));
-  await until('the server is held', async () => !isHeld || isSaying());
+    callOperator(data, 'GetStatus', {}).catch((error: Error) => /is in recovery mode/.test(error.message));
+  await until('the server is in recovery mode', async () => !isHeld || isSaying());
   if (isHeld) return { data, endpoint, stop, logged: () => log };
   await stop();
   throw new Error(`the server was not held:\n${log}`);

@@ -67,7 +67,7 @@ test('the server is held, and one command rolls it forward', async () => {
   const held = started.adopt(await startHeld(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
   const waited = await lockholm(['admin', 'wait'], { cwd: folder });
-  assert.match(waited.stderr, /is held/);
+  assert.match(waited.stderr, /is in recovery mode/);
   assert.doesNotMatch(waited.stderr, /not ready after/);
   const { code, stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
   assert.equal(code, 0, stderr);
@@ -116,7 +116,7 @@ test('if the server has made changes of its own meanwhile, the accounts stay sus
     open.stop(),
   );
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
-  assert.match(stderr, /LOST: 1 changes to keys or rights.*needs a new repository/s);
+  assert.match(stderr, /LOST: 1 changes to keys or permissions.*needs a new repository/s);
   assert.match(stdout, /later changes are lost/);
 });
 

@@ -109,7 +109,10 @@ export async function startSite(started: AsyncDisposableStack, count: number, ha
 export async function untilRecovered(nodes: readonly { data: string; logged(): string }[], after: number) {
   for (const { data, logged } of nodes)
     await until('the node has recovered', async () => {
-      assert(!/the server is held|the front refused/.test(logged()), 'The node is held, or has stopped.');
+      assert(
+        !/the server is in recovery mode|the API process refused/.test(logged()),
+        'The node is held, or has stopped.',
+      );
       const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
       const isNew = status !== undefined && Date.parse(status.Started) > after;
       return isNew && status.Problems.every(({ Level }) => Level === 'warning');

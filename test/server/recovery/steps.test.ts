@@ -54,7 +54,7 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
 test('after a hold, --yes runs the promotion that was announced, and no other step', async () => {
   assert.deepEqual((await recover('held', [])).changes, ['PromoteServer']);
   const { stderr, changes } = await recover('held', ['CheckpointFailing']);
-  assert.match(stderr, /more needs your decision/);
+  assert.match(stderr, /another step needs your decision/);
   assert.deepEqual(changes, []);
 });
 

@@ -45,7 +45,7 @@ test('a restart of PostgreSQL restarts no front, and leaves no gap', async () =>
   for (const each of [kms, otherKms])
     await until('the node serves', () => each.listKeys({}).catch(() => false));
   for (const node of site.nodes)
-    assert.doesNotMatch(node.logged(), /the front restarts|the database has lost/);
+    assert.doesNotMatch(node.logged(), /the API process restarts|the database has lost/);
 });
 
 test('after a failover under load the nodes serve again unattended, with every key and revocation', async (t) => {
@@ -150,9 +150,9 @@ test('points of a writer that no running node has seen are applied only by lockh
   await new HistoryFile(first.data).update({ nodes: [] });
   await site.failOver(standby);
   signalFront('SIGKILL');
-  await until('the node is held', () => /the server is held.*is a copy/.test(first.logged()));
+  await until('the node is held', () => /the server is in recovery mode.*is a copy/.test(first.logged()));
   await until('it says so', async () =>
-    /is held/.test((await lockholm(['status', '--data', first.data])).stderr),
+    /is in recovery mode/.test((await lockholm(['status', '--data', first.data])).stderr),
   );
   await succeeds('recover', '--yes', '--data', first.data);
   await ledger.assertKept(kms);
@@ -192,5 +192,5 @@ test('with custodians, nodes that were replaced stay held when --backup is remov
   );
   const { stderr } = await lockholm(['recover', '--keep', '--yes', '--data', late]).finally(held.stop);
   assert.match(stderr, /alone/);
-  assert.match(held.logged(), /a point of another server/);
+  assert.match(held.logged(), /a recovery point of another server/);
 });

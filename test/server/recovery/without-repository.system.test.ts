@@ -52,14 +52,14 @@ test('a lost revocation holds the server, also for a new node, until the custodi
   await kms.disableKey({ KeyId });
   await site.failOver(standby);
   await until('the node is held', async () =>
-    /is held.*lost changes to keys or rights/.test((await run('status')).stderr),
+    /is in recovery mode.*lost changes to keys or permissions/.test((await run('status')).stderr),
   );
   await node.stop();
   newcomer = await startHeld(join(site.folder, 'newcomer'), site.argsFor(site.url));
   const { data, endpoint, stop } = newcomer;
   started.defer(stop);
   const recover = async (...args: string[]) => (await lockholm(['recover', '--data', data, ...args])).stderr;
-  assert.match(await recover('--yes'), /lost changes to keys or rights.*--keep/s);
+  assert.match(await recover('--yes'), /lost changes to keys or permissions.*--keep/s);
   assert.match(await recover('--keep', '--yes'), /cannot do this alone/);
   const revived = site.kmsAt(await endpoint);
   await assert.rejects(revived.describeKey({ KeyId }), /suspended/);

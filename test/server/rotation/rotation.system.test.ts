@@ -169,16 +169,19 @@ test('the repository continues, and each point opens with the seal of its time',
   assert.equal((await lockholm(['seal', 'create', path('by-program'), ...program])).code, 0);
   const from = [path('repo'), '--at', new Date(before).toISOString(), '--seal', path('by-program')];
   const refused = await lockholm(['backup', 'restore', ...from, '--data', path('typo'), ...program]);
-  assert.match(refused.stderr, /does not open the point/);
+  assert.match(refused.stderr, /cannot decrypt the recovery point/);
   assert.equal((await lockholm(['backup', 'verify', path('repo')])).code, 0);
   await site.operator('PruneBackup');
-  await assert.rejects(site.restore('pruned', before), /no point/);
+  await assert.rejects(site.restore('pruned', before), /no recovery point/);
 });
 
 test('a restore refuses the seal of another server, and a new server refuses the seal of this one', async () => {
   createSealFile(path('foreign'));
   const restore = ['backup', 'restore', path('repo'), '--data', path('typo'), '--seal', path('foreign')];
-  assert.match((await lockholm(restore)).stderr, /does not open the point .* generation 2 of the seal/);
+  assert.match(
+    (await lockholm(restore)).stderr,
+    /cannot decrypt the recovery point .* generation 2 of the seal/,
+  );
   await site.use('data', 'repo', { keepsSealNote: true });
   const serve = ['serve', '--data', path('typo'), '--listen', '127.0.0.1:0', '--seal'];
   copyFileSync(path('seal'), path('later/seal'));
@@ -265,7 +268,7 @@ test('with custodians every change needs approval, and the report follows the ro
   const rotated = await lockholm(['custodians', 'run', '-', '--data', data], {
     input: JSON.stringify(request),
   });
-  assert.match(rotated.stdout, /opens no secret that is created from now on/, rotated.stderr);
+  assert.match(rotated.stdout, /cannot decrypt secrets that are created from now on/, rotated.stderr);
   await assert.rejects(runFile(data, request), /was run already/);
   await assert.rejects(site.operator('RotateSeal'), { code: 'ApprovalRequiredException' });
   const report = await run('custody', 'report', '--json');

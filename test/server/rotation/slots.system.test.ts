@@ -117,7 +117,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
     writeFileSync(join(folder, `${Name}.key`), `# a comment\n${identity}\n`);
   assert.match(
     await site.shell(blocks('Manual unseal with Shamir shares', 'sh')),
-    /not proved to open.*proved to open.*removed slot file/s,
+    /has not been verified.*verified.*removed slot file/s,
   );
   for (const [mistake, advice] of [
     ['echo "$ANA" > ana.pub; lockholm seal unseal --identity ana.pub', /no unencrypted private key/],
@@ -129,7 +129,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   await site.shell(blocks('Rotate the seal and the root key', 'sh'));
   const isOpenOnDisk = async () => /A thief +Yes, for ever/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
-  assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file still opens/);
+  assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file can still decrypt/);
   assert.match(
     await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} --steps || true`),
     /leave nothing on the machine that opens the seal.*mv DATA_FOLDER\/seal\.generation-1 /s,
@@ -164,7 +164,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
     const status = await lockholm(['status', '--data', data]);
     assert.equal(status.code, 1);
     assert.match(status.stderr, /sealed. It waits for 1 more of ben, cho/);
-    assert.match(await site.shell('lockholm seal unseal --identity cho.key'), /The seal is open/);
+    assert.match(await site.shell('lockholm seal unseal --identity cho.key'), /The server is unsealed/);
   };
   await site.restart(unseal, undefined, '--admin-listen', admin);
   assert.match(
@@ -239,7 +239,10 @@ for (const kind of ['softhsm-cbc', 'nss'] as const)
       await sendShares(data, 'ben', 'cho');
     };
     await site.restart(recover, token.unplug);
-    await assert.rejects(site.operator('RemoveSealSlot', { Id: 'quorum-1' }), /no other slot is proved/);
+    await assert.rejects(
+      site.operator('RemoveSealSlot', { Id: 'quorum-1' }),
+      /no other slot has been verified/,
+    );
     await site.operator('RemoveSealSlot', { Id: 'pkcs11' });
   });
 

@@ -114,6 +114,6 @@ test('share holders unseal through the proxy of the staff, which can do nothing 
     await assert.rejects(callUnchecked(staff, name, { Kind: 'file' }), { code: 'SealedException' });
   await sendShares(staff, 'cho');
   const { stdout, stderr } = await lockholm(['seal', 'unseal', '--data', staff, '--identity', identity]);
-  assert.match(stdout, /The seal is open/, stderr);
+  assert.match(stdout, /The server is unsealed/, stderr);
   await starting;
 });

@@ -236,7 +236,7 @@ test('a restore accepts its own seal or none, but not that of another server', a
   const other = join(data, 'other');
   assert.deepEqual([await check(path), await check(other)], ['opens', 'absent']);
   createSealFile(other);
-  await assert.rejects(check(other), /does not open the point.*Name generation 1 of the seal/);
+  await assert.rejects(check(other), /cannot decrypt the recovery point.*Name generation 1 of the seal/);
 });
 
 test('a restore from before a rotation names the earlier seal', async () => {

@@ -16,6 +16,12 @@ test('the settings of 0.4.0 still apply, as keys, variables and flags', () => {
   assert.equal(load({ config: present, journalRetentionDays: '500' }).auditRetentionDays, 500);
 });
 
+test('lone-snapshots of 0.5.0 still applies, as a key, a variable and a flag', () => {
+  assert.equal(load({ config: file('lone-snapshots: /a\n') }).onDemandBackups, '/a');
+  assert.equal(load({}, { LOCKHOLM_LONE_SNAPSHOTS: '/b' }).onDemandBackups, '/b');
+  assert.equal(load({ loneSnapshots: '/c' }).onDemandBackups, '/c');
+});
+
 test('init takes a former name as a flag and as an answer', () => {
   const answers = join(folder, 'answers.yaml');
   file('journal-budget: 2MiB\naudit-retention-days: 1\n', 'answers.yaml');

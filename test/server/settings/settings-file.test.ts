@@ -42,7 +42,7 @@ test('a ./lockholm.yaml that a server’s front could have written is read only 
     writeFileSync(FILE, 'seal-command: evil');
     return findSettingsFile(undefined, env);
   };
-  const refusal = /an intruder could have put it there/;
+  const refusal = /an attacker could have put it there/;
 
   const container = { LOCKHOLM_DATA: path('volume'), LOCKHOLM_SEAL: path('seal') };
   assert.throws(() => findIn('volume', container), refusal);
@@ -58,4 +58,6 @@ test('a ./lockholm.yaml that a server’s front could have written is read only 
   symlinkSync(path('server', FILE), path('config', 'lockholm', FILE));
   t.mock.property(process, 'env', { XDG_CONFIG_HOME: path('config') });
   assert.throws(() => findIn('snapshots'), refusal);
+  writeFileSync(path('server', FILE), 'seal: seal/seal\non-demand-backups: ../on-demand');
+  assert.throws(() => findIn('on-demand'), refusal);
 });

@@ -57,7 +57,10 @@ describe('a server with a long data path, and its seal in another folder', { ski
     await initRepository(path('backup'), 'backup');
     writeSettings();
     server = await startProcess({ data: path('d'.repeat(120)), args: ['--config', path('lockholm.yaml')] });
-    assert.match(await run(server, 'status'), /sandbox +Landlock ABI \d+: the front cannot read the seal/);
+    assert.match(
+      await run(server, 'status'),
+      /sandbox +Landlock ABI \d+: the API process cannot read the seal/,
+    );
   });
 
   test('reads a certificate that Kubernetes has renewed, without a restart', async () => {
@@ -77,14 +80,14 @@ describe('a server with a long data path, and its seal in another folder', { ski
       fs.renameSync(path('unmounted', name), path('mounted', name));
     fs.renameSync(path('mounted'), path('backup'));
     await until(async () => frontOf(server) !== front && (await statusOf(server)) !== undefined);
-    assert.match(server.logged(), /the front restarts, because its sandbox.*"setting":"backup"/);
+    assert.match(server.logged(), /the API process restarts, because its sandbox.*"setting":"backup"/);
     const restarted = Date.now();
     await run(server, 'account', 'create-access-key', '000000000000');
     await until(async () => Date.parse((await statusOf(server))?.Backup.NewestPoint ?? '') > restarted);
   });
 
   test('writes a snapshot to a folder that a reload has named', async () => {
-    writeSettings('lone-snapshots: snapshots\n');
+    writeSettings('on-demand-backups: snapshots\n');
     await run(server, 'admin', 'reload');
     const output = await run(server, 'backup', 'create', path('snapshots', 'first'));
     assert.ok(fs.existsSync(path('snapshots', 'first', 'repository.json')), output);
@@ -94,16 +97,22 @@ describe('a server with a long data path, and its seal in another folder', { ski
     const [id = ''] = /"BackupId": ?"([^"]+)"/
       .exec(await run(server, 'backup', 'create', path('snapshots', 'second'), '--json'))
       ?.slice(1) ?? [''];
-    writeSettings('lone-snapshots: elsewhere\n');
+    writeSettings('on-demand-backups: elsewhere\n');
     await run(server, 'admin', 'reload');
-    assert.match(await run(server, 'backup', 'delete', id, '--yes'), /sandbox allows only .* lone-snapshots/);
+    assert.match(
+      await run(server, 'backup', 'delete', id, '--yes'),
+      /sandbox allows only .* on-demand-backups/,
+    );
   });
 });
 
 test('status and doctor say that a seal in the data folder can be read', { skip }, async (t) => {
   const server = await startProcess();
   t.after(() => server.stop());
-  assert.match(await run(server, 'status'), /sandbox +Landlock ABI \d+: the front can READ \S+\/data\/seal/);
+  assert.match(
+    await run(server, 'status'),
+    /sandbox +Landlock ABI \d+: the API process can READ \S+\/data\/seal/,
+  );
   assert.match(await run(server, 'doctor'), /The sandbox cannot hide \S+\/data\/seal/);
 });
 
@@ -115,5 +124,5 @@ for (const LANDLOCK_CALLS of ['fail', 'kill'])
     const server = await startProcess({ env: { NODE_OPTIONS, LANDLOCK_CALLS } });
     t.after(() => server.stop());
     assert.match(await run(server, 'status'), /sandbox +NONE: this system offers no Landlock/);
-    assert.match(server.logged(), /the front has no sandbox/);
+    assert.match(server.logged(), /the API process has no sandbox/);
   });

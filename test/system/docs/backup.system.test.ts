@@ -44,7 +44,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
   assert.equal(code, 0, stderr);
   assert.match(stdout, /The drill passed.*All accounts are resumed.*is resumed.*now begins at/s);
   assert.match(stdout, /serve --data \S+new --listen 127.0.0.1:0 --admin-listen ''\n.*NotPromoted/s);
-  assert.match(stdout, /lacks nothing.*left nothing behind/s);
+  assert.match(stdout, /and is complete.*no changes were lost/s);
   assert.match(stdout, /backup delete unknown-\S+ --gone --data \S+past\n/);
   assert.doesNotMatch(stdout + stderr, /BackupStale|did not shut down cleanly/);
   for (const name of ['tls/ca.pem', 'tls/ca.key'])

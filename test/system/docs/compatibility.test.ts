@@ -61,7 +61,7 @@ async function saidOf(service: string): Promise<ReadonlyMap<string, string>> {
       .filter((line) => line.startsWith(`- **${title}:** `))
       .flatMap((line) => line.slice(`- **${title}:** `.length, -1).split(', '));
   return new Map([
-    ...listed('Built').map((name) => [name, 'yes'] as const),
-    ...listed('Not built').map((name) => [name, 'no'] as const),
+    ...listed('Supported').map((name) => [name, 'yes'] as const),
+    ...listed('Not supported').map((name) => [name, 'no'] as const),
   ]);
 }

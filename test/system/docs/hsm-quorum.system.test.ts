@@ -145,7 +145,10 @@ test('the command says what a quorum still lacks, and then how to keep the unloc
     await run(line, { env: { LOCKHOLM_HSM_NEW_PASSWORD: `${user}-own-password` } });
     passwords.set(user, `${user}-own-password`);
   }
-  assert.match(await run(setQuorum), /needs 2 of .*admin, bob, carol.*keeper.*unlock-code replace/s);
+  assert.match(
+    await run(setQuorum),
+    /needs 2 of .*admin, bob, carol.*unlock-code holder.*unlock-code replace/s,
+  );
   await encrypt('alias/papers');
 });
 
@@ -230,7 +233,7 @@ test('the engineer is stopped until two administrators approve, and the receipt 
   const [, recipient] = /public key (\w{64})/.exec(refusal) ?? [];
   const [list = '', first = '', second = ''] = approveExport.split('\n');
   const listed = await run(list);
-  assert.match(listed, /alice asks to export the key "archive".*You give up.*Approvals: 0 of 2/s);
+  assert.match(listed, /alice asks to export the key "archive".*The risk.*Approvals: 0 of 2/s);
   assert.ok(listed.includes(`SHA-256 ${recipient}`), listed);
   const [, receiver] = /Recipient: the KMS key (\S+) /.exec(listed) ?? [];
 
@@ -320,7 +323,7 @@ test('after the loss of the machine, the host keeps running until the quorum app
   });
   const [finish = ''] = await waitFor(
     'the advice',
-    async () => /lockholm key-store restore .*/.exec(machine.output()) ?? undefined,
+    async () => /lockholm key-store unlock .*/.exec(machine.output()) ?? undefined,
   );
   assert.equal(approvalsIn(machine.output()).length, 2, machine.output());
   const { CustomKeyStores = [] } = await api.call(kms, 'DescribeCustomKeyStores', {});

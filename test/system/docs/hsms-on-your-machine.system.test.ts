@@ -146,5 +146,5 @@ test('doctor on the machine finds no fault, and prints the command that unlocks 
     findings.filter(({ IsFault }) => IsFault),
     [],
   );
-  assert.match(findings.find(({ Check }) => Check === 'account')?.Command ?? '', /key-store restore/);
+  assert.match(findings.find(({ Check }) => Check === 'account')?.Command ?? '', /key-store unlock/);
 });

@@ -260,7 +260,7 @@ describe('a new server with a key host', () => {
     assert.match(await keyHost.problems(), /^seal-copy: .* differs from the present seal\.$/);
     await follow(secondHost);
     const [drill = ''] = /^lockholm.*/m.exec(drillWithSecond ?? '') ?? [];
-    assert.match(await server.expect(1, drill), /of generation 1, does not open the point/);
+    assert.match(await server.expect(1, drill), /of generation 1, cannot decrypt the recovery point/);
     await keyHost.stop(1);
     assert.match(await follow(renewCopy, secondHost, drillWithSecond), /The drill passed/);
     await keyHost.stop(1);

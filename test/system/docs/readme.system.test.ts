@@ -113,7 +113,7 @@ for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
     });
   if (commands.includes('key create payroll'))
     test('a rehearsal that misses the new key prints the command that backs it up', async () => {
-      const rehearse = 'lockholm key-store rehearse vault --from data/hsm-backups';
+      const rehearse = 'lockholm key-store drill vault --from data/hsm-backups';
       const output = await run(rehearse, 1);
       const [backUp] = /lockholm hsm backup.*/.exec(output) ?? assert.fail(output);
       assert.match(await run(`${backUp}\n${rehearse}`), /It has every KMS key/);

@@ -68,7 +68,9 @@ export const restartDatabase = underLoad<Site>(async (site) => {
   await site.primary().stop('immediate');
   try {
     node.signalFront('SIGKILL');
-    await until('the front waits', () => node.server.logged().includes('waits for the database', logged));
+    await until('the API process waits', () =>
+      node.server.logged().includes('waits for the database', logged),
+    );
     assert.deepEqual([await node.probe('/livez'), await node.probe('/readyz')], [200, 503]);
   } finally {
     await site.primary().start();

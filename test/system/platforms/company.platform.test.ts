@@ -277,7 +277,10 @@ part('the leaver and the intruder cannot read', async () => {
   assert.match(await ben.checkInTerminal(loginLine, 1), /ben@example.com was removed/);
 
   await office.copyTo(server, 'stolen');
-  assert.match(await root.check('lockholm backup drill --seal stolen/seal', 1), /does not open/);
+  assert.match(
+    await root.check('lockholm backup drill --seal stolen/seal', 1),
+    /cannot decrypt the recovery point/,
+  );
   assert.match(
     await root.check(`curl --silent --show-error --cacert stolen/ca.pem ${SERVER}`, 60),
     /certificate/,

@@ -335,7 +335,7 @@ test('a policy cannot test the token, because its author could then guess it', a
 });
 
 test('bad input and another account are refused, and so is a rule that would expire the objects', async () => {
-  await assertRefused('s3://plain --at 2020-01-01T00:00:00Z', /no point/);
+  await assertRefused('s3://plain --at 2020-01-01T00:00:00Z', /no recovery point/);
   await assertRefused('s3://plain/ope', /did not exist/);
   await assertRefused('s3://theirs --to s3://second', /another account/);
   await assert.rejects(

@@ -55,5 +55,5 @@ export async function runDrills(site: Site, tenant: Tenant): Promise<void> {
   await site.operator.run(`backup drill --seal ${join(site.recovery, 'seal')}`);
   await site.operator.run('custody report');
   await tenant.run('custody report');
-  await tenant.run('key-store rehearse vault');
+  await tenant.run('key-store drill vault');
 }

@@ -21,7 +21,9 @@ export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
 export const openStoreCommand = (clusterId: string, region: string): string =>
   `lockholm key-store unlock ${clusterId} --region ${region}`;
 
-/** The command that brings the HSMs back after a restore of the server, for a machine without a saved profile. */
+/**
+ * The command that brings the HSMs back after a restore of the server, for a machine without a saved profile.
+ */
 export const restoreCommand = (clusterId: string, region: string): string =>
   `lockholm key-store restore ${clusterId} --region ${region} --secrets FOLDER`;
 

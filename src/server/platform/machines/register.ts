@@ -9,7 +9,9 @@ import type { KindName } from './names.ts';
 /** Times are in milliseconds since the epoch. One is null if it happened under a release that kept none. */
 export interface RegisteredMachine {
   readonly kind: KindName;
-  /** The id that `lockholm machine mark-lost` takes. It is the latest name if the machine has stated no id. */
+  /**
+   * The id that `lockholm machine mark-lost` takes. It is the latest name if the machine has stated no id.
+   */
   readonly id: string;
   readonly owner: 'operator' | AccountId;
   /** Every name or address that it has had, with the latest last. */

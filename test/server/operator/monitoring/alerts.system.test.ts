@@ -83,7 +83,7 @@ before(async () => {
     `--admin-listen=${admin}`,
     `--tls-cert=${cert}`,
     `--tls-key=${key}`,
-    `--lone-snapshots=${folder}`,
+    `--on-demand-backups=${folder}`,
   ];
   const child = canMount ? start('unshare', [...onSmallDisk, ...serve]) : start('env', serve);
   const data = `/proc/${child.pid}/root${disk}/data`;

@@ -324,7 +324,7 @@ test('the page’s server moves objects to a folder and back, and those of packs
       AWS_SHARED_CREDENTIALS_FILE=$PWD/first/credentials \\
       rclone copy files :s3:moved/$1 --s3-upload-cutoff 5M --s3-provider Other --s3-env-auth; }`;
   const moves = `cp '${bucket.credentials}' store-credentials
-    mkdir snapshots; export LOCKHOLM_LONE_SNAPSHOTS=$PWD/snapshots
+    mkdir snapshots; export LOCKHOLM_ON_DEMAND_BACKUPS=$PWD/snapshots
     ${sectionBlocks('docs/deployment/external-object-storage.md', 'Store objects in a bucket').join('\n').replace('lockholm serve', 'serve')}
     lockholm admin wait --data first; fill first
     lockholm backup create snapshots/1 --data first; lockholm backup restore snapshots/1 --data second

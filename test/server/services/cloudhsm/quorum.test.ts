@@ -67,7 +67,7 @@ test('a machine whose updates are rationed can lose its quorum, but not gain one
 
 test('the statement about the keeper needs a quorum, and lapses when the code may be known again', async (t) => {
   const { parts, report, reportAll, stored, settle, tag } = await startCluster(t);
-  await assert.rejects(tag(WITH_KEEPER), /only in an attended cluster with a quorum/);
+  await assert.rejects(tag(WITH_KEEPER), /only in a cluster with manual unlock and a quorum/);
   await reportAll(TWO);
   const events = {
     'another value of the tag': () => tag('elsewhere'),
@@ -84,5 +84,5 @@ test('the statement about the keeper needs a quorum, and lapses when the code ma
     const quorum = await settle();
     assert.deepEqual([quorum?.size, quorum?.keeperSince], [2, undefined], name);
   }
-  await assert.rejects(tag(WITH_KEEPER), /only in an attended cluster with a quorum/);
+  await assert.rejects(tag(WITH_KEEPER), /only in a cluster with manual unlock and a quorum/);
 });

@@ -179,7 +179,7 @@ test('after the expiry and a restart, the tenant unlocks and renews, but only un
   server = await startServer({ data: server.data });
   user = Object.assign(new HsmUser(server, user.ca), { unlockCode: user.unlockCode });
   for (const id of hsms) await user.hsmReaches(cluster, id, 'DEGRADED', /Locked/);
-  assert.match(await listStores(), /2 of 2 HSMs locked: lockholm key-store restore .* has expired/);
+  assert.match(await listStores(), /2 of 2 HSMs locked: lockholm key-store unlock .* has expired/);
   const named = ['--cluster-id', cluster, '--trust-anchor', 'ca.crt'];
   const unlock = ['unlock', '--unlock-code-file', 'code.txt'];
   assert.match((await hsm([...unlock, ...named], 'stranger')).stderr, /not pinned here\. Nothing was sent/);

@@ -205,7 +205,7 @@ test('a host without the volumes is refused, and calls that need one fail', asyn
   for (const name of ['VERSION', 'volume-host-key']) copyFileSync(path('host', name), path('empty', name));
   host = await startHost('empty', address);
   await until(async () =>
-    /does not have this server's volumes.*machine give-up/.test(await follower.problems()),
+    /does not have this server's volumes.*machine mark-lost/.test(await follower.problems()),
   );
   const [health] = await Promise.all([
     follower.health(volume),
