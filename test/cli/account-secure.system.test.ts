@@ -123,10 +123,7 @@ test('an access key counts as the thief’s although the recovery key of another
   const { credentials } = await credentialsFrom('iam:CreateAccessKey', { UserName: 'spy' }, await enter());
   succeeded(await call('iam:DetachRolePolicy', { RoleName: 'door', PolicyArn }, stolen));
   succeeded(await call('iam:DeleteRole', { RoleName: 'door' }, stolen));
-  assert.match(
-    await shop.run(0, 'custody', 'report'),
-    new RegExp(`${credentials?.accessKeyId}: The attacker`),
-  );
+  assert.match(await shop.run(0, 'custody', 'report'), new RegExp(`${credentials?.accessKeyId}: The thief`));
 });
 
 test('one command replaces the keys of both profiles, and rotates the KMS keys', async () => {

@@ -23,15 +23,15 @@ const defineCommand = (custody: Command) =>
       .command('ask')
       .argument(
         '<who>',
-        'the party: provider (the hosting provider), intruder (an attacker with root), thief (of the server), strangers (external principals), a government such as "US government", a declared name, an account, user/NAME or role/NAME',
+        'who to ask about: provider (the hosting provider), intruder (an attacker with root), thief (of the server), strangers (external principals), a government such as "US government", a declared name, an account, user/NAME or role/NAME',
       )
       .argument(
         '<what>',
         'a key, bucket, object, volume, snapshot or HSM cluster, or an encryption option from custody compare',
       )
-      .summary('Check whether one party can read one resource')
+      .summary('Check whether a person or organization can read a resource')
       .description(
-        'Check whether one party can read one resource. The output gives the answer, the access path, who would notice the access, and a recommended next step.',
+        'Check whether a person or organization can read a resource. The output gives the answer, the access path, who would notice the access, and a recommended next step.',
       )
       .option('--steps', 'also print the commands for the next step')
       .option('--why', 'also print every access path, with the facts and assumptions behind each step')

@@ -48,7 +48,7 @@ const defineCommand = (custody: Command) =>
         )
         .option(
           '--law <laws>',
-          'your jurisdiction, such as DE; or NAME=JURISDICTION for another party',
+          'your jurisdiction, such as DE; or NAME=JURISDICTION for another person or company',
           repeated,
         )
         .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)

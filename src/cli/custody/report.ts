@@ -42,13 +42,13 @@ const defineCommand = (custody: Command) =>
       .description('Report whether the hosting provider, governments and others can read your data')
       .option(
         '--details',
-        'also show all other parties, each question separately, history, cost and declarations',
+        'also show all other people and organizations, each question separately, history, cost and declarations',
       )
       .option('--html <file>', 'write the report as a self-contained HTML page')
       .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
       .option(
         '--fail-if <condition>',
-        "exit with 3 if a party has this level of access or more: 'WHO LEVEL', such as 'US government for-now'; may be repeated",
+        "exit with 3 if WHO has this level of access or more: 'WHO LEVEL', such as 'US government for-now'; may be repeated",
         (value: string, before: readonly string[]) => [...before, value],
         [],
       ),

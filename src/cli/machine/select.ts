@@ -15,7 +15,10 @@ import { callOperator, findKeyHostOutage } from '../operator-client.ts';
 import { printNotice } from '../output.ts';
 import type { TaskOptions } from '../task.ts';
 
-export const MACHINE_ARGUMENT = ['<machine>', 'its id, name or kind, as machine list shows them'] as const;
+export const MACHINE_ARGUMENT = [
+  '<machine>',
+  'the host’s ID, name or kind, as shown by lockholm machine list',
+] as const;
 
 /**
  * Whether a command uses a tenant's API instead of the operator's socket. `name` is its argument.

@@ -76,7 +76,7 @@ async function findLostTiles(data: string): Promise<readonly string[]> {
 const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
   finding: `Another copy of this server has used ${url}, or its marker is gone. Nothing is deleted there.`,
   remedy:
-    'This makes this server the owner. Other copies may then lose their objects, so stop them for good first. It needs --claim-bucket.',
+    'This makes this server the owner. Other copies may then lose their objects, so stop them permanently first. It needs --claim-bucket.',
   async run(options) {
     // The dispute may have begun since the operator looked.
     if (!decided.claimBucket)
