@@ -88,7 +88,7 @@ test('the thief can neither open a new key nor have it encrypted to another reci
   assert.match((await call('lockholm:CreateRecoveryKey', {}, stolen)).text, /no recipient that custodians/);
   await assert.rejects(
     runApproved(data, 'CreateAccessKey', { AccountId: shop.AccountId }),
-    /thief may have set/,
+    /attacker may have set/,
   );
   assert.match(await shop.run(1, ...SECURE), /set it again with lockholm account recipient/);
   await shop.run(0, 'account', 'recipient', shop.Recipient);

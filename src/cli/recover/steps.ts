@@ -17,11 +17,14 @@ export const addDecisionOptions = optionGroup((command) =>
   command
     .option(
       '--rows <digest>',
-      'put back or accept the refused and damaged rows that were listed under this digest',
+      'restore or accept the refused and damaged rows that were listed with this digest',
     )
     .option('--keep', 'keep the database as it is, and accept that later changes are lost')
-    .option('--claim-bucket', 'become the owner of a disputed bucket, because no other copy will run again')
-    .option('--new-log', 'accept the audit log as it is, although the server finds nothing wrong with it'),
+    .option(
+      '--claim-bucket',
+      'take ownership of a disputed bucket; use this only if no other copy of the server will run again',
+    )
+    .option('--new-log', 'accept the audit log as it is, even if the server finds nothing wrong with it'),
 );
 
 export type Decisions = OptionsOf<typeof addDecisionOptions>;
@@ -73,7 +76,7 @@ async function findLostTiles(data: string): Promise<readonly string[]> {
 const claimBucket = (data: string, url: string, decided: Decisions): Step => ({
   finding: `Another copy of this server has used ${url}, or its marker is gone. Nothing is deleted there.`,
   remedy:
-    'This makes this server the owner. Other copies may then lose their objects, so stop them for good first. It needs --claim-bucket.',
+    'This makes this server the owner. Other copies may then lose their objects, so stop them permanently first. It needs --claim-bucket.',
   async run(options) {
     // The dispute may have begun since the operator looked.
     if (!decided.claimBucket)
