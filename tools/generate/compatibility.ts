@@ -74,7 +74,7 @@ const sections: Readonly<Record<string, () => string>> = {
   xks: () =>
     '## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../kms/xks-proxy.md) that external key stores of AWS KMS call.\n',
   lockholm: () =>
-    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](../audit/custody-report.md#as-a-tenant), and serves [their logs](../audit/audit-log.md).\n',
+    '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](../audit/custody-report.md#run-the-report-as-a-tenant), and serves [their logs](../audit/audit-log.md).\n',
 };
 
 /**

@@ -47,7 +47,7 @@ The Notes column uses these terms:
 |---|---|
 | reloads | \`lockholm admin reload\` applies a new value while the server runs. Other settings need a restart. |
 | shared | All [nodes](../deployment/high-availability.md) use the same value. \`lockholm admin reload\` changes the shared value; a restart alone does not. |
-| needs approval | On a server with custodians, the old value stays in effect until [the custodians approve](../audit/multi-party-approval.md#settings) the new value. |
+| needs approval | On a server with custodians, the old value stays in effect until [the custodians approve](../audit/multi-party-approval.md#approve-configuration-changes) the new value. |
 
 ## All settings
 

@@ -103,7 +103,7 @@ function reportUnusableCertificates({ layout, settings, readable }: RestorePlan)
   if (lines.length === 0) return;
   for (const line of lines) printNotice(`CERTIFICATE: ${line}`);
   printNotice(
-    'Do that after the restore and before you start the service (docs/deployment/configuration.md#certificates). Then run:\n' +
+    'Do that after the restore and before you start the service (docs/deployment/tls-certificates.md#use-your-own-certificate). Then run:\n' +
       `  lockholm serve --check --config ${quoteForShell(layout.settings)}`,
   );
   process.exitCode = EXIT_INCOMPLETE;

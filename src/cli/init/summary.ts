@@ -80,7 +80,7 @@ const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
   people: COST_OF_QUORUM,
   machine:
     'After every reboot, the server serves nothing until the other machine answers. That machine must refuse a stolen\n' +
-    'one. If it is lost, so is the data, unless you add a quorum: docs/deployment/seal-and-auto-unseal.md#a-quorum',
+    'one. If it is lost, so is the data, unless you add a quorum: docs/deployment/seal-and-auto-unseal.md#manual-unseal-with-shamir-shares',
 };
 
 const COST_OF_KEY_HOST =

@@ -95,7 +95,7 @@ export async function fetchKey(code: MachineCode, keyFile: string, replaced?: Ho
   if (stored === undefined || !(await isCurrentKey(code.address, link, stored).catch(unreachable)))
     throw new Failure(
       `${machine} refuses the code: it is wrong, used or expired. For another, run there: lockholm machine code\n` +
-        'If it was new and correct, someone else may have used it: docs/deployment/hosts.md#admit-it',
+        'If it was new and correct, someone else may have used it: docs/deployment/hosts.md#2-enroll-the-host',
     );
   printNotice(`The code is used or expired, but ${keyFile} already has the key of that machine.`);
 }

@@ -1,4 +1,4 @@
-/** `lockholm machine cut-off`: docs/deployment/key-host.md#cut-the-server-off. */
+/** `lockholm machine cut-off`: docs/deployment/key-host.md#revoke-the-servers-access. */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { messageOf } from '../../base/errors.ts';
@@ -98,7 +98,7 @@ function showCutOff({ Connections }: CutOff): void {
   for (const { From, Since } of Connections) print(`Disconnected ${From}, which had connected at ${Since}.`);
   print(
     `The pre-shared key is replaced, so no server can use a key now.\n${LIMIT_OF_KEY_HOST}\n\n` +
-      'After an intrusion, first reinstall the server: docs/deployment/key-host.md#cut-the-server-off\n' +
+      'After an intrusion, first reinstall the server: docs/deployment/key-host.md#revoke-the-servers-access\n' +
       'Unused codes are void too. To resume: lockholm machine code\n',
   );
 }

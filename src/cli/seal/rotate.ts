@@ -19,7 +19,7 @@ const STOLEN_WARNING =
   'Connections to volumes end, and every account is notified. That cannot be undone.\nTo confirm: lockholm seal rotate';
 const AFTER_THEFT =
   'The theft is recorded. The attacker still has all access keys and your own KMS keys. Contact your tenants, because the server only writes to their logs.\n' +
-  'The attacker also has the pre-shared keys of any HSM hosts, and could erase their HSMs. Replace those keys: docs/deployment/seal-and-auto-unseal.md#after-a-theft\n' +
+  'The attacker also has the pre-shared keys of any HSM hosts, and could erase their HSMs. Replace those keys: docs/deployment/seal-and-auto-unseal.md#respond-to-a-stolen-seal\n' +
   'For what remains to be done: lockholm custody report';
 const AFTER_ROUTINE =
   'An old copy still has all access keys and your own KMS keys. If one may be in other hands: lockholm seal rotate --stolen';

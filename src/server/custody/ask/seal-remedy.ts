@@ -15,7 +15,7 @@ const ON_EVERY_NODE =
 const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
 const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
 const OR_ANOTHER_MACHINE =
-  'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#another-kms.';
+  'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
 
 /** Returns the remedy that leaves nothing on any machine of the server that opens the seal. */
 export function closeSeal(machine: Machine, people: People, facts: readonly Fact[]) {
