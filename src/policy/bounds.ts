@@ -1,7 +1,11 @@
 /**
- * Decides about a set of requests by calling `decide` twice. A test whose result differs within the set is
- * *open*. First open tests hold in every Allow and fail in every Deny, then the reverse. This is sound
- * because `decide` is monotone.
+ * Determines whether policies allow none, some or all of a set of requests, such as every Decrypt call by any
+ * user of an account. The custody report uses it to work out who could read data.
+ *
+ * A test in a statement (of its principal, resource or a condition) is *open* if its result differs within
+ * the set. `decide` is called twice. For the best case, open tests hold in every Allow and fail in every
+ * Deny. For the worst case, it is the reverse. The two results bound the outcome of every request in the set,
+ * because `decide` is monotone: more Allows and fewer Denies never remove access.
  */
 import type { ConditionValues } from '../base/aws/call.ts';
 import { BudgetExceeded, StepBudget } from '../base/scheduling/step-budget.ts';
@@ -21,41 +25,52 @@ import { type PolicyPrincipal, principalName } from './principal.ts';
 export const OPEN = 'open';
 type Truth = boolean | typeof OPEN;
 
-/** Returns the value of a lower-case condition key, if it is the same in every request of a set. */
+/**
+ * Returns the values of a lower-case condition key if they are the same in every request of a set, or else
+ * `OPEN`.
+ */
 export type FixedKeys = (key: string) => ConditionValues | typeof OPEN;
 
+/** A set of callers, described by what its members have in common. */
 export interface CallerSet {
-  /** Has only the names that all members share. */
+  /** The principal, with only the names that all members share. */
   readonly principal: PolicyPrincipal;
   /** Whether some member has this name, in the form of `principalName`. */
   readonly mayBeNamed: (name: string) => boolean;
   readonly keys: FixedKeys;
   /** Every member's `aws:PrincipalArn` begins with one of these. */
   readonly arnPrefixes?: readonly string[];
-  /** Returns a value of an open key with which a condition has the result that it has for every member. */
+  /**
+   * If a condition on an open key has the same result forevery member, returns a value of that key which
+   * produces this result.
+   */
   readonly typicalValue?: (condition: Condition) => string | undefined;
 }
 
+/** The requests for one action, by a set of callers, on one resource or on all resources with a prefix. */
 export interface RequestSet {
   readonly callers: CallerSet;
   readonly action: string;
   readonly resource: string;
-  /** Whether `resource` stands for every ARN that begins with it. */
+  /** Whether `resource` stands forevery ARN that begins with it. */
   readonly isPrefix?: boolean;
   readonly resourceKeys?: FixedKeys | undefined;
 }
 
 export interface Bounds {
   readonly allowed: 'never' | 'maybe' | 'always';
-  /** What allows the best case. */
+  /** The statements and grants that allow the request in the best case. */
   readonly by: readonly Allowance[];
-  /** The open tests: `if ...` or `unless ...`. Empty if it is enough to choose the right caller. */
+  /**
+   * Descriptions of the open tests, each beginning with `if` or `unless`. Empty if the outcome depends only
+   * on which member calls.
+   */
   readonly conditions: readonly string[];
 }
 
 /**
- * Returns whether none, some or all of the requests are allowed. In doubt, or if the budget runs out, it is
- * `maybe`.
+ * Returns whether none, some or all of the requests are allowed. The result is `maybe` if the analysis is
+ * inconclusive, or exceeds its step budget.
  */
 export function bounds(
   set: RequestSet,
@@ -108,7 +123,10 @@ const compileParts = ({
 
 const partsOf = (statement: CompiledStatement) => parts.getOrInsertComputed(statement, compileParts);
 
-/** Rounds the open tests of statements up or down, and collects their descriptions. */
+/**
+ * Rewrites policies so that each open test is forced to true or false, and collects descriptions of those
+ * tests.
+ */
 class Rounding {
   readonly request: AccessRequest;
   readonly conditions = new Set<string>();
@@ -206,7 +224,8 @@ class Rounding {
   }
 
   /**
-   * A test is open if it reads a key that is not fixed. New keys and operators therefore need no code here.
+   * Runs a test. A test is open if it reads a key that is not fixed. New keys and operators therefore need no
+   * code here.
    */
   #run(test: Test): Truth {
     const before = this.#openReads;
@@ -214,7 +233,10 @@ class Rounding {
     return this.#openReads === before ? result : OPEN;
   }
 
-  /** If each pattern matches all or none of the ARNs with a prefix, one of those ARNs decides for all. */
+  /**
+   * Evaluates a condition on `aws:PrincipalArn` from the callers' ARN prefixes. If each pattern matches
+   * either all or none of the ARNs with a prefix, testing one such ARN decides for all of them.
+   */
   #byArnPrefix({ operator, key, values }: Condition, test: Test): Truth {
     if (lowerCase(key) !== 'aws:principalarn' || !/^(?:String|Arn)(?:Not)?(?:Equals|Like)$/.test(operator))
       return OPEN;

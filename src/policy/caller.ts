@@ -1,7 +1,9 @@
 /**
- * Derives from a caller's ARN the names that statements can match, and the condition keys that describe the
- * caller. Source: IAM user guide, "AWS global condition context keys" and "Variables and tags", table of
- * principal values.
+ * Describes a caller for policy evaluation. From the caller's ARN, it derives the names that a Principal
+ * element can match, and the condition keys such as `aws:PrincipalArn`.
+ *
+ * Source: IAM user guide, "AWS global condition context keys" and "Variables and tags" (table of principal
+ * values).
  */
 import { type AccountId, parseAccountId, parseArn } from '../base/ids.ts';
 import { type PolicyPrincipal, principalName } from './principal.ts';

@@ -1,4 +1,8 @@
-/** Compiles policies into matchers, so that evaluating a request involves no parsing of policies. */
+/**
+ * Compiles parsed policies (document.ts) into matcher functions, so that evaluating a request involves no
+ * parsing. The matchers test whether one statement applies to a request, and decide.ts combines their
+ * results.
+ */
 
 import type { ConditionValues } from '../base/aws/call.ts';
 import type { StepBudget } from '../base/scheduling/step-budget.ts';
@@ -23,6 +27,7 @@ import {
   type PrincipalMatcher,
 } from './principal.ts';
 
+/** A request to be authorized. */
 export interface AccessRequest extends Evaluation {
   readonly principal: PolicyPrincipal;
   /** In lower case, such as `kms:decrypt`, because actions are case-insensitive. */
@@ -44,7 +49,7 @@ export interface CompiledStatement {
   readonly coversAction: (action: string, budget: StepBudget) => boolean;
   /** Whether action, resource and conditions match. */
   readonly covers: (request: AccessRequest) => boolean;
-  /** The conditions that do not hold. Undefined if action or resource does not match. */
+  /** Returns the conditions that do not hold, or undefined if the action or resource does not match. */
   readonly unmet: (request: AccessRequest) => readonly Condition[] | undefined;
   /** Undefined if the statement has no Principal element. */
   readonly principal: PrincipalMatcher | undefined;
@@ -124,6 +129,8 @@ export function compileActions({ not, values }: Values): (action: string, budget
 }
 
 /**
+ * Returns a test for whether a request matches a Resource or NotResource element.
+ *
  * A pattern with an unresolved variable matches nothing. Under NotResource that would widen an Allow, so in
  * that case the statement applies only if it is a Deny.
  */
@@ -148,7 +155,10 @@ export function compileResources(
   };
 }
 
-/** A `*` at the end of an ARN segment also matches across colons (IAM user guide, "Resource"). */
+/**
+ * Compiles one resource pattern. A `*` at the end of an ARN segment also matches across colons (IAM user
+ * guide, "Resource").
+ */
 function compileResource(text: string, variables: boolean): Comparison {
   const parts: ArnPattern = compileArnPattern(text, variables);
   const reaches = /\*:/.test(text) && !text.includes('${');
@@ -166,13 +176,19 @@ function compileResource(text: string, variables: boolean): Comparison {
  */
 const WITH_NAME = /^(?:[a-z0-9]+:[a-z]+tag\/|kms:encryptioncontext:)/;
 
-/** Whether a condition of a statement holds. All of them must. */
+/** Tests whether one condition holds. A statement applies only if all of its conditions hold. */
 type ConditionTest = (evaluation: Evaluation) => boolean;
 type Found = NonNullable<ConditionValues>;
 
 /** Whether a value in a policy is an exact name, or a pattern that is written for aliases. */
 const isForOtherNames = (value: string): boolean => !/[*?]/.test(value) || value.includes('alias/');
 
+/**
+ * Returns the test for one condition. Ambiguous cases are resolved toward denying access, so the test depends
+ * on the statement's `effect`.
+ * @param variables Whether the policy's version supports policy variables.
+ * @throws TypeError for an unknown operator, which the parser has already refused.
+ */
 export function compileCondition(
   { operator: name, key: keyName, values }: Condition,
   effect: Statement['effect'],
@@ -191,7 +207,8 @@ export function compileCondition(
   }
   const comparisons = values.map((value) => operator.compile(value, variables));
   const { negated, quantifier, ifExists } = operator;
-  // A caller chooses its aliases, so `alias/key/ID` must not be admitted by `*key/ID`, which means a key.
+  // A value can have other names, such as a key's aliases. Callers choose alias names, so a pattern meant for
+  // keys, such as `*key/ID`, must not grant access to `alias/key/ID`.
   const admits = (effect === 'Allow') !== negated;
   const forOtherNames = admits
     ? comparisons.filter((_, index) => isForOtherNames(values[index] ?? ''))

@@ -1,10 +1,12 @@
 /**
- * The condition keys of AWS's service authorization reference that never have a value here. They are printed
- * in docs/reference/compatibility.md, and test/server/platform/auth/condition-keys.system.test.ts compares
- * them with what a running server supplies.
+ * Lists the condition keys in AWS's service authorization reference that Lockholm never supplies, with the
+ * reason for each. The list is printed in docs/reference/compatibility.md, and
+ * test/server/platform/auth/condition-keys.system.test.ts compares it with what a running server supplies.
  */
+
+/** Condition keys that have no value in requests for certain actions. */
 export interface Gap {
-  /** `*` matches any text. */
+  /** Patterns of condition keys, in which `*` matches any text. */
   readonly keys: readonly string[];
   readonly actions: readonly string[];
   readonly reason: string;

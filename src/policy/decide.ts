@@ -1,6 +1,8 @@
 /**
- * The decision about one request. Source: IAM user guide, "Policy evaluation logic" and "Cross-account policy
- * evaluation logic"; KMS developer guide, "Determining access to AWS KMS keys".
+ * Decides whether a set of policies allows one request, by AWS's rules of evaluation.
+ *
+ * Source: IAM user guide, "Policy evaluation logic" and "Cross-account policy evaluation logic"; KMS
+ * developer guide, "Determining access to AWS KMS keys".
  */
 import type { AccountId } from '../base/ids.ts';
 import {
@@ -25,6 +27,7 @@ export interface Policies {
   readonly grant?: PrincipalMatch | undefined;
 }
 
+/** The facts about the resource that affect the evaluation. */
 export interface PolicySubject {
   readonly resourceAccount: AccountId | undefined;
   /**
@@ -64,6 +67,7 @@ const allowedBy = (...by: Allowance[]): Decision => ({ outcome: 'allowed', by })
  * names the role or user behind its session. Its boundary and session policies must allow the request too.
  *
  * Across accounts, and with `policyIsRequired`, the resource policy or a grant must also allow the request.
+ * @throws BudgetExceeded if the evaluation exceeds the request's step budget.
  */
 export function decide(request: AccessRequest, subject: PolicySubject, policies: Policies): Decision {
   if (isDenied(request, policies)) return EXPLICIT_DENY;

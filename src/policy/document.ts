@@ -8,15 +8,19 @@ import { isObject } from '../base/text/json.ts';
 import { operatorNamed } from './operators.ts';
 
 /**
- * Where a policy is attached, which determines the required and forbidden elements. KMS accepts `key`
- * statements that lack Action or Resource or have a malformed resource; they have no effect. For
- * `new-identity`, actions and resources are left to iam/identity-policy.ts, which validates them in AWS's
- * order.
+ * Where a policy is attached, which determines its required and forbidden elements.
+ * - `key`: like AWS KMS, the parser accepts statements that lack Action or Resource, or have a malformed
+ *   resource. They have no effect.
+ * - `new-identity`: actions and resources are left to iam/identity-policy.ts, which validates them in AWS's
+ *   order.
  */
 export type Attachment = 'identity' | 'new-identity' | 'resource' | 'trust' | 'key';
 
 export interface PolicyDocument {
-  /** Policy variables work since version 2012-10-17; in older policies they are plain text. */
+  /**
+   * Whether `${...}` is a policy variable, as it is since version 2012-10-17. In older policies it is plain
+   * text.
+   */
   readonly variables: boolean;
   readonly statements: readonly Statement[];
 }
@@ -113,11 +117,17 @@ const STATEMENT_ELEMENTS = new Set([
 const PRINCIPAL_KINDS: ReadonlySet<string> = new Set(['AWS', 'Service', 'Federated', 'CanonicalUser']);
 const AWS_PRINCIPAL =
   /^(?:\*|[0-9]{12}|A[A-Z0-9]{15,127}(?::[\w+=,.@-]+)?|arn:aws[a-z-]*:(?:iam|sts)::[0-9]{12}:(?:root|(?:user|role|assumed-role|federated-user)\/[\w+=,.@/-]+))$/;
-/** Actions must be ASCII, so that lookalike letters are rejected. */
+/** The format of an action. It must be ASCII, so that lookalike letters are rejected. */
 const ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9-]+:[a-zA-Z0-9*?]+)$/;
-/** The keys of an OpenID Connect provider begin with its issuer, which can have a port and a path. */
+/**
+ * The format of a condition key. The keys of an OpenID Connect provider begin with its issuer, which can have
+ * a port and a path.
+ */
 const CONDITION_KEY = /^[a-zA-Z0-9.-]+(?:\/[^\p{Cc}:]*)?:[^\p{Cc}]+$/u;
-/** IAM accepts actions and condition keys that no service has. They match no request. */
+/**
+ * The looser formats for identity-based policies, in which IAM accepts actions and condition keys that no
+ * service has. Those match no request.
+ */
 const IDENTITY_ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9.-]+:[\x20-\x39\x3b-\x7e]+)$/;
 const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
 

@@ -1,4 +1,7 @@
-/** Explains why a request was allowed or denied. Nothing here affects the decision itself. */
+/**
+ * Explains why a request was allowed or denied, for error messages, the CLI and the audit log. Nothing here
+ * affects the decision itself.
+ */
 import type { DecidingStatement as RecordedStatement, Refusal } from '../base/aws/call.ts';
 import {
   type AccessRequest,
@@ -37,7 +40,7 @@ const policiesOf = (policies: Policies): readonly (readonly [PolicyKind, readonl
   ['rcp', policies.rcp?.flat() ?? []],
 ];
 
-/** The statements that allowed or denied the request. An implicit deny has none. */
+/** Returns the statements that allowed or denied the request. An implicit deny has none. */
 export function decidingStatements(
   decision: Decision,
   request: AccessRequest,
@@ -78,8 +81,9 @@ const denying = (request: AccessRequest, policies: Policies): readonly Found[] =
   );
 
 /**
- * Returns the journal's record of an allowance. The object is cached per statement, so that it is serialised
- * only once. A resource has only one policy, so its name is omitted.
+ * Returns the audit log's record of the statement or grant that allowed a request. The object is cached per
+ * statement, so that it is serialised only once. A resource has only one policy, so a resource policy's name
+ * is omitted.
  */
 export function recordedAllowance({ kind, statement }: Allowance): RecordedStatement {
   if (statement === undefined) return BY_GRANT;
@@ -99,14 +103,14 @@ const recorded = new WeakMap<CompiledStatement, RecordedStatement>();
 /** Truncates the Sid, which in a key policy can be as long as the policy. */
 const nameOf = ({ id }: CompiledStatement): string => id.slice(0, 128);
 
-/** These limits keep a decision within the journal's limit of 28 KiB. */
+/** These limits keep a decision within the audit log's limit of 28 KiB. */
 const MAX_STATEMENTS = 8;
 const MAX_DETAILS = 3 * 1024;
 
 /**
- * Returns the journal's record of a refusal: the statements that denied the request or, for an implicit deny,
- * the Allow statements whose conditions failed. If the resource belongs to another account (`isForeign`),
- * that account's statements are omitted, because the record goes into the caller's log.
+ * Returns the audit log's record of a refusal: the statements that denied the request or, for an implicit
+ * deny, the Allow statements whose conditions failed. If the resource belongs to another account
+ * (`isForeign`), that account's statements are omitted, because the record goes into the caller's log.
  */
 export function recordedRefusal(
   decision: Exclude<Decision, { outcome: 'allowed' }>,

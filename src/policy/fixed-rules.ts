@@ -1,6 +1,7 @@
 /**
- * Requests whose outcome no policy can change. The services enforce these rules themselves, each with its own
- * error, so `lockholm policy decide` applies them from this table.
+ * Lists the requests whose outcome no policy can change, such as GetCallerIdentity, which is always allowed.
+ * The services enforce these rules themselves, each with its own error. `lockholm policy decide` does not
+ * call the services, so it applies the rules from this table.
  */
 import type { AccessRequest } from './compile.ts';
 

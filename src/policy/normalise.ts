@@ -1,6 +1,6 @@
 /**
- * The form in which AWS returns key, bucket and trust policies. It returns identity-based policies as they
- * were sent.
+ * Converts a policy to the normalised form in which AWS returns key, bucket and trust policies. (AWS returns
+ * identity-based policies exactly as they were sent.)
  */
 import { parseAccountId, rootArn } from '../base/ids.ts';
 import { isObject } from '../base/text/json.ts';

@@ -1,4 +1,7 @@
-/** Recognises trust statements that admit everybody who can sign in at the company's identity provider. */
+/**
+ * Detects role trust policies that are too broad for single sign-on (SSO): those that let every user of the
+ * company's identity provider assume the role, instead of particular people or groups.
+ */
 import { StepBudget } from '../base/scheduling/step-budget.ts';
 import type { Statement } from './document.ts';
 import { limitsValues } from './open-trust.ts';
@@ -12,16 +15,25 @@ export interface SignInClaims {
 }
 
 const ACTION = 'sts:assumerolewithwebidentity';
-/** Other claims may be the same for everybody, or be chosen by the client, as `nonce` is. */
+/**
+ * The token claims that identify a person or a domain. Other claims may be the same forevery user, or be
+ * chosen by the client, as `nonce` is.
+ */
 const IDENTIFYING = ['sub', 'email', 'hd'];
-/** Providers put prefixes before these, as in `cognito:groups` and `realm_access/roles`. */
+/**
+ * The suffixes of claims that list memberships. Providers add prefixes, as in `cognito:groups` and
+ * `realm_access/roles`.
+ */
 const MEMBERSHIPS = ['groups', 'roles'];
 
-/** Whether the statement allows a token of the provider, and names neither people nor their groups. */
+/** Whether the statement allows the provider's tokens without limiting them to certain people or groups. */
 export const admitsEverybody = (statement: Statement, claims: SignInClaims): boolean =>
   allowsToken(statement, claims) && peopleLimitsOf(statement, claims).length === 0;
 
-/** Whether a trust policy gives some people a session. It does not evaluate conditions, or a Deny. */
+/**
+ * Whether a trust policy allows the provider's tokens, and only for certain people or groups. It does not
+ * evaluate conditions or Deny statements.
+ */
 export const admitsPeople = (statements: readonly Statement[], claims: SignInClaims): boolean =>
   statements.some((each) => allowsToken(each, claims)) &&
   !statements.some((each) => admitsEverybody(each, claims));
@@ -29,7 +41,7 @@ export const admitsPeople = (statements: readonly Statement[], claims: SignInCla
 const allowsToken = (statement: Statement, { provider }: SignInClaims): boolean =>
   statement.effect === 'Allow' && coversProvider(statement, lowerCase(provider)) && coversAction(statement);
 
-/** Returns the sentence that says how to mend such a statement. */
+/** Returns the advice for fixing a statement that admits every user. */
 export const adviceOnOpenSignIn = ({ provider }: SignInClaims): string =>
   `The trust policy would admit everybody at ${provider}. Each statement that allows sts:AssumeRoleWithWebIdentity ` +
   `needs a condition such as ForAnyValue:StringEquals on ${provider}:groups, or on roles, hd, email or sub.`;
@@ -55,6 +67,7 @@ export interface PeopleLimit {
   readonly isGroup: boolean;
 }
 
+/** Returns the conditions of a statement that limit it to certain people or groups. */
 export function peopleLimitsOf({ conditions }: Statement, claims: SignInClaims): readonly PeopleLimit[] {
   const prefix = `${lowerCase(claims.provider)}:`;
   return conditions.flatMap((condition) => {

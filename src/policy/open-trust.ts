@@ -1,9 +1,13 @@
-/** Recognises trust policies that admit anybody who can get a token from an issuer. */
+/**
+ * Detects role trust policies that let anyone with a token from a shared issuer, such as GitHub Actions,
+ * assume the role. A safe policy has a condition on a claim that identifies one customer of the issuer.
+ */
 import { type Condition, parsePolicy } from './document.ts';
 import { lowerCase } from './pattern.ts';
 
 /**
- * Claims that tell one customer of an issuer from another. The audience does not: a client can ask for any.
+ * The claims that identify a customer of an issuer. The audience is not one, because a client can request any
+ * audience.
  */
 const IDENTIFYING =
   /:(?:sub|email|groups|roles|hd|job_workflow_ref|repository|repository_id|repository_owner|repository_owner_id|project_path|namespace_id)$/;
@@ -20,15 +24,18 @@ export const limitsValues = ({ operator, values }: Condition): boolean =>
   /^(?:ForAnyValue:)?String(?:Equals|Like|EqualsIgnoreCase)$/.test(operator) && values.every(namesCustomer);
 
 /**
- * A wildcard must leave the customer's name whole, because anybody can register `acme-evil` to match
- * `repo:acme*`.
+ * Whether a pattern matches only one customer. A wildcard must leave the customer's name complete, because
+ * anyone can register `acme-evil` to match `repo:acme*`.
  */
 const namesCustomer = (pattern: string): boolean =>
   !/[*?$]/.test(pattern) ||
   /^\*@[\w.-]+$/.test(pattern) ||
   /^[\w.@-]+[/:]/.test(pattern.replace(/^\w+:/, ''));
 
-/** Whether some Allow could apply to a token, and limits no claim that identifies its bearer. */
+/**
+ * Whether some Allow statement accepts a token without a condition on any claim that identifies its bearer.
+ * Throws PolicyError if the policy is invalid.
+ */
 export const isOpenTrust = (policy: string): boolean =>
   parsePolicy(policy, 'trust').statements.some(
     ({ effect, principal, conditions }) =>

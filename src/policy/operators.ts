@@ -1,6 +1,6 @@
 /**
- * The condition operators, one row each.
- * Source: IAM user guide, "Condition operators" and "Single-valued vs. multivalued context keys".
+ * Implements the operators of a policy's Condition element, such as StringLike and IpAddress, as rows of a
+ * table. Source: IAM user guide, "Condition operators" and "Single-valued vs. multivalued context keys".
  */
 import { isIP } from 'node:net';
 import {
@@ -66,7 +66,8 @@ const ignoringCase: OperatorRow = {
       const filled = fillIn(pattern, evaluation);
       if (filled === undefined) return undefined;
       evaluation.budget.spend(filled.plain.length + value.length);
-      // The Kelvin sign, U+212A, has the lower case of K but not its upper case. It makes another address.
+      // The Kelvin sign, U+212A, lower-cases to `k` but does not upper-case to `K`. Comparing both forms
+      // keeps an address that contains it from matching an ASCII address.
       if (ignoresAsciiCase && filled.plain.toUpperCase() !== value.toUpperCase()) return false;
       return filled.plain.toLowerCase() === value.toLowerCase();
     };
@@ -86,7 +87,7 @@ const parseNumber = (value: string): number | undefined =>
 
 /**
  * Parses the ISO 8601 forms in W3C's note on date and time, or epoch seconds. Returns milliseconds since the
- * epoch.
+ * Unix epoch.
  */
 function parseDate(value: string): number | undefined {
   if (/^[0-9]{5,}(?:\.[0-9]+)?$/.test(value)) return Number(value) * 1000;
@@ -143,7 +144,7 @@ const address: OperatorRow = {
   },
 };
 
-/** A request's address is compared with many ranges in a row. */
+/** Caches the last parsed address, because a request's address is compared with many ranges in a row. */
 let lastAddress: { readonly text: string; readonly parsed?: Address | undefined } = { text: '' };
 
 interface Address {
@@ -152,7 +153,10 @@ interface Address {
   readonly bits: bigint;
 }
 
-/** Node's BlockList is not used, because it creates native objects for each range and each comparison. */
+/**
+ * Parses an IP address. Node's BlockList is not used, because it creates native objects for each range and
+ * each comparison.
+ */
 function parseAddress(text: string): Address | undefined {
   const version = isIP(text);
   if (version === 0) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Classifies the actions of the services that AWS does not have.
+ * Classifies the actions of Lockholm's own services, which AWS does not have, as administrative or ordinary.
  *
  * A policy that was written for AWS cannot exclude these actions. For example, PowerUserAccess allows
  * everything except the management of identities and of the account, by listing AWS's services for those in
@@ -7,7 +7,8 @@
  * including `*`, matches it as usual, and so does a Deny with NotAction.
  *
  * An action is administrative if it changes credentials, how the account is recovered, which machines and
- * laws the custody report assumes, or what a migration has recorded. If in doubt, choose `administrative`.
+ * jurisdictions the custody report assumes, or what a migration has recorded. If in doubt, choose
+ * `administrative`.
  */
 import type * as lockholm from '../base/aws/shapes/lockholm.ts';
 import type * as xks from '../base/aws/shapes/xks.ts';
@@ -15,7 +16,10 @@ import { lowerCase } from './pattern.ts';
 
 type ActionClass = 'administrative' | 'ordinary';
 
-/** Each operation of the `lockholm` service is an action. Calls to KMS and S3 can need two more. */
+/**
+ * The name of an action of the `lockholm` service: one for each operation, and two more that calls to KMS and
+ * S3 can need.
+ */
 export type LockholmActionName = keyof typeof lockholm.operations | 'ChooseKeyId' | 'StateObjectDate';
 export type LockholmAction = `lockholm:${LockholmActionName}`;
 
@@ -53,7 +57,7 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   DescribeKeyBackup: 'ordinary',
   ListHsmMachines: 'ordinary',
 
-  // These do no more than attaching and detaching a volume.
+  // These allow no more than attaching and detaching a volume does.
   GetVolumeConnection: 'ordinary',
   RevokeVolumeConnection: 'ordinary',
 
@@ -81,7 +85,10 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   ListOrders: 'ordinary',
 };
 
-/** A proxy has long-term credentials, and its external keys are their permissions. */
+/**
+ * The actions of the XKS proxy service. Changes are administrative because a proxy has long-term credentials,
+ * and its external keys determine what those credentials can use.
+ */
 const xksActions: Readonly<Record<keyof typeof xks.operations, ActionClass>> = {
   CreateProxy: 'administrative',
   CreateProxyCredential: 'administrative',

@@ -10,13 +10,19 @@ export interface Context {
   get(key: string): readonly string[] | undefined;
 }
 
-/** What comparisons need of a request. They throw BudgetExceeded instead of returning a guess. */
+/**
+ * The part of a request that comparisons need. If the budget runs out, they throw BudgetExceeded instead of
+ * guessing.
+ */
 export interface Evaluation {
   readonly context: Context;
   readonly budget: StepBudget;
 }
 
-/** Fixed costs in steps: of computing a condition key, of handling one value, and of starting a match. */
+/**
+ * Costs that are charged to the step budget: for computing a condition key, handling one value, and starting
+ * a match.
+ */
 const LOOKUP_STEPS = 200;
 export const VALUE_STEPS = 30;
 const MATCH_STEPS = 8;
@@ -159,8 +165,9 @@ export function matches(
 }
 
 /**
- * Backtracks only to the last `*`, which typically takes two or three steps per character. A tenant could
- * craft input that makes this slow, so it falls back to `matchesByAutomaton` at `MAX_STEPS`.
+ * Matches a wildcard pattern. It backtracks only to the last `*`, which typically takes two or three steps
+ * per character. A tenant could craft input that makes this slow, so it falls back to `matchesByAutomaton` at
+ * `MAX_STEPS`.
  */
 function matchesWildcards(
   pattern: string,
@@ -197,7 +204,7 @@ function matchesWildcards(
   return at === pattern.length;
 }
 
-/** Characters beyond U+FFFF take two UTF-16 code units. */
+/** Returns the length of the character at an index. Characters beyond U+FFFF take two UTF-16 code units. */
 const widthAt = (text: string, at: number): number => ((text.codePointAt(at) ?? 0) > 0xffff ? 2 : 1);
 
 /**

@@ -1,15 +1,20 @@
 /**
- * Whether a statement names the principal of a request. Source: IAM user guide, "Principal", "NotPrincipal"
- * and "Policy evaluation logic", step 3.
+ * Matches the Principal or NotPrincipal element of a statement against the caller of a request.
+ *
+ * Source: IAM user guide, "Principal", "NotPrincipal" and "Policy evaluation logic", step 3.
  */
 import type { AccountId } from '../base/ids.ts';
 import type { Principals } from './document.ts';
 
+/** A caller, as a Principal element sees it. Names are in the form that `principalName` returns. */
 export interface PolicyPrincipal {
   /** The account that the caller belongs to. Services and anonymous callers have none. */
   readonly account: AccountId | undefined;
   readonly isRoot: boolean;
-  /** The names of the caller itself: ARN and unique id of a user, a role session, a service. */
+  /**
+   * The names of the caller itself, such as the ARN and unique id of a user, or the name of a role session or
+   * service.
+   */
   readonly names: readonly string[];
   /** For a session, the names of the role or user that it was created from. */
   readonly source: readonly string[];
@@ -32,8 +37,8 @@ const ANYONE = 'AWS:*';
 const ROOT_NAME = /^AWS:([0-9]{12}):root$/;
 
 /**
- * Partition and service are ignored when principals are compared. So is the path, which session ARNs do not
- * have.
+ * Extracts the account, type and name from a principal's ARN. Partition and service are ignored when
+ * principals are compared. So is the path, which session ARNs do not have.
  */
 const ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(?:((?:user|role)\/)(?:.*\/)?)?([^/].*)$/s;
 

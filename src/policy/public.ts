@@ -3,7 +3,7 @@
  * Amazon S3 storage", section "The meaning of public". Lockholm's S3 and the report on AWS accounts both use
  * it, and the report applies it to every kind of policy.
  *
- * An Allow for everybody is public unless one of its conditions limits it to fixed callers or networks. A
+ * An Allow foreverybody is public unless one of its conditions limits it to fixed callers or networks. A
  * value is fixed if it has no wildcard and no variable. So `aws:SourceVpc` equal to `vpc-1` is a limit, and
  * `vpc-*` is not. Other conditions, such as a demand for TLS, limit nothing, because anybody can meet them.
  */
@@ -22,7 +22,10 @@ export const isPublicStatement = (statement: Statement): boolean =>
   (namesEverybody(statement) || namesAnyToken(statement)) &&
   !statement.conditions.some(admitsOnlyFixed);
 
-/** A SAML provider belongs to one account. Other issuers serve everybody, unless a claim is limited. */
+/**
+ * Whether the statement accepts any token of an OIDC issuer. A SAML provider belongs to one account, but
+ * other issuers serve everybody, unless a condition limits a claim.
+ */
 const namesAnyToken = ({ principal, conditions }: Statement): boolean =>
   (principal?.values ?? []).some(
     ({ kind, name }) => kind === 'Federated' && !name.includes(':saml-provider/'),
@@ -34,17 +37,20 @@ const MATCHING = /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|Ar
 const NEGATED =
   /^(?:ForAllValues:)?(?:StringNotEquals(?:IgnoreCase)?|StringNotLike|ArnNotEquals|ArnNotLike|NotIpAddress)(?:IfExists)?$/;
 
-/** Whether the condition fails for everybody except fixed callers or networks. */
+/** Whether the condition fails foreverybody except fixed callers or networks. */
 export const admitsOnlyFixed = (condition: Condition): boolean =>
   (MATCHING.test(condition.operator) && hasFixedValues(condition)) || needsMountTarget(condition);
 
-/** A mount target is in the owner's VPC. Source: EFS user guide, "Blocking public access". */
+/**
+ * Whether the condition requires access through an EFS mount target. A mount target is in the owner's VPC.
+ * Source: EFS user guide, "Blocking public access".
+ */
 const needsMountTarget = ({ operator, key, values }: Condition): boolean =>
   operator === 'Bool' &&
   lowerCase(key) === 'elasticfilesystem:accessedviamounttarget' &&
   values.every((value) => value === 'true');
 
-/** Whether the condition holds for everybody except fixed callers or networks. */
+/** Whether the condition holds foreverybody except fixed callers or networks. */
 export const exemptsOnlyFixed = (condition: Condition): boolean =>
   NEGATED.test(condition.operator) && hasFixedValues(condition);
 
@@ -56,7 +62,9 @@ function hasFixedValues({ operator, key, values }: Condition): boolean {
   return isFixed !== undefined && values.every(isFixed);
 }
 
-/** An unsigned request has `anonymous` as its account and its user id, so that value admits everybody. */
+/**
+ * Whether a value is fixed. `anonymous` is not: every unsigned request has it as its account and its user id.
+ */
 const isLiteral = (value: string): boolean => !/[*?]|\$\{/.test(value) && lowerCase(value) !== 'anonymous';
 
 /** Accepts a literal, or a pattern whose fixed beginning already names one owner. */
@@ -92,7 +100,7 @@ const limitingKeys: ReadonlyMap<string, (value: string) => boolean> = new Map([
   ['aws:sourceowner', isLiteral],
   ['aws:sourcevpc', isLiteral],
   ['aws:sourcevpce', isLiteral],
-  // The sessions of one role have ids that begin with the role's.
+  // The ids of a role's sessions begin with the role's id.
   ['aws:userid', isLiteralOr(/^AROA[A-Z0-9]+:/)],
   ['s3:dataaccesspointaccount', isLiteral],
   ['s3:dataaccesspointarn', isLiteralOr(/^arn:[a-z-]+:s3:[a-z0-9-]*:\d{12}:/)],

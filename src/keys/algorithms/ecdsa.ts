@@ -1,4 +1,7 @@
-/** ECDSA of digests (FIPS 186-5, section 6). Node would hash a digest again, so @noble/curves does this. */
+/**
+ * Signs and verifies precomputed digests with ECDSA (FIPS 186-5, section 6). Node would hash a digest again,
+ * so this file uses @noble/curves.
+ */
 import type { KeyObject } from 'node:crypto';
 import type { ECDSA } from '@noble/curves/abstract/weierstrass.js';
 import { p256, p384, p521 } from '@noble/curves/nist.js';
@@ -14,7 +17,7 @@ const curves: Readonly<Record<string, ECDSA>> = {
 /** Like OpenSSL, allow `s` in the upper half of the group order. */
 const options = { prehash: false, lowS: false } as const;
 
-/** `compact` is r || s. */
+/** The encoding of a signature: ASN.1 DER, or `compact`, which is r || s. */
 type SignatureFormat = 'der' | 'compact';
 
 /** Signs a digest, which is truncated if it is longer than the group order. */

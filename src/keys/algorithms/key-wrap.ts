@@ -1,7 +1,9 @@
 /**
- * AES key wrap, RSAES-OAEP, and their combination CKM_RSA_AES_KEY_WRAP (PKCS #11 v3.1, section 6.1.20). Every
- * failure to unwrap returns `undefined`, because distinct errors would give an attacker a padding oracle
- * (Manger, CRYPTO 2001). The caller erases what is unwrapped.
+ * Wraps and unwraps key material for KMS and the HSMs: AES key wrap, RSAES-OAEP, and their combination
+ * CKM_RSA_AES_KEY_WRAP (PKCS #11 v3.1, section 6.1.20).
+ *
+ * Every failure to unwrap returns `undefined`, because distinct errors would give an attacker a padding
+ * oracle (Manger, CRYPTO 2001). The caller erases what is unwrapped.
  */
 import {
   constants,
@@ -16,15 +18,15 @@ import {
 import { randomBytes } from '../../base/crypto/random.ts';
 import { modulusSize } from './rsa-signatures.ts';
 
-/** MGF1 uses the same hash. */
+/** The hash and label of RSAES-OAEP. MGF1 uses the same hash. */
 export interface OaepParameters {
   readonly oaepHash: string;
   readonly oaepLabel?: Uint8Array;
 }
 
 /**
- * RFC 3394, section 2.2.3.1, and RFC 5649, sections 3 and 4.1. Node does not reject all input that is too
- * short.
+ * The two modes of AES key wrap: without padding (RFC 3394, section 2.2.3.1) and with padding (RFC 5649,
+ * sections 3 and 4.1). `minWrapped` is checked here because Node does not reject all input that is too short.
  */
 const modes = {
   kw: { cipher: 'wrap', iv: Buffer.from('A6A6A6A6A6A6A6A6', 'hex'), minWrapped: 24 },
@@ -33,19 +35,26 @@ const modes = {
 type Mode = keyof typeof modes;
 
 export const TEMPORARY_KEY_SIZE = 32;
-/** 192 random bits are far more than the strength of RSA-4096. The rest of a temporary key is its mark. */
+/**
+ * The number of random bytes in a temporary key. 192 bits far exceed the strength of RSA-4096. The remaining
+ * bytes are a marker (see `isTemporaryKey`).
+ */
 const RANDOM_SIZE = 24;
 const padding = constants.RSA_PKCS1_OAEP_PADDING;
 
 const cipherOf = (mode: Mode, key: KeyObject | Buffer): string =>
   `id-aes${8 * (Buffer.isBuffer(key) ? key.length : (key.symmetricKeySize ?? 0))}-${modes[mode].cipher}`;
 
-/** With `kw`, the material MUST be a multiple of 8 bytes, and at least 16. */
+/**
+ * Wraps key material under an AES key. With `kw`, the material MUST be a multiple of 8 bytes, and at least
+ * 16.
+ */
 export function wrapAes(mode: Mode, key: KeyObject | Buffer, material: Uint8Array): Buffer {
   const cipher = createCipheriv(cipherOf(mode, key), key, modes[mode].iv);
   return Buffer.concat([cipher.update(material), cipher.final()]);
 }
 
+/** Reverses `wrapAes`. Returns undefined on any failure. */
 export function unwrapAes(mode: Mode, key: KeyObject | Buffer, wrapped: Uint8Array): Buffer | undefined {
   if (wrapped.length < modes[mode].minWrapped) return undefined;
   try {
@@ -58,10 +67,11 @@ export function unwrapAes(mode: Mode, key: KeyObject | Buffer, wrapped: Uint8Arr
   }
 }
 
-/** RFC 8017, section 7.1. Throws if the plaintext is too long for the key. */
+/** Encrypts with RSAES-OAEP (RFC 8017, section 7.1). Throws if the plaintext is too long for the key. */
 export const encryptOaep = (key: KeyObject, oaep: OaepParameters, plaintext: Uint8Array): Buffer =>
   publicEncrypt({ key, padding, ...oaep }, plaintext);
 
+/** Reverses `encryptOaep`. Returns undefined on any failure. */
 export function decryptOaep(
   key: KeyObject,
   oaep: OaepParameters,
@@ -83,9 +93,11 @@ const markOf = (key: Uint8Array): Buffer =>
     .subarray(RANDOM_SIZE);
 
 /**
- * Whether `wrapRsaAes` made this key. Its output begins with an ordinary OAEP ciphertext. Unwrapped alone,
- * that would give a key which decrypts the rest, whatever a template says. Another key has the mark with a
- * probability of 2^-64.
+ * Returns whether the bytes are a temporary AES key that `wrapRsaAes` generated.
+ *
+ * The output of `wrapRsaAes` begins with an ordinary OAEP ciphertext. A caller who unwrapped that part alone
+ * would get a key that decrypts the rest, regardless of any unwrap template. Temporary keys therefore end in
+ * a marker, which any other key has with a probability of 2^-64.
  */
 export const isTemporaryKey = (key: Uint8Array): boolean =>
   key.length === TEMPORARY_KEY_SIZE && timingSafeEqual(markOf(key), key.subarray(RANDOM_SIZE));
@@ -99,7 +111,7 @@ export function wrapRsaAes(key: KeyObject, oaep: OaepParameters, material: Uint8
   return wrapped;
 }
 
-/** Like AWS, accepts only a temporary key of 256 bits. */
+/** Reverses `wrapRsaAes`, or returns undefined. As on AWS, the temporary key must have 256 bits. */
 export function unwrapRsaAes(key: KeyObject, oaep: OaepParameters, wrapped: Uint8Array): Buffer | undefined {
   const size = modulusSize(key);
   const aesKey = decryptOaep(key, oaep, wrapped.subarray(0, size));

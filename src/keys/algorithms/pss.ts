@@ -5,7 +5,10 @@
 import { createHash } from 'node:crypto';
 import { randomBytes } from '../../base/crypto/random.ts';
 
-/** Hashes are named as in node:crypto. Digest and salt MUST leave two bytes of the modulus free. */
+/**
+ * The parameters of PSS. Hashes are named as in node:crypto. Digest and salt together MUST be at least two
+ * bytes shorter than the modulus.
+ */
 export interface PssParameters {
   readonly hash: string;
   readonly mgfHash: string;

@@ -1,6 +1,7 @@
 /**
- * RSASSA-PSS and RSASSA-PKCS1-v1_5 of digests (RFC 8017, section 8). Node hashes whatever it signs, so a
- * digest would be hashed twice. Digests are therefore encoded here, and OpenSSL does only the RSA operation.
+ * Signs and verifies precomputed digests with RSASSA-PSS and RSASSA-PKCS1-v1_5 (RFC 8017, section 8). Node
+ * hashes whatever it signs, so a digest would be hashed twice. Digests are therefore encoded here, and
+ * OpenSSL does only the RSA operation.
  */
 import { constants, type KeyObject, privateEncrypt, publicDecrypt } from 'node:crypto';
 import { encodePss, type PssParameters, verifyPss } from './pss.ts';

@@ -1,5 +1,6 @@
 /**
- * The domain state and the blob that holds it, sealed under the root key
+ * Encodes and decodes the domain state: the server's internal keys, among them the domain keys that encrypt
+ * all stored key material. The state is stored as one blob, encrypted under the root key
  * (docs/internals/formats/domain-state.md):
  *
  *   4   magic "LHDS"
@@ -18,9 +19,10 @@ import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypt
 import { derive, kdfLabel } from '../../base/crypto/kdf.ts';
 import { KEY_SIZE, newSecret } from './key-handle.ts';
 
+/** A key that encrypts stored secrets (tokens.ts). */
 export interface DomainKey {
   readonly id: number;
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since the Unix epoch. */
   readonly created: number;
   readonly key: KeyObject;
 }
@@ -35,27 +37,33 @@ export interface SessionKey {
 }
 
 export interface DomainState {
-  /** Starts at 1. */
+  /** The version of the state. It starts at 1, and rises with each change. */
   readonly epoch: number;
   readonly keys: ReadonlyMap<number, DomainKey>;
+  /** The domain key that encrypts new tokens. */
   readonly current: DomainKey;
+  /** The key that authenticates database rows (rows.ts). */
   readonly rowKey: KeyObject;
+  /** The HMAC keys of material ids and fingerprints (material-ids.ts). */
   readonly materialIdKey: KeyObject;
   readonly fingerprintKey: KeyObject;
   /** The current session key, then the previous one if it is kept. */
   readonly sessionKeys: readonly SessionKey[];
   /** Whether the data folder was created with `--dev`. Every later state inherits this flag. */
   readonly isDev: boolean;
-  /** The lowest serial number that the rules of custodians may have. It is absent without custodians. */
+  /**
+   * The lowest serial number that the custodians' approval rules may have. Absent if there are no custodians.
+   */
   readonly rulesSerial?: number;
   /**
    * The generation of the seal for which the keys were last replaced. It is absent before the first rotation.
    */
   readonly sealGeneration?: number;
-  /** During a rotation of the seal, the key of the rows that have no new MAC yet. */
+  /** During a rotation of the seal, the previous row key. It verifies the rows that have no new MAC yet. */
   readonly formerRowKey?: KeyObject;
   /**
-   * Set in every new state. The front refuses one without it, whose journal does not know the deciding rows.
+   * Set in every new state. Without it, the audit log does not track the rows that authorization depends on,
+   * so the API process refuses the state.
    */
   readonly hasRowLog?: true;
 }

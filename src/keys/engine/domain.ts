@@ -1,4 +1,7 @@
-/** Holds the engine's root key and its current domain state. */
+/**
+ * Holds the engine's root key and its current domain state, which has the server's internal keys
+ * (domain-state.ts).
+ */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../base/crypto/gcm.ts';
 import { randomBytes } from '../../base/crypto/random.ts';
@@ -13,6 +16,7 @@ import { newSecret } from './key-handle.ts';
 import type { DomainSecret } from './protocol/binding.ts';
 import { EngineError } from './protocol/messages.ts';
 
+/** A new domain state, encrypted under the root key, that is not yet in force. */
 export interface Proposal {
   readonly blob: Buffer;
   readonly epoch: number;
@@ -26,9 +30,9 @@ interface Loaded {
 const MAX_ID = 0xffff_ffff;
 
 /**
- * Changes the domain state in two steps. A `propose` method only returns a new sealed state. After the front
- * has stored it, `examine` and `apply` make it current, so that no token depends on a state that could be
- * lost.
+ * Changes the domain state in two steps. A `propose` method only returns a new sealed state. After the API
+ * process has stored it, `examine` and `apply` make it current, so that no token depends on a state that
+ * could be lost.
  */
 export class Domain {
   #root: KeyObject | undefined;
@@ -69,8 +73,7 @@ export class Domain {
   }
 
   /**
-   * Sets the root key that a rotation of the seal replaces, and erases `raw`. It opens states, and seals
-   * none.
+   * Sets the root key that a rotation of the seal replaces, and erases `raw`. That key only decrypts states.
    */
   setFormerRootKey(raw: Buffer): void {
     this.#formerRoot = createSecretKey(raw);
@@ -93,6 +96,7 @@ export class Domain {
     return loaded;
   }
 
+  /** Makes an examined state current. Throws `stale-domain` if another state has superseded it. */
   apply(loaded: Loaded): void {
     this.#refuseStale(loaded);
     if (loaded.state.epoch === this.epoch) return;
@@ -100,6 +104,7 @@ export class Domain {
     this.#onChange(loaded.state);
   }
 
+  /** Proposes the state of a new server. */
   proposeFirst(isDev: boolean): Proposal {
     const root = this.#needRoot();
     if (this.#current !== undefined) throw new EngineError('refused', 'a domain state is in force already');
@@ -124,13 +129,15 @@ export class Domain {
       rowKey: newSecret(),
       formerRowKey: next.rowKey,
       sessionKeys: next.sessionKeys.slice(0, 1),
-      // These two decrypt nothing. Stored ids and fingerprints, and the log's signing key, depend on them.
+      // These two keys are kept. They decrypt nothing, and stored ids, fingerprints and the audit log's
+      // signing key depend on them.
       materialIdKey: next.materialIdKey,
       fingerprintKey: next.fingerprintKey,
     };
     return seal(this.#needRoot(), { ...next, ...keys, sealGeneration });
   }
 
+  /** Proposes a state without the former row key. */
   proposeRowKeyRetirement(): Proposal {
     const { formerRowKey: _, ...state } = this.state;
     return seal(this.#needRoot(), { ...state, epoch: state.epoch + 1 });
@@ -148,6 +155,7 @@ export class Domain {
     return { ...state, epoch, keys, current, sessionKeys };
   }
 
+  /** Proposes a state whose only domain key is the current one. */
   proposeRetirement(): Proposal {
     const { state } = this;
     const keys = new Map([[state.current.id, state.current]]);

@@ -1,5 +1,6 @@
 /**
- * The engine's end of a socket pair with a front: reads requests, runs the lane's handlers and sends replies.
+ * The engine's end of its connection with an API process. It reads requests, runs the handlers of this
+ * engine's lane (fast or slow), and sends the replies.
  */
 import type { Socket } from 'node:net';
 import { type Field, FrameError, type Reader, text, u8 } from '../../base/wire/codec.ts';
@@ -35,6 +36,7 @@ export function routesOf(handlers: Partial<Handlers>): Routes {
   return routes;
 }
 
+/** Returns the handler of `hello`, which reports the engine's lane and whether it is sealed. */
 export const helloHandler =
   (lane: Lane, domain: Domain): Handlers<'hello'>['hello'] =>
   () => ({
@@ -44,8 +46,8 @@ export const helloHandler =
   });
 
 /**
- * Serves one front until the socket closes. The socket must begin with `hello`.
- * Unexpected errors are reported without their message, which could contain secrets.
+ * Serves one API process until the socket closes. The first request must be `hello`. Unexpected errors are
+ * reported without their message, which could contain secrets.
  */
 export function serveFront(socket: Socket, routes: Routes, log: Log): void {
   let greeted = false;

@@ -1,4 +1,7 @@
-/** The key that signs checkpoints: docs/internals/formats/log-tree.md, "The log's key". */
+/**
+ * Signs the audit log's checkpoints, and other statements of the server, with the log's Ed25519 key
+ * (docs/internals/formats/log-tree.md, "The log's key").
+ */
 import { createPrivateKey, createPublicKey, hkdfSync, type KeyObject, sign } from 'node:crypto';
 import {
   checkpointText,
@@ -10,12 +13,12 @@ import type { Domain } from './domain.ts';
 import type { Handlers } from './lanes/lane.ts';
 import { EngineError } from './protocol/messages.ts';
 
-/** RFC 8410, section 7: an Ed25519 key in PKCS #8, up to its seed. */
+/** The PKCS #8 encoding of an Ed25519 key, up to its seed (RFC 8410, section 7). */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
 
 /**
- * No rotation replaces the key of material ids. HKDF's extraction separates the seed from the ids, which
- * tenants see.
+ * Derives the log's key from the material id key, which no rotation replaces. HKDF's extract step separates
+ * the seed from the material ids, which tenants can see.
  */
 export function deriveLogKey(materialIdKey: KeyObject): KeyObject {
   const seed = Buffer.from(hkdfSync('sha256', materialIdKey, 'lockholm/log-key/1', '', 32));
@@ -25,7 +28,10 @@ export function deriveLogKey(materialIdKey: KeyObject): KeyObject {
   return key;
 }
 
-/** The engine builds each message itself, so the key signs nothing else. */
+/**
+ * Returns the signing handlers. The engine builds each signed message itself, so that a caller cannot make
+ * the key sign anything else.
+ */
 export const logKeyUses = (domain: Domain): Handlers<'signCheckpoint' | 'signStatement'> => ({
   signCheckpoint({ origin, size, root }) {
     const key = deriveLogKey(domain.state.materialIdKey);

@@ -1,7 +1,11 @@
 /**
- * An engine: `main.ts <fast|slow> [descriptor of the root keys] [--record-uses]`, started by the supervisor
- * in the sandbox of base/processes/sandbox.ts. All code is loaded when this file runs, so the engine then
- * drops all file system access.
+ * The entry point of an engine, a sandboxed process that holds key material and does the cryptography of KMS.
+ *
+ * Usage: `main.ts <fast|slow> [file descriptor of the root keys] [--record-uses]`
+ *
+ * The supervisor starts one engine for each lane (protocol/ipc.ts), in the sandbox of
+ * base/processes/sandbox.ts. All code is loaded by the time this file runs, so the engine then drops all file
+ * system access.
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -29,7 +33,10 @@ import {
 import { EngineError } from './protocol/messages.ts';
 import { UseRecorder, withRecord } from './use-recorder.ts';
 
-/** A parsed key pair takes about ten times the memory of a symmetric key. */
+/**
+ * The size of the slow lane's token cache. A parsed key pair takes about ten times the memory of a symmetric
+ * key.
+ */
 const KEY_PAIRS_KEPT = 5000;
 const FLUSH_MS = 5000;
 

@@ -1,7 +1,7 @@
 /**
- * Ids and fingerprints of key material (docs/internals/formats/domain-state.md, "Names of key material").
- * Both are HMACs, so that an attacker without the domain state cannot test a guess. They reveal only whether
- * two materials are equal.
+ * Computes the ids and fingerprints of key material (docs/internals/formats/domain-state.md, "Names of key
+ * material"). Both are HMACs, so that an attacker without the domain state cannot test a guess. They reveal
+ * only whether two materials are equal.
  */
 import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
 import type { DomainState } from './domain-state.ts';
@@ -15,10 +15,12 @@ export function materialId(key: KeyObject, keyId: string, material: Uint8Array):
 }
 
 /**
- * Returns the id of material in this domain. A ciphertext contains that id, so only a server that computes
- * the same id can decrypt it. Tests keep ciphertexts and start fresh servers, so all folders that were
- * created with `--dev` use one public key. Material that is among `known` under the domain's own key keeps
- * that id, because version 0.3.0 used that key under `--dev` too.
+ * Returns the id of key material on this server.
+ *
+ * A ciphertext contains that id, so only a server that computes the same id can decrypt it. Tests keep
+ * ciphertexts and start fresh servers, so all `--dev` servers compute ids with one fixed, publicly known key.
+ * The exception is material whose id under the server's own key is in `known`. It keeps that id, because
+ * version 0.3.0 used the server's own key under `--dev` too.
  */
 export function materialIdIn(
   { isDev, materialIdKey }: DomainState,

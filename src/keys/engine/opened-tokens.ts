@@ -1,7 +1,7 @@
 /**
- * Caches opened tokens to keep their decryption off the hot path. Entries are keyed by the token's nonce, but
- * a hit requires the whole token and binding to match, so the cache accepts nothing that decryption would
- * refuse.
+ * Caches decrypted tokens, to keep their decryption off the hot path. A token is a stored, encrypted secret
+ * (tokens.ts). Entries are keyed by the token's nonce, but a hit requires the whole token and its binding to
+ * match, so the cache accepts nothing that decryption would refuse.
  */
 import type { KeyObject } from 'node:crypto';
 import { LruCache, MIB } from '../../base/lru-cache.ts';
@@ -11,6 +11,7 @@ import type { Binding } from './protocol/binding.ts';
 import { domainKeyOf } from './protocol/token-header.ts';
 import { openToken, readBinding, wrongToken } from './tokens.ts';
 
+/** A token with its decrypted secret and its authenticated binding. */
 export interface OpenedToken {
   readonly token: Buffer;
   readonly encodedBinding: Buffer;
@@ -25,7 +26,10 @@ const CAPACITY = 50_000;
 const NONCE_START = 6;
 const NONCE_END = 18;
 
-/** The secret is held sealed, opened and perhaps parsed, and the binding both encoded and decoded. */
+/**
+ * Estimates an entry's memory in bytes. The secret is held encrypted, decrypted and perhaps parsed, and the
+ * binding both encoded and decoded.
+ */
 const sizeOf = ({ token, encodedBinding }: OpenedToken): number =>
   1024 + 4 * (token.length + encodedBinding.length);
 

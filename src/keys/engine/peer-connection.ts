@@ -1,4 +1,7 @@
-/** The engine's end of the socket pair with the other engine (protocol/peer.ts). */
+/**
+ * The connection between the two engine processes, over which each can unseal the other after a restart.
+ * protocol/peer.ts defines the messages.
+ */
 import type { Socket } from 'node:net';
 import { type FieldType, FrameError, type Reader } from '../../base/wire/codec.ts';
 import { FrameSocket } from '../../base/wire/frame-socket.ts';
@@ -43,8 +46,8 @@ export class PeerConnection {
   }
 
   /**
-   * Resolves when the other engine has acknowledged the state or disconnected. After a restart, it gets the
-   * state when it connects.
+   * Sends a domain state, and resolves when the other engine has acknowledged it or disconnected. An engine
+   * that restarts gets the state when it reconnects.
    */
   push(blob: Buffer): Promise<void> {
     return this.#ask(peerMessages.domain, { blob });
@@ -104,7 +107,7 @@ export class PeerConnection {
     this.#takeState(blob);
   }
 
-  /** If two engines have different states, the later state wins. */
+  /** Applies the other engine's state, unless this engine has a later one. */
   #takeState(blob: Uint8Array): void {
     if (blob.length === 0) return;
     try {

@@ -1,6 +1,9 @@
 /**
- * Row authentication (docs/internals/formats/row-mac.md): u8 format version 1, then HMAC-SHA-256 under the
- * row key of that version byte, u32 length and table, u32 length and id, u64 version, u32 length and content.
+ * Computes and verifies the MACs of database rows, so that changes made directly in the database are detected
+ * (docs/internals/formats/row-mac.md).
+ *
+ * A MAC is the u8 format version 1, followed by an HMAC-SHA-256 under the row key. The HMAC's input is that
+ * version byte, u32 length and table, u32 length and id, u64 row version, and u32 length and content.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 
@@ -29,7 +32,10 @@ export function rowMac(rowKey: KeyObject, row: RowFacts): Buffer {
   return Buffer.concat([Buffer.of(FORMAT), mac]);
 }
 
-/** Derives the key of a writer of the journal. Its input begins with 0, so it is not the MAC of any row. */
+/**
+ * Derives the key of one writer of the audit log. The HMAC's input begins with 0, so the key is not the MAC
+ * of any row.
+ */
 export const writerKey = (rowKey: KeyObject, name: string): Buffer =>
   createHmac('sha256', rowKey).update(`\0log/writer/${name}`).digest();
 

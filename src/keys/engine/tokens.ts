@@ -1,6 +1,7 @@
 /**
- * Tokens: every stored secret, sealed under a domain key and bound to its purpose
- * (docs/internals/formats/token.md):
+ * Encrypts and decrypts tokens. A token is the form in which the server stores a secret, such as the material
+ * of a KMS key. It is encrypted under a domain key (domain-state.ts), and authenticated together with its
+ * binding, which states the secret's owner and purpose (docs/internals/formats/token.md):
  *
  *   u8  format version 1
  *   u8  kind (index into tokenKinds, from 1)

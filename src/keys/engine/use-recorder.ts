@@ -1,10 +1,13 @@
 /**
- * On a key host, an engine reports each use of a key to the key host's record, and answers only once that is
- * on disk: docs/internals/formats/use-record.md. The server is not trusted, so nothing in a request decides
- * whether it is recorded, and the key's name comes from a binding that its token has authenticated.
+ * Records each use of a key on a key host, the separate machine that can hold a server's keys
+ * (docs/internals/formats/use-record.md).
  *
- * A signature waits for its own line. Other uses are too frequent for that, so only the first use of a key in
- * each minute waits. The rest are counted in memory, and added to that minute's total later.
+ * The engine replies to a request only once its use is on disk. The key host does not trust the server, so
+ * nothing in a request decides whether it is recorded, and the key's name comes from the authenticated
+ * binding of its token.
+ *
+ * Each signature waits for its own entry. Other uses are too frequent for that, so only the first use of a
+ * key in each minute waits. The rest are counted in memory, and added to that minute's total later.
  */
 import { hash } from 'node:crypto';
 import { messageSize } from '../../base/aws/signing-algorithms.ts';
@@ -17,10 +20,10 @@ import { MINUTE_MS, type RecordedKey, type StoreUses, type UseEntry } from './pr
 import { type MessageName, messages, type ReplyOf, type RequestOf } from './protocol/messages.ts';
 import { readBinding } from './tokens.ts';
 
-/** A key that signs more often than this in one minute gets a total for the rest of it. */
+/** The most signatures of one key that get their own entry in one minute. Further ones are only counted. */
 export const SIGNATURE_LINES = 600;
 
-/** Resolves when an entry is on disk. Undefined if it is there already, which spares the call a promise. */
+/** Resolves when an entry is on disk. Undefined if the entry is there already, which saves a promise. */
 type Stored = Promise<unknown> | undefined;
 
 /** The uses of one key that have been reported in the current minute. */
@@ -29,10 +32,11 @@ interface KeyMinute {
   signatures: number;
   /** The state of the first entry of each kind: absent before it is sent, and true once it is on disk. */
   readonly first: Partial<Record<'seen' | 'total', Promise<void> | true | undefined>>;
-  /** The uses that the total on disk lacks. */
+  /** The number of uses that are not yet in the total on disk. */
   unsent: number;
 }
 
+/** Turns key uses into entries of the record, and totals frequent uses per minute. */
 export class UseRecorder {
   readonly #store: StoreUses;
   readonly #now: () => number;
@@ -58,6 +62,7 @@ export class UseRecorder {
     return key && this.#store([{ kind: 'created', key, time: this.#now() }]);
   }
 
+  /** Records one use in the total of the current minute. */
   use(binding: Binding): Stored {
     const time = this.#now();
     const state = this.#stateOf(binding, time);
@@ -69,6 +74,7 @@ export class UseRecorder {
     return total === true ? undefined : total;
   }
 
+  /** Records a signature with the digest of what was signed. */
   sign(binding: Binding, { algorithm, type, message }: RequestOf<'sign'>): Stored {
     const state = this.#stateOf(binding);
     if (state === undefined || state.signatures >= SIGNATURE_LINES) return this.use(binding);
@@ -101,7 +107,7 @@ export class UseRecorder {
     return this.#keys.getOrInsertComputed(key.name, () => ({ key, signatures: 0, first: {}, unsent: 0 }));
   }
 
-  /** After a failure, the next request sends the entry again. */
+  /** Stores the minute's first entry of a kind. After a failure, the next request sends the entry again. */
   #storeFirst({ first }: KeyMinute, entry: UseEntry & { readonly kind: 'seen' | 'total' }): Promise<void> {
     const stored = this.#store([entry]);
     first[entry.kind] = stored;
@@ -113,7 +119,7 @@ export class UseRecorder {
   }
 }
 
-/** Returns undefined for a secret that is not a key, such as that of an access key. */
+/** Returns the key as the record names it, or undefined for another secret, such as a secret access key. */
 function describeKey({
   kind,
   account,
@@ -136,15 +142,17 @@ type TokenMessage = {
 }[MessageName];
 
 /**
- * How a message is recorded. A function opens the request's tokens, and throws if one is not authentic. With
- * an object, the bindings are recorded once the handler has accepted them.
+ * How a message is recorded. A function rule runs before the handler: it opens the request's tokens, and
+ * throws if one is not authentic. An object rule records the bindings after the handler has accepted them.
  */
 type Rule<Request> =
   | ((request: Request) => Stored)
   | { bindings(request: Request): readonly Binding[]; record(binding: Binding): Stored }
   | 'not recorded';
 
-/** A new message with a token does not compile until it has a rule here. */
+/**
+ * Returns the rule for each message. A new message with a token does not compile until it has a rule here.
+ */
 function rulesFor(
   recorder: UseRecorder,
   open: OpenToken,
@@ -178,7 +186,7 @@ function rulesFor(
     reEncrypt: useBoth,
     rsaReEncrypt: useBoth,
 
-    // The public key alone can do these.
+    // These operations need only the public key, so they do not count as uses.
     publicKey: see,
     verify: see,
     rsaEncrypt: see,
@@ -237,7 +245,10 @@ export function withRecord(
   return recording as Partial<Handlers>;
 }
 
-/** An error is held back too, because it can reveal something, such as that a ciphertext is not authentic. */
+/**
+ * Delays a reply until its entry is stored. An error is delayed too, because it can reveal something, such as
+ * that a ciphertext is not authentic.
+ */
 async function hold(reply: Promise<unknown>, stored: Promise<unknown>, erase?: (reply: unknown) => void) {
   const [handled, recorded] = await Promise.allSettled([reply, stored]);
   if (recorded.status === 'fulfilled') return reply;

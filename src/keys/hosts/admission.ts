@@ -1,10 +1,11 @@
 /**
- * A one-time code lets a server fetch the pre-shared key of a host, so that no operator copies it by hand
+ * Enrolls a server with a host (a separate machine for keys, HSMs or volumes). A one-time code lets the
+ * server fetch the host's pre-shared key, so that no operator copies the key by hand
  * (docs/internals/formats/hsm-host.md, "Admission").
  *
- * Both ends derive a PSK identity and a key from the code's secret. The host keeps them in a file for an
- * hour. After a handshake with that key, it removes the file, and sends the pre-shared key only if the
- * removal succeeded. So of two clients with one code, only one gets the key, and a code that is left in a
+ * Both ends derive a TLS PSK identity and a key from the code's secret. The host keeps them in a file for an
+ * hour. After a handshake with that key, the host removes the file, and sends the pre-shared key only if the
+ * removal succeeded. So if two clients have the same code, only one gets the key, and a used code in a
  * shell's history is worthless.
  */
 
@@ -22,14 +23,17 @@ import { createPresharedKey, type HostKind, keyLine, parseKeyLine } from './pres
 import { connectToHost } from './tls.ts';
 
 const PREFIX = 'lockholm-admission/';
-/** With this identity and the pre-shared key itself, a client learns whether its key is the current one. */
+/** A client connects with this identity and its pre-shared key to check whether that key is still current. */
 const CHECK_IDENTITY = `${PREFIX}check`;
-/** The identity comes from a stranger and names a file, so it MUST match this first. */
+/**
+ * The format of a code's identity. An identity is untrusted input and names a file, so it MUST match this
+ * first.
+ */
 const CODE_IDENTITY = /^lockholm-admission\/([0-9a-f]{32})$/;
 const CODE_FILE = /^([0-9a-f]{64}) ([0-9]{1,16})\n$/;
 const LIFETIME_MS = 3_600_000;
 
-/** RFC 4648, section 6. A secret has 32 of these characters, and so 160 bits. */
+/** The base32 alphabet (RFC 4648, section 6). A secret has 32 of these characters, which is 160 bits. */
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const SECRET_LENGTH = 32;
 
@@ -70,14 +74,17 @@ export async function revokeCodes(data: string): Promise<void> {
   await syncFolder(data);
 }
 
-/** Creates a host's pre-shared key if it has none. The codes of a removed key must not fetch the new one. */
+/**
+ * Creates a host's pre-shared key if it has none. It first revokes all codes, so that a code issued for a
+ * removed key cannot fetch the new one.
+ */
 export async function ensureHostKey(path: string, kind: HostKind, data: string): Promise<void> {
   if (existsSync(path)) return;
   await revokeCodes(data);
   await createPresharedKey(path, kind);
 }
 
-/** Returns null if the code is unknown, damaged or expired. */
+/** Reads the key in a code's file. Returns null if the code is unknown, damaged or expired. */
 function readCodeKey(file: string, now: number): Buffer | null {
   try {
     const [, digits, expiry] = CODE_FILE.exec(readFileSync(file, 'latin1')) ?? [];
@@ -87,13 +94,16 @@ function readCodeKey(file: string, now: number): Buffer | null {
   }
 }
 
-/** The host's side. Its methods are synchronous, so that no cut-off can come between their steps. */
+/**
+ * The host's side of enrollment. Its methods are synchronous, so that a revocation of the server's access
+ * cannot run between their steps.
+ */
 export class Admissions {
   readonly #folder: string;
   readonly #kind: HostKind;
   readonly #currentKey: () => Buffer | undefined;
 
-  /** `currentKey` returns undefined while the host admits no server. */
+  /** `currentKey` returns the pre-shared key, or undefined while the host accepts no server. */
   constructor(data: string, kind: HostKind, currentKey: () => Buffer | undefined) {
     this.#folder = codesFolder(data);
     this.#kind = kind;
@@ -107,7 +117,10 @@ export class Admissions {
     return file === undefined ? null : readCodeKey(file, Date.now());
   }
 
-  /** Ends the connection of a client that has the key of `identity`. Returns whether it has spent a code. */
+  /**
+   * Replies to a client that has authenticated as `identity`, and closes the connection. Returns whether the
+   * client redeemed a code, and so was sent the pre-shared key.
+   */
   answer(client: TLSSocket, identity: string): boolean {
     const key = this.#currentKey();
     const isSpent = key !== undefined && this.#spend(identity);
@@ -134,7 +147,10 @@ export class Admissions {
   }
 }
 
-/** An earlier release of the key host tries its own key for every identity, which causes the last two. */
+/**
+ * The TLS errors that mean that the host refused the credentials. The last two come from an earlier release
+ * of the key host, which tries its own key forevery identity.
+ */
 const REFUSALS = [
   'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE',
   'ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR',
@@ -154,8 +170,8 @@ async function ask(
 }
 
 /**
- * Spends a code, and resolves with the host's pre-shared key. Resolves with undefined if the code is wrong,
- * spent or expired. Rejects if the host is unreachable, is of another kind, or does not allow this address.
+ * Redeems a code, and resolves with the host's pre-shared key. Resolves with undefined if the code is wrong,
+ * used or expired. Rejects if the host is unreachable, is of another kind, or does not allow this address.
  */
 export const redeemCode = async (
   address: HsmAddress,

@@ -1,18 +1,24 @@
 /**
- * A host keeps the last commit that its nodes have seen. Nodes on a copy of the database have the same
- * identity and key, but lack that commit, so they stay away (docs/internals/formats/hsm-host.md, "The last
- * commit").
+ * Keeps servers that run on a copy of the database away from a host of HSMs or volumes
+ * (docs/internals/formats/hsm-host.md, "The last commit").
+ *
+ * A copy of the database has the same identity and pre-shared key as the original, so TLS cannot distinguish
+ * the two. The host therefore stores the last database commit that a node has reported. Before a node uses
+ * the host, it reads that commit. If the node's database lacks the commit, the database is a copy or was
+ * rolled back, and the node does not connect.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 
-/** The node's side. A commit is one line, which the host does not parse. */
+/**
+ * A node's view of its database's commits. A commit is described by one line, which the host does not parse.
+ */
 export interface Commits {
   readonly lastLine: string;
   /**
-   * Whether the host at this address names a commit that this database should have, but does not. Rejects
-   * with StoreError.
+   * Resolves with true if `line`, from the host at `address`, names a commit that this database should have
+   * but lacks. Rejects with StoreError.
    */
   lacks(line: string, address: string): Promise<boolean>;
 }
@@ -20,16 +26,19 @@ export interface Commits {
 /** The id of the row in the table `setting` that records that the database lacked a host's commit. */
 export const hostAheadRow = (host: string): string => `host-ahead/${host}`;
 
-/** Followed by the server's identity, this is the PSK identity of an exchange. */
+/** The prefix of the PSK identity for exchanging commits. The server's identity follows it. */
 export const EXCHANGE_PREFIX = 'lockholm-commit/';
 const LINE_BYTES = 256;
 const IDLE_MS = 15_000;
 
-/** Gives the host this node's last commit. Resolves with false instead if the database lacks the host's. */
+/**
+ * Reads the host's last commit, and sends this node's. Resolves with false, and sends nothing, if the
+ * database lacks the host's commit.
+ */
 export async function exchangeCommit(host: Socket, address: string, commits: Commits): Promise<boolean> {
   try {
     const lacks = await commits.lacks(await readLine(host), address).catch((cause: unknown) => {
-      // Tenants may see the message.
+      // The message omits the cause, because tenants may see it.
       throw new Error('the database does not answer', { cause });
     });
     if (lacks) return false;
@@ -42,8 +51,8 @@ export async function exchangeCommit(host: Socket, address: string, commits: Com
 }
 
 /**
- * The host's side. A file that cannot be read or written must not keep nodes away, so the host then knows no
- * commit.
+ * The host's side of the exchange, which stores the last commit in a file. A file that cannot be read or
+ * written must not lock nodes out, so such errors are ignored.
  */
 export class LastCommit {
   readonly #file: string;
@@ -53,7 +62,7 @@ export class LastCommit {
     this.#file = file;
   }
 
-  /** Never rejects. */
+  /** Sends the stored commit to a node, and stores the node's reply. Never rejects. */
   async answer(node: Socket): Promise<void> {
     node.on('error', () => node.destroy());
     const known = await this.#access.run(() => readFile(this.#file, 'latin1')).catch(() => '');

@@ -1,7 +1,8 @@
 /**
- * The pre-shared key of a server and a host of HSMs, volumes or keys on another machine. Both authenticate
- * with it in TLS 1.3 (RFC 8446, section 2.2), so that no third party can connect, read or change what they
- * send. That of a host of HSMs opens no HSM (docs/internals/formats/hsm-host.md).
+ * Creates, stores and reads the pre-shared key between a server and a host, which is a separate machine for
+ * HSMs, volumes or keys. Both ends authenticate with this key in TLS 1.3 (RFC 8446, section 2.2), so that no
+ * third party can connect, or read or change their traffic. The pre-shared key of an HSM host does not unlock
+ * any HSM (docs/internals/formats/hsm-host.md).
  */
 
 import { createHash } from 'node:crypto';
@@ -11,7 +12,8 @@ import { randomBytes } from '../../base/crypto/random.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 
 /**
- * These values tell the kinds of host apart, so that neither a key file nor an address fits another.
+ * Describes a kind of host. The values differ between kinds, so that a key file or an address of one kind is
+ * refused for another.
  */
 export interface HostKind {
   /** The command that runs it, with a hyphen between its words. */
@@ -53,7 +55,7 @@ const LINE = /^lockholm-([a-z]+-host)-key-v1 ([0-9a-f]{64})\n$/;
 const EARLIER_LINE = /^(\S+:\d+) ([0-9a-f]{64})\n$/;
 const OTHERS = 0o077;
 
-/** Returns the line that has a key. It is the whole of a host's own file. */
+/** Formats a key as a line of a key file. A host's own key file has only this line. */
 export const keyLine = (key: Buffer, { command }: HostKind): string =>
   `lockholm-${command}-key-v1 ${key.toString('hex')}\n`;
 
@@ -64,8 +66,8 @@ export function parseKeyLine(line: string, { command }: HostKind): Buffer | unde
 }
 
 /**
- * The content of a key's file. A server keeps using its volume host until custodians approve another address,
- * so that file also has the keys of the addresses that the settings named before.
+ * The content of a key file. A server keeps using its volume host until custodians approve another address,
+ * so the file also has the keys for previously configured addresses.
  */
 export interface KeyFile {
   readonly key: Buffer;

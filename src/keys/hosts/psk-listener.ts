@@ -1,4 +1,7 @@
-/** Accepts TLS connections that have a pre-shared key, and bounds what all others can cost. */
+/**
+ * A TLS server that authenticates clients by pre-shared key. It limits the connections, time and log lines
+ * that unauthenticated clients can consume.
+ */
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
@@ -10,7 +13,7 @@ import type { HostKind } from './preshared-key.ts';
 import { keepAlive, tlsOptionsFor } from './tls.ts';
 
 const HANDSHAKE_MS = 5_000;
-/** Connections that have not authenticated yet. When there are more, the oldest is closed. */
+/** The limit on connections that have not authenticated yet. Beyond it, the oldest is closed. */
 const MAX_UNAUTHENTICATED = 64;
 const REPORT_MS = 60_000;
 
@@ -18,17 +21,18 @@ export interface PskListenerOptions {
   readonly kind: HostKind;
   /** Whether a client may connect from this address. Others are closed before TLS. Default: all may. */
   readonly admits?: (address: string) => boolean;
-  /** Like `admits`, but asked after the handshake, when the identity is proved. */
+  /** Like `admits`, but called after the handshake, when the identity is authenticated. */
   readonly admitsIdentity?: (address: string, identity: string) => boolean;
   /** Handles the identities of one-time codes, which never reach `keyOf` and `accept`. */
   readonly admissions?: Admissions | undefined;
   /** Returns the key of a PSK identity, or null to refuse it. */
   keyOf(identity: string): Buffer | null;
-  /** Takes a client that has proved that it has the key of `identity`. */
+  /** Called with each client that has authenticated as `identity`. */
   accept(client: TLSSocket, identity: string): void;
   readonly log: Log;
 }
 
+/** Listens for TLS connections, and passes the authenticated ones to `options.accept`. */
 export class PskListener {
   readonly #options: PskListenerOptions;
   readonly #listener: Server;
@@ -45,7 +49,7 @@ export class PskListener {
       return key;
     };
     this.#listener = createServer(
-      // A resumed session has no identity, so none is resumed.
+      // Disable session resumption, because a resumed session has no PSK identity.
       {
         ...tlsOptionsFor(options.kind),
         secureOptions: constants.SSL_OP_NO_TICKET,
@@ -61,7 +65,7 @@ export class PskListener {
     });
   }
 
-  /** Resolves with the port. */
+  /** Starts listening, and resolves with the port. */
   listen(address: HsmAddress): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     this.#listener.once('error', reject);

@@ -9,7 +9,7 @@ import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts'
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 import { connectToHost, peerIdentity, peerKey } from './tls.ts';
 
-/** The client that gets the connections. */
+/** The client of the host, which is given each new connection. */
 interface Client {
   problem: string | undefined;
   isAtOwnAddress?: boolean;
@@ -23,11 +23,13 @@ export interface RemoteHostOptions {
   readonly address: HsmAddress;
   /** The address at which other hosts reach it. Default: `address`. */
   readonly peerAddress?: HsmAddress | undefined;
-  /** Returns the pre-shared key. It is called for every attempt. */
+  /** Returns the pre-shared key. Called forevery attempt. */
   readKey(): Promise<Buffer>;
   /** The name under which `Commits` remembers the host. Default: its address. */
   readonly name?: string;
-  /** If this is set, tenants get it in place of the network's error, which only the log has. */
+  /**
+   * If set, tenants see this text instead of the network error, which then appears only in the server log.
+   */
   readonly advice?: string;
   warn(event: string, facts: Readonly<Record<string, unknown>>): void;
 }
@@ -57,8 +59,9 @@ export class RemoteHost {
   }
 
   /**
-   * Connects `host` now or after a pause. `identity` is the result of `serverIdentity`. A node gives
-   * `commits`. Never throws.
+   * Connects `host` after a backoff delay, and retries until that succeeds. `identity` is the result of
+   * `serverIdentity`. A node of a high-availability cluster also passes `commits` (last-commit.ts). Never
+   * throws.
    */
   dial(host: Client, identity: string, commits?: Commits): void {
     const wait = this.#backoff.next(performance.now() - this.#triedAt);
@@ -66,7 +69,8 @@ export class RemoteHost {
   }
 
   /**
-   * Returns what the host of `from` needs to reach the HSM `hsmId` here. Undefined until the key was read.
+   * Returns the address and key with which the HSM `from`, on another host, reaches the HSM `hsmId` on this
+   * host. Returns undefined until the pre-shared key has been read.
    */
   route(hsmId: string, from: string): (HsmAddress & { readonly key: Buffer }) | undefined {
     const { address, peerAddress = address } = this.#options;
@@ -105,7 +109,10 @@ export class RemoteHost {
   }
 }
 
-/** Repeats the check while the socket is open. One that cannot be made leaves it open. */
+/**
+ * Repeats the check periodically, and closes the socket if the check returns false. If the check itself
+ * fails, the socket stays open.
+ */
 async function closeUnless(isCurrent: () => Promise<boolean>, socket: Socket): Promise<void> {
   for (;;) {
     await delay(EXCHANGE_MS, undefined, { ref: false });

@@ -1,4 +1,8 @@
-/** The TLS listener of a host of HSMs or volumes that runs on its own machine. */
+/**
+ * The TLS listener of a host of HSMs or volumes that runs on its own machine. It authenticates the server's
+ * nodes, and pipes each connection to the host's process. It also accepts connections from the HSMs of other
+ * hosts.
+ */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { peerAddress } from '../../base/net/dual-stack.ts';
@@ -24,13 +28,16 @@ export interface ServerListenerOptions {
   readonly codesIn?: string | undefined;
   readonly lastCommit?: LastCommit;
   readonly log: Log;
-  /** Called for each new node; the host's socket for it is then given to `join`. */
+  /**
+   * Called for each new node, to request a socket to the host's process. The caller passes that socket to
+   * `join`.
+   */
   readonly requestPair: (serverIdentity: string) => void;
   /** Resolves with a socket that leads to the HSM, or with undefined if there is none. */
   readonly connectPeer?: (hsmId: string, from: string) => Promise<Socket | undefined>;
 }
 
-/** A node's open connection. `since` is in milliseconds since the epoch. */
+/** A node's open connection. `since` is in milliseconds since the Unix epoch. */
 export interface NodeConnection {
   readonly from: string;
   readonly since: number;
@@ -44,13 +51,13 @@ export class ServerListener {
   readonly #options: ServerListenerOptions;
   readonly #listener: PskListener;
   readonly #connections = new Set<NodeConnection>();
-  /** The nodes that wait for a socket of the host. */
+  /** The nodes that are waiting for a socket to the host's process. */
   readonly #waiting = new Set<TLSSocket>();
   /** The identity of the first server. Others are refused, because two servers must not run the same HSMs. */
   #owner: string | undefined;
   /**
-   * Connections of other hosts, keyed by identity. A new one replaces the last, so that one key costs one
-   * socket.
+   * Connections of other hosts, keyed by identity. A new connection replaces the previous one, so each key
+   * holds at most one socket.
    */
   readonly #peers = new Map<string, TLSSocket>();
 
@@ -73,7 +80,7 @@ export class ServerListener {
     return [...this.#connections];
   }
 
-  /** Resolves with the port. */
+  /** Starts listening, and resolves with the port. */
   listen(address: HsmAddress): Promise<number> {
     return this.#listener.listen(address);
   }

@@ -1,4 +1,8 @@
-/** TLS 1.3 with a pre-shared key (preshared-key.ts), between a host and its servers or other hosts. */
+/**
+ * The TLS 1.3 settings and client for connections to a host, a separate machine for keys, HSMs or volumes.
+ * Both ends authenticate with a pre-shared key (preshared-key.ts) instead of certificates. The client is a
+ * server, or another HSM host.
+ */
 
 import { createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -27,14 +31,15 @@ export function parsePeerIdentity(identity: string): { hsmId: string; from: stri
 }
 
 /**
- * Derives the key of a peer identity from a host's key. The server gives it to the other host, which gains
- * nothing else.
+ * Derives the key of a peer identity from a host's pre-shared key. The server gives the derived key to the
+ * other host, which can use it only for that identity.
  */
 export const peerKey = (hostKey: Buffer, identity: string): Buffer =>
   deriveBlocks(hostKey, 'lockholm/hsm-peer/1', createHash('sha256').update(identity).digest(), 1);
 
 /**
- * The key's hash is SHA-256, so the suite's must be too. The ALPN name carries the version of messages.ts.
+ * Returns the TLS options for both ends. The pre-shared key's hash is SHA-256, so the cipher suite's hash
+ * must be too. The ALPN name carries the protocol version.
  */
 export const tlsOptionsFor = (kind: HostKind) =>
   ({
@@ -94,6 +99,6 @@ const explained = (error: NodeJS.ErrnoException, kind: HostKind): Error =>
 
 const KEEP_ALIVE_MS = 5_000;
 
-/** Probes an idle connection, because a machine that loses power never closes it. */
+/** Enables TCP keepalive, because a machine that loses power never closes its connections. */
 export const keepAlive = (socket: TLSSocket): TLSSocket =>
   socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS);

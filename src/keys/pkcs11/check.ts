@@ -1,4 +1,7 @@
-/** The acceptance test of a token. `hsm device check` reports it, and a new slot of the seal must pass it. */
+/**
+ * Tests whether a PKCS #11 token, such as a hardware HSM, can protect the seal or back a custom key store.
+ * `hsm device check` prints the result, and a token must pass before it gets a slot in the seal.
+ */
 
 import { randomUUID } from '../../base/crypto/random.ts';
 import type { Cipher } from './construction.ts';
@@ -6,15 +9,18 @@ import { Pkcs11Error } from './errors.ts';
 import { CANNOT_GENERATE, type Derivation, type TokenSession } from './session.ts';
 
 export interface TokenCheck {
-  /** Why the token cannot serve a seal. It is empty if it can. */
+  /** Why the token cannot protect a seal, or empty if it can. */
   readonly sealProblem: string;
-  /** Why it cannot serve a key store. It is empty if it can. */
+  /** Why the token cannot back a custom key store, or empty if it can. */
   readonly keyStoreProblem: string;
   /** The time to generate a key and find it again, or 0 if the token cannot. */
   readonly generationMs: number;
   /** The mean time of one encryption, or 0 if it was not measured. */
   readonly callMicroseconds: number;
-  /** Some tokens let a key with CKA_DERIVE be extracted. It is `unknown` if it was not tested. */
+  /**
+   * Whether CKA_DERIVE can be enabled on a key, which lets the key be extracted from some tokens. It is
+   * `unknown` if it was not tested.
+   */
   readonly derivation: Derivation;
 }
 
@@ -27,7 +33,7 @@ export interface CheckOptions {
   readonly testsDerivation?: boolean;
 }
 
-/** The most that `GenerateRandom` and `GenerateDataKey` ask for. */
+/** The most random bytes that `GenerateRandom` and `GenerateDataKey` request. */
 const MAX_RANDOM = 1024;
 const SLOT_KEY_SIZE = 32;
 const DATA_KEY = Buffer.alloc(32);
@@ -47,7 +53,8 @@ export function checkToken(session: TokenSession, options: CheckOptions): TokenC
   };
   const began = performance.now();
   const generation = problemOf(() => {
-    // The broker does the same before it generates a key, so this counts toward the time.
+    // The broker, which drives the token for a key store, also restarts the module first, so this counts
+    // toward the time.
     session.restart();
     session.generateKey(label);
   });
@@ -76,7 +83,10 @@ const withoutKey = (problem: string, label: string): string =>
     ? `the token cannot generate AES keys: create an AES-256 key with the label ${label}, with the tools of its maker`
     : problem;
 
-/** Returns the message of the token's failure, or an empty one. A refused PIN ends the whole check. */
+/**
+ * Runs `work`, and returns the message of the token's failure, or an empty string. A refused PIN is rethrown,
+ * and ends the whole check.
+ */
 function problemOf(work: () => unknown): string {
   try {
     work();

@@ -1,5 +1,6 @@
-/** The numbers of PKCS #11 v3.1 (pkcs11t.h) that Lockholm uses, without their prefixes. */
+/** The constants of PKCS #11 v3.1 (pkcs11t.h) that Lockholm uses, without their prefixes. */
 
+/** Attribute types. */
 export const CKA = {
   CLASS: 0x0,
   TOKEN: 0x1,
@@ -58,6 +59,7 @@ export const CKA = {
   ALLOWED_MECHANISMS: 0x4000_0600,
 } as const;
 
+/** Flags. */
 export const CKF = {
   TOKEN_PRESENT: 0x1,
   RNG: 0x1,
@@ -85,6 +87,7 @@ export const CKF = {
   EC_UNCOMPRESS: 0x100_0000,
 } as const;
 
+/** Mechanisms. */
 export const CKM = {
   RSA_PKCS_KEY_PAIR_GEN: 0x0,
   RSA_PKCS: 0x1,
@@ -133,6 +136,7 @@ export const CKM = {
   AES_KEY_WRAP_KWP: 0x210b,
 } as const;
 
+/** Object classes. */
 export const CKO = {
   DATA: 0x0,
   CERTIFICATE: 0x1,
@@ -146,6 +150,7 @@ export const CKC_X_509 = 0;
 export const CKD_NULL = 1;
 export const CKU_USER = 1;
 
+/** Return values. */
 export const results = {
   CKR_HOST_MEMORY: 0x2,
   CKR_SLOT_ID_INVALID: 0x3,

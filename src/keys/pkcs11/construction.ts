@@ -1,6 +1,9 @@
-/** The ways to encrypt with a key in a device: docs/internals/formats/device-ciphertext.md. */
+/**
+ * The interface for encrypting with a key that stays in a PKCS #11 token, and the two cipher constructions
+ * that implement it (docs/internals/formats/device-ciphertext.md).
+ */
 
-/** New keys use the first. The second is that of the keys which 0.4.0 and earlier versions generated. */
+/** New keys use `xaes-256-gcm`. Keys that version 0.4.0 or earlier generated use `aes-gcm`. */
 export type Construction = 'xaes-256-gcm' | 'aes-gcm';
 
 /** A key in a token. It MUST always be used with the same construction. */

@@ -1,13 +1,15 @@
+/** The error type for failures of PKCS #11 modules and tokens. */
 import { CodedError } from '../../base/errors.ts';
 import type { Result } from './constants.ts';
 
 /**
+ * The kinds of failure.
  * - `module`: the module cannot be loaded or initialized.
  * - `no-token`: no token, or more than one, has the label.
- * - `wrong-pin`: the token refused the PIN. The caller MUST NOT try it again: devices lock or erase
+ * - `wrong-pin`: the token refused the PIN. The caller MUST NOT retry it, because tokens lock or erase
  *   themselves.
  * - `pin-locked`: the token accepts no PIN, or would lock after one more wrong one. The PIN was not tried.
- * - `key`: a key is ambiguous, could leave the device, or cannot be generated. The session stays usable.
+ * - `key`: a key is ambiguous, could leave the token, or cannot be generated. The session stays usable.
  * - `failed`: any other failure. The session may be unusable afterwards.
  */
 export type Pkcs11ErrorCode = 'module' | 'no-token' | 'wrong-pin' | 'pin-locked' | 'key' | 'failed';

@@ -42,7 +42,7 @@ export const WORD = 8;
 const FIRST_FUNCTION = WORD;
 
 const ffi = () => process.getBuiltinModule('node:ffi');
-/** A collected library would be unloaded. */
+/** Keeps loaded libraries reachable, because garbage collection would unload them. */
 const loaded: unknown[] = [];
 /** The buffers that each structure points to, which must live as long as it does. */
 const pointees = new WeakMap<Buffer, readonly unknown[]>();
@@ -80,7 +80,10 @@ export function initialize(module: Module, parameters?: string): void {
   module.C_Initialize(words(null, null, null, null, CKF.OS_LOCKING_OK, reserved, null));
 }
 
-/** Some modules export only C_GetFunctionList, so all other functions are taken from its result. */
+/**
+ * Loads the library and binds its functions. Some modules export only C_GetFunctionList, so all other
+ * functions are taken from its result.
+ */
 function bind(path: string): Module {
   const { DynamicLibrary, getUint64 } = ffi();
   if (!('toFunction' in DynamicLibrary.prototype))

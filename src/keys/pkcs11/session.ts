@@ -1,4 +1,7 @@
-/** AES-256 keys that never leave a token, named by their labels, and encryption with them. */
+/**
+ * Finds, generates, uses and destroys AES-256 keys in a PKCS #11 token, such as a hardware HSM. The keys
+ * never leave the token, and are identified by their labels.
+ */
 import { CKA, CKK, CKM, CKO, type Result } from './constants.ts';
 import type { Cipher, Construction, TokenKey } from './construction.ts';
 import { Pkcs11Error } from './errors.ts';
@@ -42,7 +45,10 @@ const newKey = {
   SIGN: false,
   VERIFY: false,
 } as const;
-/** The size tells the keys of earlier versions from new ones. */
+/**
+ * The size of a new key's CKA_ID. Earlier versions used another size, by which `isEarlierKey` recognizes
+ * their keys.
+ */
 const ID_SIZE = 20;
 const EARLIER_ID_SIZE = 16;
 const SHORTER_KEY_SIZES = [16n, 24n];
@@ -56,10 +62,10 @@ const generationProblems: Partial<Record<Result, string>> = {
   CKR_DEVICE_MEMORY: 'the token is full: delete keys that are no longer needed',
 };
 
-/** A session that is logged in. All methods throw Pkcs11Error. */
+/** A logged-in session with a token. All methods throw Pkcs11Error. */
 export class TokenSession {
   readonly #token: SessionToken;
-  /** Searching a token takes milliseconds, so the keys that were found are kept. */
+  /** A cache of the keys that were found, because searching a token takes milliseconds. */
   readonly #ciphers = new Map<string, Cipher>();
   #session: bigint;
 
@@ -69,8 +75,8 @@ export class TokenSession {
   }
 
   /**
-   * Returns undefined if no key has the label. Throws `key` if there are several, if the key was ever
-   * extractable, or if the token cannot run its construction.
+   * Returns a cipher for the key, or undefined if no key has the label. Throws `key` if several keys have it,
+   * if the key was ever extractable, or if the token does not support the key's construction.
    */
   findKey({ label, construction }: TokenKey): Cipher | undefined {
     const name = `${construction} ${label}`;
@@ -96,9 +102,11 @@ export class TokenSession {
   }
 
   /**
-   * Generates and stores a key for XAES-256-GCM. Some modules show a new key differently once they have read
-   * it back from the device, and data under a key that the next start cannot find would be lost. So the
-   * module is restarted, and the key is found by its label and tried. If that fails, it is destroyed.
+   * Generates and stores a key for XAES-256-GCM.
+   *
+   * Some modules report a new key differently after they have read it back from the hardware, and data would
+   * be lost if the next start could not find its key. So this method restarts the module, finds the key by
+   * its label, and tests it. If that fails, it destroys the key.
    */
   generateKey(label: string): Cipher {
     const generated = this.#generate(label);
@@ -130,7 +138,7 @@ export class TokenSession {
     return cipher;
   }
 
-  /** Does nothing if no key has the label. Throws `key` if there are several. */
+  /** Destroys a key. Does nothing if no key has the label. Throws `key` if there are several. */
   destroyKey(label: string): void {
     const key = this.#search(label);
     if (key !== undefined) this.#destroy(key);
@@ -170,7 +178,9 @@ export class TokenSession {
     return found;
   }
 
-  /** Forgets all that the module has cached. Ciphers that were returned before MUST NOT be used again. */
+  /**
+   * Restarts the module, which clears its caches. Ciphers that were returned earlier MUST NOT be used again.
+   */
   restart(): void {
     this.#ciphers.clear();
     this.#session = this.#token.restart();
@@ -186,7 +196,8 @@ export class TokenSession {
   #generate(label: string): KeyHandle {
     this.#requireMechanism('AES_CBC');
     if (!this.#token.offers('AES_KEY_GEN')) throw new Pkcs11Error('key', CANNOT_GENERATE);
-    // Other makers give an id a meaning. On a SmartCard-HSM, its first byte selects the slot of the key.
+    // Set an id only where it is needed, because other vendors give it a meaning. On a SmartCard-HSM, its
+    // first byte selects the key's slot.
     const id = this.#token.needsId ? { ID: this.random(ID_SIZE) } : {};
     const attributes = template({ ...newKey, LABEL: Buffer.from(label), ...id });
     const key = words(0);
@@ -258,7 +269,7 @@ export class TokenSession {
     return sensitive[0] !== 0 && extractable[0] === 0 && never[0] !== 0;
   }
 
-  /** Returns an attribute of at most 32 bytes, or undefined if the key has none such. */
+  /** Returns an attribute of at most 32 bytes, or undefined if the key does not have it. */
   #read(key: KeyHandle, name: keyof typeof CKA): Buffer | undefined {
     const value = Buffer.alloc(32);
     const [attribute, count] = template({ [name]: value });
@@ -304,7 +315,10 @@ function findDerivation(attempts: readonly (() => boolean)[]): Derivation {
 export const lacksMechanism = (name: keyof typeof CKM): Pkcs11Error =>
   new Pkcs11Error('key', `the token lacks CKM_${name}: enable it with the tools of its maker, or update it`);
 
-/** AES-CBC of one block with an IV of zeros is the block cipher itself. Not all devices offer ECB. */
+/**
+ * Returns a function that encrypts one AES block in the token. It uses AES-CBC with a zero IV, which is
+ * equivalent, because not all tokens offer ECB.
+ */
 function blockCipherOf(run: RunCipher): EncryptBlock {
   const iv = Buffer.alloc(BLOCK_SIZE);
   const mechanism = words(CKM.AES_CBC, iv, BLOCK_SIZE);

@@ -1,4 +1,7 @@
-/** AES-GCM inside a token, for the keys of 0.4.0 and earlier. A key never changes its construction. */
+/**
+ * Encrypts with AES-GCM inside a PKCS #11 token. Only keys that version 0.4.0 or earlier generated use this,
+ * because a key never changes its cipher construction. Newer keys use xaes.ts.
+ */
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE } from '../../base/crypto/gcm.ts';
 import { randomBytes } from '../../base/crypto/random.ts';
 import { CKM, type Result } from './constants.ts';
@@ -21,7 +24,10 @@ const notAuthentic: readonly (Result | undefined)[] = [
   'CKR_AEAD_DECRYPT_FAILED',
 ];
 
-/** Neither the plaintext nor the associated data may be empty: SoftHSM 2.6 fails on that. */
+/**
+ * A cipher that runs AES-GCM in the token. Neither the plaintext nor the associated data may be empty:
+ * SoftHSM 2.6 fails on that.
+ */
 export class TokenGcm implements Cipher {
   readonly #run: RunCipher;
   readonly #generatesIv: boolean;

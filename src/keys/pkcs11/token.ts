@@ -4,7 +4,10 @@ import { Pkcs11Error } from './errors.ts';
 import { initialize, loadModule, type Module, WORD, wordAt, words } from './module.ts';
 import { TokenSession } from './session.ts';
 
-/** Where a token is. This comes from the operator's settings, and MUST NOT come from an API call. */
+/**
+ * Identifies a token. These values come from the operator's configuration, and MUST NOT come from an API
+ * call.
+ */
 export interface TokenSettings {
   /** The path of the module. */
   readonly module: string;
@@ -14,7 +17,10 @@ export interface TokenSettings {
   readonly parameters?: string | undefined;
   /** Variables that the module reads, such as SOFTHSM2_CONF. They are added to this process's environment. */
   readonly environment?: Readonly<Record<string, string>> | undefined;
-  /** For keys of 0.4.0: whether the device writes its own IVs of AES-GCM over the zeros that it is given. */
+  /**
+   * For keys of version 0.4.0: whether the token generates its own AES-GCM IVs, overwriting the zeros that it
+   * is given.
+   */
   readonly generatesIv?: boolean | undefined;
 }
 
@@ -26,12 +32,13 @@ export interface TokenInfo {
   readonly serial: string;
 }
 
-/** CK_TOKEN_INFO has 208 bytes. */
+/** The buffer size for CK_TOKEN_INFO, which has 208 bytes. */
 const TOKEN_INFO_SIZE = 256;
 const TOKEN_FLAGS = 12;
 const MAKER_OF_NSS = 'Mozilla Foundation';
 /**
- * Any other failure of C_Login may have counted as a wrong PIN, since modules differ in how they report one.
+ * The failures of C_Login that occur without a check of the PIN. Any other failure may have counted as a
+ * wrong PIN, because modules differ in how they report one.
  */
 const pinNotChecked: readonly (Result | undefined)[] = [
   'CKR_DEVICE_ERROR',
@@ -74,7 +81,8 @@ export class Pkcs11Token {
   }
 
   /**
-   * Tries the PIN once, and not at all if a wrong one would lock the token. Throws `wrong-pin`, `pin-locked`.
+   * Logs in. The PIN is tried once, and not at all if a wrong PIN would lock the token. Throws `wrong-pin` or
+   * `pin-locked`.
    */
   login(pin: Uint8Array): TokenSession {
     const token = {
@@ -118,7 +126,7 @@ export class Pkcs11Token {
     try {
       this.#module.C_Finalize(null);
     } catch {
-      // A module whose device is gone may fail here too.
+      // A module whose hardware is gone may fail here too.
     }
   }
 
@@ -131,7 +139,10 @@ export class Pkcs11Token {
     return slot;
   }
 
-  /** A broken token in another slot must not hide the right one. */
+  /**
+   * Returns the label of the token in a slot. Errors are ignored, so that a broken token in another slot does
+   * not hide the right one.
+   */
   #labelIn(slot: bigint): string | undefined {
     try {
       return this.#describe(slot).info.label;

@@ -1,7 +1,9 @@
 /**
- * XAES-256-GCM (c2sp.org/XAES-256-GCM) with a key that stays in a device. Affordable devices have no AES-GCM,
- * and the others disagree about its IV, but all can encrypt one block. So the device derives a key for each
- * message, by SP 800-108r1 with CMAC, and this process runs AES-GCM with that key.
+ * Implements XAES-256-GCM (c2sp.org/XAES-256-GCM) with a key that stays in a PKCS #11 token.
+ *
+ * Affordable tokens have no AES-GCM, and the others handle its IV inconsistently, but all can encrypt one
+ * block. So the token derives a key for each message, by SP 800-108r1 with CMAC, and this process runs
+ * AES-GCM with that key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypto/gcm.ts';
@@ -16,11 +18,14 @@ export const BLOCK_SIZE = 16;
 const NONCE_SIZE = 24;
 /** The first bytes of the nonce derive the message's key, and the rest is the nonce of AES-GCM. */
 const CONTEXT_SIZE = 12;
-/** The bytes of the nonce that are random and stored. The rest is zero. */
+/** The number of nonce bytes that are random and stored. The remaining bytes are zero. */
 const STORED_SIZE = 16;
 const LABEL = 0x58;
 
-/** The step numbers are those of the specification's "Detailed key derivation algorithm". */
+/**
+ * XAES-256-GCM on top of a function that encrypts one block. The step numbers are those of the
+ * specification's "Detailed key derivation algorithm".
+ */
 export class Xaes implements Cipher {
   readonly #encryptBlock: EncryptBlock;
   readonly #subkey: Buffer;
@@ -48,7 +53,7 @@ export class Xaes implements Cipher {
     return out;
   }
 
-  /** Steps 3 to 5. */
+  /** Derives the key of one message (steps 3 to 5). */
   #deriveKey(nonce: Uint8Array): KeyObject {
     const first = this.#mac(1, nonce);
     const second = this.#mac(2, nonce);
@@ -73,7 +78,7 @@ export class Xaes implements Cipher {
 
 const nonceOf = (stored: Uint8Array): Buffer => Buffer.concat([stored], NONCE_SIZE);
 
-/** Step 2, in place, and without a branch on the secret: SP 800-38B, section 6.1. */
+/** Derives the CMAC subkey in place, without branching on the secret (step 2; SP 800-38B, section 6.1). */
 function double(block: Buffer): Buffer {
   const reduction = 0x87 & -(block.readUInt8(0) >> 7);
   for (const [index, byte] of block.entries()) block[index] = (byte << 1) | ((block[index + 1] ?? 0) >> 7);

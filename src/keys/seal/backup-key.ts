@@ -1,16 +1,21 @@
-/** Opens the seal for a command that reads a backup, where no server is running. */
+/**
+ * Unseals for a command that reads a backup while no server is running. The seal is the file that protects
+ * the root key, and each of its slots is one unseal method (server-seal.ts).
+ */
 import { dirname } from 'node:path';
 import { SealError } from './file/error.ts';
 import type { SealFileSettings } from './program.ts';
 import { ServerSeal } from './server-seal.ts';
 import { type SealState, slotInWords } from './state.ts';
 
+/** Returns the decrypted Shamir shares that are available for this seal. */
 export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /**
- * Tries the file slot, the programs, and then the decrypted shares that `findShares` returns. The seal may
- * stay closed. A refused PIN is recorded in `data`. Before a restore there is no data folder, so the default
- * is beside the seal.
+ * Loads the seal and tries to unseal it: with the file slot, then the slots' programs, then the shares that
+ * `findShares` returns. The result may still be sealed.
+ * @param data The folder in which a refused PIN is recorded. It defaults to the seal's folder, because there
+ *   is no data folder before a restore.
  */
 export async function tryToOpen(
   settings: SealFileSettings,
@@ -24,7 +29,9 @@ export async function tryToOpen(
   return seal;
 }
 
-/** Rejects with SealError if no slot opens the seal. Its message begins with `need`. */
+/**
+ * Like `tryToOpen`, but rejects with SealError if no slot unseals. The error's message begins with `need`.
+ */
 export async function requireOpenSeal(
   settings: SealFileSettings,
   findShares: FindShares,

@@ -1,4 +1,10 @@
-/** Builds changed seals. Each function proves that the result can be opened, and none writes a file. */
+/**
+ * Builds a new or changed seal in memory: it adds or removes a slot, or rotates the root key. The seal is the
+ * file that protects the root key, and each slot is one unseal method.
+ *
+ * A bad change could lock the operator out, so each function first verifies that the result can be unsealed.
+ * No function here writes a file.
+ */
 import { timingSafeEqual } from 'node:crypto';
 import { messageOf } from '../../base/errors.ts';
 import {
@@ -19,17 +25,19 @@ import { newSealKeys } from './file/root-keys.ts';
 import { runSlotProgram, type SealSettings, SLOT_KEY_SIZE, type SlotInput } from './program.ts';
 import type { NewSlot, SealChange } from './state.ts';
 
+/** A seal together with its decrypted keys. */
 export interface OpenSeal {
   readonly seal: SealDocument;
   readonly keys: SealKeys;
 }
 
+/** Builds the seal document for a header and keys, and returns it with those keys. */
 export const closed = (header: SealHeader, keys: SealKeys): OpenSeal => ({
   seal: closeSeal(header, keys),
   keys,
 });
 
-/** Rejects with SealError. */
+/** Returns the seal with one change applied. Rejects with SealError. */
 export function changeSeal(open: OpenSeal, asked: SealChange, settings: SealSettings): Promise<OpenSeal> {
   if (asked.change === 'add') return addSlot(open, asked.slot, settings);
   return asked.change === 'remove' ? removeSlot(open, asked.id, settings) : rotate(open, settings);
@@ -53,7 +61,7 @@ export async function firstSeal(
   return closed(place === 'key-host' ? { ...header, keyHostSince: 1 } : header, keys);
 }
 
-/** Opens a seal by the program of a slot. Rejects with SealError. */
+/** Unseals by running the program of a slot. Rejects with SealError. */
 export async function openByProgram(
   seal: SealDocument,
   slot: ProgramSlot,
@@ -63,7 +71,10 @@ export async function openByProgram(
   return requireOpened(seal, slot, await runSlotProgram(slot, settings, signal));
 }
 
-/** A setting names one program, so a new slot of that kind replaces the old one. */
+/**
+ * Adds a slot. Only one program of each kind can be configured, so a new slot of that kind replaces the old
+ * one.
+ */
 async function addSlot({ seal, keys }: OpenSeal, asked: NewSlot, settings: SealSettings): Promise<OpenSeal> {
   const slot = await newSlot(asked, { seal, keys }, settings);
   const { slots, removed } = withoutSlot(seal, slot.id);
@@ -83,7 +94,10 @@ async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealS
   return newQuorumSlot({ id: `quorum-${earlier + 1}`, threshold, isProved: false }, holders, keys.root);
 }
 
-/** Runs the program again, to prove that it repeats its key, and a command once more with another salt. */
+/**
+ * Creates a slot whose key a program prints. The program is run a second time, to verify that it prints the
+ * same key. A command is also run with another salt, to detect whether its key is fixed.
+ */
 async function newProgramSlot(
   { kind, isOffDisk }: Pick<ProgramSlot, 'kind' | 'isOffDisk'>,
   { root }: SealKeys,
@@ -116,6 +130,7 @@ async function newProgramSlot(
 
 const isSameKey = (a: Buffer, b: Buffer): boolean => a.length === b.length && timingSafeEqual(a, b);
 
+/** Removes a slot. Rejects with SealError unless one of the remaining slots is known to work. */
 async function removeSlot({ seal, keys }: OpenSeal, id: string, settings: SealSettings): Promise<OpenSeal> {
   const rest = withoutSlot(seal, id);
   const problems: string[] = [];
@@ -139,6 +154,7 @@ function withoutSlot(
   return { slots: slots.filter((slot) => slot.id !== id), removed: [...removed, ...gone] };
 }
 
+/** Returns the record that the seal keeps of a removed slot. */
 export const formerSlot = (slot: Slot, generation: number): SealHeader['removed'][number] => ({
   id: slot.id,
   kind: slot.kind,
@@ -166,8 +182,8 @@ async function problemOf(
 }
 
 /**
- * Gives every slot a new key. New shares are encrypted to the same recipients, so no share holder has to be
- * present.
+ * Replaces the root key, and gives every slot a new key. New shares are encrypted to the same recipients, so
+ * no share holder has to be present.
  */
 async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings): Promise<OpenSeal> {
   const keys = newSealKeys(before);
@@ -176,7 +192,8 @@ async function rotate({ seal, keys: before }: OpenSeal, settings: SealSettings):
     if (slot.kind === 'file') slots.push(newFileSlot(keys.root));
     else if (slot.kind === 'quorum') slots.push(await newQuorumSlot(slot, slot.shares, keys.root));
     else {
-      // Otherwise a changed setting would move the slot to another program unnoticed.
+      // Check the old slot first. Otherwise a changed setting would silently move the slot to another
+      // program.
       const problem = await problemOf(seal, slot, settings);
       if (problem !== undefined)
         throw new SealError(

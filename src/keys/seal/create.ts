@@ -1,3 +1,4 @@
+/** Creates the seal of a new server or key host. The seal is the file that protects the root key. */
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { firstSeal, type SealPlace } from './changes.ts';
@@ -6,8 +7,8 @@ import { checkSealFolder, createSealFile } from './file/file.ts';
 import type { SealFileSettings } from './program.ts';
 
 /**
- * Creates a seal, and never overwrites one. If the settings name a program, the root key is never written in
- * clear.
+ * Creates a seal, and never overwrites one. If a seal program is configured, the root key is never written in
+ * plaintext.
  */
 export async function createSeal(settings: SealFileSettings, place: SealPlace = 'server'): Promise<void> {
   const { seal: path, sealCommand, sealPkcs11 } = settings;

@@ -1,8 +1,11 @@
 /**
- * The program of a pkcs11 slot: `device-main.ts <URI> <marker file> unwrap|create <slot>`. `unwrap` prints
- * the slot's key. `create` prints a new key, and then JSON that says how it is wrapped; its slot is
- * the one to be replaced, if any. A module is native code, so it runs in this process, which never has the
- * root key.
+ * A helper program that wraps and unwraps the key of the seal's pkcs11 slot with a PKCS #11 token. A PKCS #11
+ * module is native code, so it runs in this separate process, which never has the root key.
+ *
+ * Usage: `device-main.ts <URI> <marker file> unwrap|create <slot as JSON>`
+ *
+ * `unwrap` prints the slot's key. `create` prints a new key, followed by JSON that describes how the key is
+ * wrapped. For `create`, the slot argument is the slot to be replaced, if any.
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';
@@ -23,8 +26,8 @@ const slotConstruction = slot.construction ?? 'aes-gcm';
 const decode = (text = ''): Buffer => Buffer.from(text, 'base64');
 
 /**
- * Devices lock after a few wrong PINs, so the marker keeps a refused one from being tried after a restart
- * too.
+ * Logs in to the token. Tokens lock after a few wrong PINs, so the marker file records a refused PIN, and
+ * that PIN is not retried even after a restart.
  */
 function logIn(token: Pkcs11Token): TokenSession {
   const { ino, mtimeNs } = statSync(pinFile, { bigint: true });
@@ -50,8 +53,8 @@ function unwrap(session: TokenSession): Buffer | undefined {
 }
 
 /**
- * Returns the construction that the device's key has been used with, if any. A rotation keeps that key,
- * because its owner may have a backup of it, and would not know of another.
+ * Returns the cipher construction that the token's key has been used with, if any. A rotation of the seal
+ * keeps that key, because the operator may have a backup of it, and would not know to back up a new one.
  */
 function usedConstruction(token: Pkcs11Token, session: TokenSession): Construction | undefined {
   const isOffered = token.offers(slotConstruction === 'aes-gcm' ? 'AES_GCM' : 'AES_CBC');
@@ -61,7 +64,10 @@ function usedConstruction(token: Pkcs11Token, session: TokenSession): Constructi
   return hasUsedGcm ? 'aes-gcm' : undefined;
 }
 
-/** Samples stay in the seal for ever, so a device whose AES-GCM fails must still get a slot. */
+/**
+ * Returns whether the token's key decrypts a sample from a removed AES-GCM slot. Token errors count as false:
+ * samples stay in the seal permanently, and a token whose AES-GCM fails must still be able to get a slot.
+ */
 function decrypts(session: TokenSession, { deviceWrapped, salt }: GcmSample): boolean {
   try {
     const cipher = session.findKey({ label: object, construction: 'aes-gcm' });

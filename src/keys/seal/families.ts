@@ -1,11 +1,14 @@
-/** The names of the HSM families whose host secrets a rotation keeps. */
+/**
+ * Validates the names of HSM cluster families. Each family has a host secret that is derived from the root
+ * key (file/host-secret.ts), and a rotation of the seal keeps the secrets of the families that it is given.
+ */
 import { SealError } from './file/error.ts';
 import { MAX_FAMILIES } from './state.ts';
 
 export const isFamily = (name: unknown): boolean =>
   typeof name === 'string' && /^[a-z0-9-]{1,32}$/.test(name);
 
-/** The list may be that of a hostile front. Throws SealError. */
+/** Throws SealError unless the list is valid. The list may come from a compromised API process. */
 export function requireFamilies(families: readonly string[]): void {
   if (!Array.isArray(families) || families.length > MAX_FAMILIES || !families.every(isFamily))
     throw new SealError('refused', `A rotation keeps the secrets of at most ${MAX_FAMILIES} cluster ids.`);

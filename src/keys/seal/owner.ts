@@ -1,8 +1,11 @@
 /**
- * A seal belongs to one server. If a new server adopted the seal of another, as after a mistyped `--data`, a
- * rotation there would replace the file, and the other server could not start again. So each server adds its
- * data folder to a note beside the seal. A first start refuses a seal that is in use. A restored copy may
- * share it, but neither server can rotate it until the other's data is gone.
+ * Tracks which servers use a seal, the file that protects the root key.
+ *
+ * A seal belongs to one server. Suppose that a new server adopted another server's seal, for example after a
+ * mistyped `--data`. A rotation would then replace the file, and the other server could not start again. So
+ * each server adds its data folder to a `.used-by` file beside the seal, and a new server refuses a seal that
+ * is in use. A restored copy may share the seal, but neither server can rotate it until the other's data is
+ * gone.
  */
 
 import { appendFileSync, existsSync, readFileSync, realpathSync } from 'node:fs';
@@ -11,14 +14,17 @@ import { storePath } from '../../base/files/data-files.ts';
 import { SealError } from './file/error.ts';
 
 /**
- * The note has a line with the path of each data folder that has used the seal. On a key host, each begins
- * with the name of its machine.
+ * Returns the path of the `.used-by` file, which has one line for each data folder that has used the seal. On
+ * a key host, each line begins with the name of the server's machine.
  */
 export const usersNotePath = (seal: string): string => `${seal}.used-by`;
 
 const hasData = (folder: string): boolean => existsSync(storePath(folder));
 
-/** A seal in a data folder is used by that folder, and has no note. */
+/**
+ * Returns the data folders that have used the seal. A seal inside a data folder is used by that folder, and
+ * has no `.used-by` file.
+ */
 export function listUsers(seal: string): readonly string[] {
   if (hasData(dirname(seal))) return [dirname(seal)];
   const note = usersNotePath(seal);

@@ -1,12 +1,17 @@
 /**
- * Only the front checks who asks for a change of the seal, and whether custodians have approved it. If the
- * supervisor believed that, a hostile front could make itself the only share holder, and so get the root key.
+ * Permits authorize changes to the seal, the file that protects the root key.
  *
- * So a change also needs a permit: a file beside the seal that states the exact change. The command writes it
- * with its user's rights before it calls the front, and the confined front cannot write to that folder. The
- * supervisor deletes the permit when it applies the change, and the command deletes one that was not used.
+ * Only the API process checks who requests a change, and whether custodians have approved it. If the
+ * supervisor relied on that check, a compromised API process could make itself the only share holder, and so
+ * obtain the root key.
  *
- * A key host distrusts the whole machine of its server. There, the command with `--permit` writes the file.
+ * A change therefore also needs a permit: a file beside the seal that states the exact change. The CLI writes
+ * the permit with its user's permissions before it calls the API process, which is sandboxed and cannot write
+ * to that folder. The supervisor deletes the permit when it applies the change, and the CLI deletes an unused
+ * one.
+ *
+ * A key host trusts nothing on its server's machine, so the operator writes the permit on the key host, by
+ * running the command there with `--permit`.
  */
 import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -16,10 +21,16 @@ import type { SealPlace } from './changes.ts';
 import { SealError } from './file/error.ts';
 import type { SealChange } from './state.ts';
 
-/** A command that is killed leaves its permit behind. The programs of slots take a few minutes at most. */
+/**
+ * How long a permit is valid. Permits expire because a killed command leaves its permit behind. The programs
+ * of slots take a few minutes at most.
+ */
 export const PERMIT_MS = 10 * 60_000;
 
-/** Files whose names begin like the seal's would be taken for copies of it. */
+/**
+ * Returns the prefix of a permit's file name. It begins with a dot, because a file whose name begins like the
+ * seal's would be reported as a copy of the seal.
+ */
 const prefixOf = (seal: string): string => `.${basename(seal)}.permit-`;
 
 /** Permits one change of the seal at this path. Returns the path of the permit. */
@@ -47,7 +58,8 @@ export function requirePermit(seal: string, change: SealChange, place: SealPlace
 
 function isPermitFor(path: string, change: SealChange): boolean {
   try {
-    // A seal may be in a folder with the sticky bit, where other users create files too.
+    // Check the owner, because the seal may be in a folder with the sticky bit, where other users can create
+    // files.
     const stats = lstatSync(path);
     if (!stats.isFile() || (stats.uid !== 0 && stats.uid !== process.geteuid?.())) return false;
     const permit = JSON.parse(readFileSync(path, 'utf8'));

@@ -1,4 +1,8 @@
-/** Runs the program that prints the key of a slot. Only the settings name it, never the seal or a call. */
+/**
+ * Runs the program that prints the key of one of the seal's slots (its unseal methods): either the operator's
+ * command, or the helper for a PKCS #11 token. Only the server's configuration names the program. Neither the
+ * seal file nor a request can choose what is run.
+ */
 
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -10,7 +14,7 @@ import { printable } from '../../base/text/printable.ts';
 import type { GcmSample, ProgramSlot } from './file/document.ts';
 import { SealError } from './file/error.ts';
 
-/** The settings of a server that say how its seal is opened. */
+/** The settings that determine how the server unseals. */
 export interface SealSettings {
   /** The absolute path of the data folder. */
   readonly data: string;
@@ -30,18 +34,18 @@ const MAX_KEY_SIZE = 4096;
 /** EX_NOPERM of sysexits.h. It means that a credential was refused, and that another attempt may lock it. */
 export const EXIT_DENIED = 77;
 
-/** The key of a pkcs11 slot, as its device wrapped it. */
+/** The key of a pkcs11 slot, wrapped by its token. */
 export type WrappedByDevice = Pick<ProgramSlot, 'salt' | 'deviceWrapped' | 'construction'>;
 
 export interface SlotInput extends WrappedByDevice {
   readonly kind: ProgramSlot['kind'];
   /** For a new pkcs11 slot, the one that it replaces. */
   readonly replaces?: WrappedByDevice | undefined;
-  /** For a new pkcs11 slot, the samples of removed ones. */
+  /** For a new pkcs11 slot, the AES-GCM samples of removed slots. */
   readonly gcmSamples?: readonly GcmSample[];
 }
 
-/** The error of each setting whose program exited with `EXIT_DENIED`. */
+/** The errors of programs that exited with `EXIT_DENIED`, keyed by the value of their setting. */
 const denials = new Map<string | null, SealError>();
 
 function commandOf(
@@ -60,8 +64,10 @@ function commandOf(
 }
 
 /**
- * Returns the key for a salt. The caller erases it. Rejects with SealError. A denied program is not run
- * again.
+ * Runs a slot's program, and resolves with the key that it prints for the slot's salt. The caller erases the
+ * key.
+ * @throws SealError if the program fails or times out. After it has exited with `EXIT_DENIED`, this process
+ *   does not run it again.
  */
 export async function runSlotProgram(
   slot: SlotInput,
@@ -72,9 +78,10 @@ export async function runSlotProgram(
   const denial = denials.get(setting);
   if (denial !== undefined) throw denial;
   const [file, ...args] = commandOf(slot, settings);
-  // Programs obey files in their home and working folders, such as ~/.aws/config, and the front can write
-  // anything in the data folder. In the container image, that is the home folder.
-  // The settings with the proxy's password are not for a seal's program, which may load a vendor's module.
+  // Keep the program's home and working folders out of the data folder. Programs read configuration such as
+  // ~/.aws/config from there, and the API process can write anything in the data folder, which is the home
+  // folder in the container image. Also remove the proxy settings: they can contain a password, and the
+  // program may load a vendor's module.
   const { LOCKHOLM_HTTPS_PROXY: _https, LOCKHOLM_HTTP_PROXY: _http, ...env } = process.env;
   const { HOME = '/' } = env;
   const child = spawn(file, args, {
@@ -116,7 +123,7 @@ export async function runSlotProgram(
         ? `exited with ${end}`
         : end;
   const reason = printable(errors.trim().split('\n').at(-1) ?? '');
-  // The program of a device is not the operator's, so its own reason is enough.
+  // The PKCS #11 helper is Lockholm's own program, so its error message needs no introduction.
   const isExplained = slot.kind === 'pkcs11' && typeof end === 'number' && end !== 0 && reason !== '';
   const problem = isExplained ? reason : `its program ${what}${reason && `: ${reason}`}`;
   const retry = end === EXIT_DENIED ? '; it is not tried again until the server is restarted' : '';

@@ -1,4 +1,7 @@
-/** Tells a restore whether the server will start with the seal that the operator has named. */
+/**
+ * Checks, before a restore, that the seal named by the operator can decrypt the recovery point. Otherwise the
+ * restored server could not start. The seal is the file that protects the root key.
+ */
 
 import { existsSync } from 'node:fs';
 import { type FindShares, tryToOpen } from './backup-key.ts';
@@ -9,9 +12,10 @@ import { retiredPath, type ServerSeal } from './server-seal.ts';
 import type { SealedPoint } from './state.ts';
 
 /**
- * Rejects with SealError if the seal does not open the point. A restore from a folder needs no seal,
- * share holders or devices. So the result is `absent` if there is no file yet, and `closed` if only its
- * generation could be compared.
+ * Rejects with SealError if the seal cannot decrypt the recovery point. A restore from a folder needs no
+ * seal, share holders or hardware, so the check is not always conclusive.
+ * @returns `opens` if the seal decrypts the point, `absent` if there is no seal file yet, and `closed` if the
+ *   seal could not be unsealed and only its generation was compared.
  */
 export async function requireSealOpens(
   settings: SealFileSettings,
@@ -49,7 +53,10 @@ async function findAdvice(settings: SealFileSettings, point: SealedPoint): Promi
   return `Name generation ${point.generation} of the seal of its server with --seal`;
 }
 
-/** A seal of the next generation has the former root key too, until its rotation is complete. */
+/**
+ * Returns whether the seal decrypts the recovery point or, if it is still sealed, has a suitable generation.
+ * A seal of the next generation also has the former root key, until its rotation is complete.
+ */
 function mayOpen(seal: ServerSeal, { generation, time, domainState }: SealedPoint): boolean {
   if (seal.isOpen) return opensDomainState(seal.keys(), domainState);
   const { Generation, Rotated } = seal.describe();

@@ -1,11 +1,12 @@
 /**
- * The supervisor's use of the seal: it opens the seal, supplies its keys, and carries out changes.
+ * Manages the seal in the supervisor: unseals it, supplies its keys, and applies changes.
  *
- * The seal has the root key, without which no stored key can be opened. Each of its slots is one way to open
- * it: a file, a program, or several share holders. A bad change could lock the operator out for good, so it
- * takes two calls. `prepare` builds the new seal in memory, and `apply` replaces the file, unless that was
- * changed from outside. Both need a permit (permit.ts). A rotation keeps the earlier seal in a file
- * of its own, for older backups.
+ * The seal is the file that protects the root key, without which no stored key can be decrypted. Each of its
+ * slots is one unseal method: a key in the file, a program, or a quorum of share holders.
+ *
+ * A bad change could lock the operator out permanently, so a change takes two calls. `prepare` builds the new
+ * seal in memory, and `apply` replaces the file, unless another process has changed it. Both need a permit
+ * (permit.ts). A rotation keeps the previous seal in a separate file, for older backups.
  */
 
 import { hash } from 'node:crypto';
@@ -42,14 +43,19 @@ import { requirePermit } from './permit.ts';
 import type { SealSettings } from './program.ts';
 import type { BackupKey, SealChange, SealReply, SealRequest, SealState, SlotState } from './state.ts';
 
+/** Returns the path at which a rotation keeps the seal of an earlier generation. */
 export const retiredPath = (path: string, generation: number): string => `${path}.generation-${generation}`;
 
-/** On a node, the changed seal that the operator has yet to install. The front cannot read that folder. */
+/**
+ * Returns the path at which a cluster node writes a changed seal for the operator to install. The API process
+ * cannot read that folder.
+ */
 export const nextSealPath = (seal: string): string => join(dirname(seal), 'next-seal');
 
+/** The loaded seal of a server or key host, either sealed or unsealed. */
 export class ServerSeal {
   readonly #path: string;
-  /** Reads the settings again, and so throws while their file is invalid. */
+  /** Rereads the configuration file, and so throws while that file is invalid. */
   readonly #settings: () => SealSettings;
   readonly #data: string;
   readonly #calls = new TaskQueue();
@@ -58,7 +64,7 @@ export class ServerSeal {
   #loaded: LoadedSeal;
   /** The keys of a seal without a file slot. With one, they are read from the file when they are needed. */
   #held: SealKeys | undefined;
-  /** It is kept, because the front must be able to restart after the seal's file was taken away. */
+  /** Cached, because the API process must be able to restart after the seal file was removed. */
   #backupKey: BackupKey | undefined;
   #openedBy: SealState['OpenedBy'];
   #isRotating = false;
@@ -68,8 +74,8 @@ export class ServerSeal {
   #next: SealState['Next'];
 
   /**
-   * Reads the seal, and opens it if it has a file slot. Throws SealError.
-   * With `nextPath`, changes are written there, and take effect only at a start that is given that file.
+   * Reads the seal, and unseals it if it has a file slot. Throws SealError. With `nextPath`, changes are
+   * written there, and take effect only at a start that is given that file.
    */
   constructor(path: string, settings: () => SealSettings, nextPath?: string, place: SealPlace = 'server') {
     this.#place = place;
@@ -95,18 +101,21 @@ export class ServerSeal {
     return this.#backupKey === undefined ? '' : hash('sha256', `${this.#isRotating} ${this.#backupKey.key}`);
   }
 
-  /** Sets `nextPath` of the constructor, for a key host, which learns only later that it serves nodes. */
+  /**
+   * Replaces the constructor's `nextPath`. A key host needs this, because it only finds out after startup
+   * that its server is a high-availability cluster.
+   */
   writeChangesTo(nextPath: string | undefined): void {
     if (this.#nextPath !== nextPath) this.#prepared = undefined;
     this.#nextPath = nextPath;
   }
 
-  /** Records that the data folder of the settings uses the seal. Never throws. */
+  /** Records that the configured data folder uses the seal. Never throws. */
   recordUser(): void {
     recordSealUser(this.#path, this.#data);
   }
 
-  /** Throws SealError if the keys are in a file that is gone. */
+  /** Returns the seal's keys. Throws SealError if they must be read from a file that is gone. */
   keys(): SealKeys {
     return this.#held ?? openByFile(loadSeal(this.#path).seal);
   }
@@ -133,7 +142,9 @@ export class ServerSeal {
     }
   }
 
-  /** The request may be that of a hostile front. Rejects with advice for the operator. */
+  /**
+   * Handles a request from the API process, which may be compromised. Rejects with advice for the operator.
+   */
   async call(request: SealRequest): Promise<SealReply> {
     if (request.call === 'backup-key')
       return { ...this.describe(), BackupKey: assertDefined(this.#backupKey, 'backup key') };
@@ -160,7 +171,10 @@ export class ServerSeal {
     }
   }
 
-  /** The first generation that was created on a key host. Undefined if a server has had this one. */
+  /**
+   * The first generation whose root key was created on a key host. Undefined if a server has held the current
+   * root key.
+   */
   get keyHostSince(): number | undefined {
     return this.#header().keyHostSince;
   }
@@ -197,7 +211,10 @@ export class ServerSeal {
     };
   }
 
-  /** A server that opens the seal of a key host has its root key, which voids `keyHostSince`. */
+  /**
+   * Returns the seal's header. A server that unseals a key host's seal has the root key, so on a server the
+   * header omits `keyHostSince`.
+   */
   #header(): SealHeader {
     const { keyHostSince: _, ...unmarked } = this.#loaded.seal;
     return this.#place === 'key-host' ? this.#loaded.seal : unmarked;
@@ -234,7 +251,10 @@ export class ServerSeal {
     this.#isRotating = keys.former !== undefined;
   }
 
-  /** Enough shares open a sealed server. On an open one, they prove their slot. */
+  /**
+   * Adds a share. With enough shares, a sealed server unseals, and an unsealed server marks their slot as
+   * proved.
+   */
   async #addShare(line: string): Promise<void> {
     const { seal } = this.#loaded;
     const slot = this.#shares.add(line, seal.slots);
@@ -293,7 +313,8 @@ export class ServerSeal {
     const keys = dropFormerRoot(this.keys(), families);
     this.#write(closed({ ...this.#header(), rotated: Date.now() }, keys));
     if (this.#nextPath === undefined) return;
-    // The operator's file still has the former root key, so each start with it ends here.
+    // The operator's file still has the former root key, so every start with that file finishes the rotation
+    // again.
     this.#adopt(keys);
     this.#held = keys;
   }
@@ -315,8 +336,8 @@ export class ServerSeal {
   }
 
   /**
-   * After a rollback, or with new data, the name of the earlier seal may be taken by one that backups still
-   * need.
+   * Throws SealError if a rotation would overwrite a retired seal that has another root key. That can happen
+   * after a rollback or with new data, and backups may still need that seal.
    */
   #requireRetirable(): void {
     const path = retiredPath(this.#path, this.#loaded.seal.generation);
@@ -344,7 +365,10 @@ const describeFormer = ({ id, kind, generation, isOffDisk }: SealDocument['remov
   OffDisk: isOffDisk,
 });
 
-/** Commands open a seal without a data folder, so one that cannot be listed has no seals. */
+/**
+ * Lists the files in a folder that look like seals. Commands can unseal without a data folder, so errors
+ * yield an empty list.
+ */
 function sealFilesIn(folder: string): readonly string[] {
   try {
     return readdirSync(folder, { withFileTypes: true })
@@ -355,7 +379,10 @@ function sealFilesIn(folder: string): readonly string[] {
   }
 }
 
-/** A seal that cannot be read is assumed to have its key in clear, and to be of the `supposed` generation. */
+/**
+ * Describes a retired or copied seal. An unreadable one is assumed to have its key in plaintext, and to be of
+ * the `supposed` generation.
+ */
 function describeFile(Path: string, supposed: number): SealState['Retired'] {
   if (!existsSync(Path)) return [];
   try {

@@ -1,6 +1,7 @@
 /**
- * The seal as the operator sees it, and the calls by which the front asks the supervisor, which alone opens
- * it.
+ * The status of the seal as the operator sees it, and the requests that the API process sends to the
+ * supervisor, which alone unseals. The seal is the file that protects the root key, and each of its slots is
+ * one unseal method.
  */
 import { dirname } from 'node:path';
 import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
@@ -11,9 +12,12 @@ const slot = structure(
   {
     Id: text,
     Kind: kind,
-    /** The operator declared that a copy of the machine's disks cannot open it. */
+    /**
+     * Whether the operator declared that a copy of the machine's disks is not enough to unseal with this
+     * slot.
+     */
     OffDisk: flag,
-    /** Its program prints one key for all generations. */
+    /** Whether the slot's program prints the same key for all generations. */
     Fixed: flag,
     Proved: flag,
     Threshold: count,
@@ -75,11 +79,13 @@ export type SealChange =
   | { readonly change: 'rotate' };
 
 /**
- * - `check`: runs the program of each slot, and records its problem.
- * - `prepare`: builds the changed seal and proves that it opens, but writes nothing. It needs a permit.
- * - `apply`: spends the permit, and writes the prepared seal. After a rotation, the supervisor restarts the
- *   front and the engines. A node only writes `Next`, and keeps running with its seal. If several callers
- *   share the seal, `expected` is the change that this one has prepared.
+ * A request to the supervisor.
+ * - `check`: runs the program of each slot, and records any failure.
+ * - `prepare`: builds the changed seal and verifies that it unseals, but writes nothing. It needs a permit
+ *   (permit.ts).
+ * - `apply`: consumes the permit, and writes the prepared seal. After a rotation, the supervisor restarts the
+ *   API process and the engines. A cluster node only writes `Next`, and keeps running with its current seal.
+ *   If several callers share the seal, `expected` is the change that this caller has prepared.
  * - `finish-rotation`: drops the former root key, and keeps the host secrets of these HSM families.
  */
 export type SealRequest =
@@ -100,7 +106,7 @@ export interface BackupKey {
   readonly key: string;
 }
 
-/** Only the answer to `backup-key` has the key. */
+/** The seal's status after a request. Only the reply to `backup-key` has `BackupKey`. */
 export type SealReply = SealState & { readonly BackupKey?: BackupKey };
 
 /**
@@ -124,14 +130,16 @@ export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): st
   return `${Threshold - (Custodians.length - missing.length)} more of ${missing.join(', ')}`;
 }
 
-/** Health checks show this to any client, so it names no slot and no share holder. */
+/**
+ * The status text while sealed. Health checks show it to any client, so it names no slot and no share holder.
+ */
 export const SEALED_SUMMARY =
   'The server is sealed, and waits for its share holders or for the program of a slot.';
 
 export const SHARES_TO_KEY_HOST =
   'The seal is on a key host, and this machine must not see a share. Run `lockholm seal unseal` there.';
 
-/** Says what a sealed server or key host waits for. */
+/** Describes what a sealed server or key host is waiting for. */
 export function waitingFor({ Slots, KeyHost }: SealState): string {
   const ways = Slots.map((slot) =>
     slot.Kind === 'quorum'
@@ -141,12 +149,15 @@ export function waitingFor({ Slots, KeyHost }: SealState): string {
   return `The ${KeyHost ? `key host ${KeyHost.Address}` : 'server'} is sealed. It waits for ${ways.join(', or for ')}.`;
 }
 
-/** Whether the seal that is on the disk, or was since the last rotation, has its key in clear. */
+/**
+ * Whether the current seal, an earlier version of it since the last rotation, or another seal file has its
+ * key in plaintext.
+ */
 const hasKeyInClear = (state: SealState): boolean => openingSlots(state).some(({ Kind }) => Kind === 'file');
 
 /**
- * Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in clear in that
- * folder.
+ * Whether the seal in `folder`, an earlier one there, or a removed slot leaves a root key in plaintext in
+ * that folder.
  */
 export const hasKeyInClearIn = (folder: string, state: SealState): boolean =>
   dirname(state.Path) === folder
@@ -163,8 +174,8 @@ export const otherSeals = ({ Retired, Copies = [], Next }: SealState): SealState
 ];
 
 /**
- * Returns the slots that open anything here: the current ones, those removed since the rotation, and those of
- * other files.
+ * Returns every slot that yields a root key here: the current slots, those removed since the last rotation,
+ * and those of other seal files.
  */
 export const openingSlots = (state: SealState) => [
   ...state.Slots,
@@ -172,10 +183,10 @@ export const openingSlots = (state: SealState) => [
   ...otherSeals(state).flatMap((each) => each.Slots),
 ];
 
-/** A seal must open this, or no server can start on the point of a backup that it comes from. */
+/** The part of a recovery point that the seal must decrypt for a restored server to start. */
 export interface SealedPoint {
   readonly generation: number;
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since the Unix epoch. */
   readonly time: number;
   /** The blob of docs/internals/formats/domain-state.md. */
   readonly domainState: Uint8Array;

@@ -1,19 +1,25 @@
-/** The images that NBD clients may open, with their keys. They are in memory only. */
+/**
+ * Tracks the volumes that are attached, and the NBD clients that may open them. An attachment holds the data
+ * key of one image (a volume's content), and a TLS pre-shared key for each client. Attachments exist only in
+ * memory.
+ */
 import { VolumeError } from './errors.ts';
 import type { VolumeRequest } from './messages.ts';
 import { cipherOf, type SectorCipher } from './store/cipher.ts';
 import type { Lease, VolumeStore } from './store/store.ts';
 
+/** An image that is exported over NBD. */
 export interface Attachment extends Lease {
-  /** The id of the image, which is the name of the export. */
+  /** The id of the image, which is also the name of the NBD export. */
   readonly id: string;
+  /** The id of the attachment. */
   readonly attachment: string;
   readonly cipher: SectorCipher;
-  /** The open connections, each with the holder whose key it proved. */
+  /** The open connections, each with the holder that it authenticated as. */
   readonly connections: Map<{ destroy(): unknown }, Holder>;
 }
 
-/** A client that may open an attachment. */
+/** A client that may open an attachment, with its TLS pre-shared key. */
 export interface Holder {
   readonly attachment: Attachment;
   readonly psk: Buffer;
@@ -21,13 +27,15 @@ export interface Holder {
 
 const MAX_ENDED = 100_000;
 
+/** The current attachments of a volume host. messages.ts documents `attach`, `detach` and `revoke`. */
 export class Attachments {
   readonly #store: VolumeStore;
   readonly #current = new Map<string, Attachment>();
-  /** The key is the holder's TLS identity. */
+  /** The holders, keyed by TLS identity. */
   readonly #holders = new Map<string, Holder>();
   /**
-   * One front's `detach` or `revoke` can overtake another's `attach`. The oldest id or identity comes first.
+   * The ids of ended attachments and the identities of revoked holders, oldest first. They are remembered
+   * because one API process's `detach` or `revoke` can overtake another's `attach`.
    */
   readonly #ended = new Set<string>();
 
@@ -67,7 +75,7 @@ export class Attachments {
     this.close(attachment);
   }
 
-  /** Ends the export. Unlike `detach`, it allows another. */
+  /** Ends the export of an attachment. Unlike `detach`, this allows the attachment to be exported again. */
   close(attachment: string): void {
     using found = this.#current.get(attachment);
     if (found === undefined) return;

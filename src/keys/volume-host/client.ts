@@ -1,4 +1,7 @@
-/** A front's connection with the volume host. */
+/**
+ * The API process's client for the volume host, the process that stores EBS volumes and serves them over NBD.
+ * The host is either a child process on the same machine, or a service on another machine.
+ */
 
 import type { Socket } from 'node:net';
 import { messageOf } from '../../base/errors.ts';
@@ -12,35 +15,41 @@ import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequ
 
 type VolumeLink = Link<typeof toVolumeHost, VolumeErrorCode>;
 
-/** The requests of a host, over any connection. */
+/** The ability to send requests to a volume host, over any connection. */
 export type VolumeCalls = Pick<VolumeClient, 'call'>;
 
 type Prepare = (id: string, host: VolumeCalls) => Promise<void>;
 
-/** A host on another machine. */
+/** The options for a volume host on another machine. */
 export interface RemoteVolumes {
   /** The name or address of the machine. */
   readonly machine: string;
   /**
-   * Rejects, with advice for the operator, if the host with this id must not be used: with VolumeError if
-   * that is certain.
+   * Checks that the host with this id may be used, and otherwise rejects with advice for the operator. The
+   * error is a VolumeError if the refusal is certain. Any other error means that the check itself failed.
    */
   admit(id: string): Promise<void>;
-  /** Called with each new reason of `admit`. */
+  /** Called whenever `admit` rejects with a new reason. */
   onRefused(reason: string): void;
 }
 
-/** A local host may have to be started. Another machine runs already, or is down. */
+/**
+ * How long a call waits for a connection. A local host may have to be started first, whereas a remote host is
+ * either running or down.
+ */
 const CONNECT_MS = { local: 30_000, remote: 5_000 } as const;
-/** The first request for a pool reads all of its maps, and the disk may be busy. */
+/**
+ * The deadline of a request. It is long because the first request for a pool reads all of the pool's block
+ * maps, and the disk may be busy.
+ */
 const DEADLINE_MS = 120_000;
 /** Another machine may lose power or hang without closing the connection, so it is pinged. */
 const PING_MS = 5_000;
 const PING_DEADLINE_MS = 30_000;
 
 /**
- * Parties take turns at the requests for blocks, which cost the host's time. Other requests never wait behind
- * them.
+ * The requests that are expensive for the host. Tenants take turns at them, and other requests never wait
+ * behind them.
  */
 const BLOCK_REQUESTS: ReadonlySet<VolumeMessageName> = new Set([
   'listBlocks',
@@ -50,7 +59,10 @@ const BLOCK_REQUESTS: ReadonlySet<VolumeMessageName> = new Set([
 ]);
 const BLOCK_REQUESTS_AT_ONCE = 64;
 
-/** Connects on the first call, which starts a local host, and reconnects after a loss. */
+/**
+ * Sends requests to the volume host. It connects on the first call, which starts a local host, and reconnects
+ * when the connection is lost.
+ */
 export class VolumeClient {
   /** Why the host is not connected, for the operator; undefined if that is not known. */
   problem: string | undefined;
@@ -75,7 +87,10 @@ export class VolumeClient {
     return this.#remote?.machine;
   }
 
-  /** `unused` until the first call. Monitoring checks this first, so that it does not start the host. */
+  /**
+   * The state of the connection, which is `unused` until the first call. Monitoring checks it first, to avoid
+   * starting the host.
+   */
   get state(): 'unused' | 'connecting' | 'connected' {
     if (this.#link !== undefined) return 'connected';
     return this.#isWanted ? 'connecting' : 'unused';
@@ -89,8 +104,8 @@ export class VolumeClient {
   }
 
   /**
-   * Runs `prepare` on each remote host that connects, before it is admitted. Returns a function that ends
-   * that.
+   * Registers `prepare` to run on each remote host that connects, before `admit`. Returns a function that
+   * unregisters it.
    */
   prepareWith(prepare: Prepare): () => void {
     this.#prepare = prepare;
@@ -126,7 +141,8 @@ export class VolumeClient {
   }
 
   /**
-   * Waits some seconds for a connection. Rejects with VolumeError; after `unavailable` it is safe to repeat.
+   * Sends a request, after waiting some seconds for a connection if there is none.
+   * @throws VolumeError. After the code `unavailable`, it is safe to retry.
    */
   async call<N extends VolumeMessageName>(name: N, request: VolumeRequest<N>): Promise<VolumeReply<N>> {
     const link = this.#link ?? (await this.#connected());
@@ -134,8 +150,11 @@ export class VolumeClient {
   }
 
   /**
-   * Like `call`, but resolves with undefined unless `isDue`. The request goes only to a host that was running
-   * when `isDue` began. However long it is delayed, that host remembers every request that has overtaken it.
+   * Like `call`, but first awaits `isDue`, and resolves with undefined if that is false.
+   *
+   * The request goes only to the host process that was connected before `isDue` began. So however long the
+   * request is delayed, the host that receives it has seen every request that overtook it, and can order
+   * them.
    */
   async callIf<N extends VolumeMessageName>(
     isDue: () => Promise<boolean>,
@@ -146,7 +165,7 @@ export class VolumeClient {
     return this.#inTurn(name, async () => ((await isDue()) ? link.call(name, request) : undefined));
   }
 
-  /** Returns nothing unless the host is on another machine, and is connected. */
+  /** Returns the free space of a connected remote host, and otherwise an empty list. */
   async measureDisks(): Promise<readonly DiskSpace[]> {
     if (this.#link === undefined || this.#remote === undefined) return [];
     return (await this.call('measureDisks', {})).disks;
@@ -201,13 +220,13 @@ export class VolumeClient {
 }
 
 /**
- * Closes the link as soon as a ping is not answered, or the operator has given the host up through another
- * node.
+ * Pings a remote host periodically. Closes the link if a ping is not answered, or if the operator has marked
+ * the host as lost through another node.
  */
 function ping(link: VolumeLink, remote: RemoteVolumes): void {
   const ask = async (): Promise<void> => {
     const { id } = await link.call('identify', {}, PING_DEADLINE_MS);
-    // An outage of the database is no reason to leave the host.
+    // A database outage is not a reason to disconnect from the host.
     await remote.admit(id).catch((error: unknown) => {
       if (error instanceof VolumeError) throw error;
     });

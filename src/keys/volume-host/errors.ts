@@ -1,3 +1,4 @@
+/** The errors of the volume host, the process that stores EBS volumes, and their numbers on the wire. */
 import { CodedError } from '../../base/errors.ts';
 import type { LinkErrors } from '../../base/wire/link.ts';
 
@@ -22,12 +23,13 @@ export type VolumeErrorCode =
   | 'internal'
   | 'unavailable';
 
+/** A request to the volume host failed. `code` gives the reason. */
 export class VolumeError extends CodedError<VolumeErrorCode> {
   override readonly name = 'VolumeError';
 }
 
 /**
- * The numbers below 128 are those of the HSMs' errors of the same name
+ * The wire encoding of VolumeError. Numbers below 128 match the HSM errors of the same name
  * (docs/internals/formats/hsm-protocol.md).
  */
 export const volumeErrors: LinkErrors<VolumeErrorCode> = {

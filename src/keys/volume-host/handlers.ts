@@ -1,4 +1,7 @@
-/** Carries out the messages about images. messages.ts has their contracts. */
+/**
+ * The volume host's handlers for requests that create, read, write and copy images. An image is the content
+ * of a volume or snapshot. messages.ts documents each request.
+ */
 import { hash } from 'node:crypto';
 import { yieldIfDue } from '../../base/scheduling/time-slice.ts';
 import type { Handlers } from '../../base/wire/link.ts';

@@ -1,4 +1,7 @@
-/** Runs the volume host as a child process. */
+/**
+ * Runs the volume host, which stores EBS volumes and serves them over NBD, as a child process. Also creates
+ * the socket pairs that connect the API process to it.
+ */
 import type { Socket } from 'node:net';
 import { messageOf } from '../../base/errors.ts';
 import type { BackoffOptions } from '../../base/processes/backoff.ts';
@@ -10,7 +13,7 @@ import { makePair } from '../../base/processes/socket-pair.ts';
 import { programFile } from '../../base/program-file.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 
-/** The IPC messages. `front` carries the host's end of a new connection with a front. */
+/** The IPC messages. `front` carries the host's end of a new connection with an API process. */
 export type ToVolumeProcess = 'front' | 'ping';
 export type FromVolumeProcess = 'ready' | 'pong';
 
@@ -18,9 +21,9 @@ export interface VolumeProcessOptions {
   readonly data: string;
   /** The address for NBD clients. */
   readonly listen: { readonly host: string; readonly port: number };
-  /** Called at each start. Without a plan, the host is not confined. */
+  /** Returns the sandbox for each start. Without a plan, the host is not sandboxed. */
   readonly sandbox?: () => LaunchPlan | undefined;
-  /** Takes the front's end of each new pair, which is paused. */
+  /** Called with the API process's end of each new socket pair. The socket is paused. */
   onPair(socket: Socket): void;
   readonly log: Log;
   readonly backoff: BackoffOptions;
@@ -71,7 +74,7 @@ export class VolumeProcess {
     this.#startOrPair().catch((error) => this.#retry(error));
   }
 
-  /** The host needs no time to finish, because all that it has acknowledged is durable. */
+  /** Stops the host. It needs no time to finish, because everything that it has acknowledged is durable. */
   async stop(): Promise<void> {
     this.#state = 'stopped';
     this.#liveness.stop();

@@ -1,6 +1,6 @@
 /**
- * The volume host: the store, the attachments and the NBD server, behind any number of connections with
- * fronts.
+ * Assembles the volume host, which stores EBS volumes and serves them over NBD. It combines the store, the
+ * attachments and the NBD server, and serves requests (messages.ts) from any number of API processes.
  */
 
 import type { Socket } from 'node:net';
@@ -26,20 +26,23 @@ export interface VolumeHostOptions {
   readonly data: string;
   readonly listen: NbdAddress;
   readonly log: Log;
-  /** The previous host exited with an error, which `status` then reports for a while. */
+  /** Whether the previous host process exited with an error. `status` then reports that for a while. */
   readonly followsFailure?: boolean;
-  /** A sync has failed. Only a new host can tell what is on disk. */
+  /** Called when a sync has failed. The host must then restart, because the state of the disk is unknown. */
   onFatal(error: unknown): void;
 }
 
 export interface VolumeHost extends AsyncDisposable {
   /**
-   * Answers the requests of a front until the socket closes. The caller MUST have authenticated the front.
+   * Answers the requests of an API process until the socket closes. The caller MUST have authenticated the
+   * API process.
    */
   serve(socket: Socket): void;
 }
 
-/** The host of a server that was killed can outlive it for a moment. */
+/**
+ * How long to wait for the folder's lock. The host of a killed server can outlive that server for a moment.
+ */
 const LOCK_WAIT_MS = 5_000;
 const MAX_PROBLEMS = 100;
 
@@ -145,7 +148,10 @@ const KEY_FIELDS = ['key', 'sourceKey', 'targetKey'];
 const COLLECT_MS = 2_000;
 let collection: NodeJS.Timeout | undefined;
 
-/** OpenSSL erases its copy of a key when the KeyObject is collected, which an idle process might never do. */
+/**
+ * Schedules a garbage collection. OpenSSL erases its copy of a key only when the KeyObject is collected,
+ * which might never happen in an idle process.
+ */
 function collectKeysSoon(): void {
   collection ??= setTimeout(() => globalThis.gc?.(), COLLECT_MS).unref();
   collection.refresh();

@@ -1,4 +1,7 @@
-/** The sizes and names of docs/internals/formats/volume.md. */
+/**
+ * The sizes, file names and ids of volume storage (docs/internals/formats/volume.md). An image is the content
+ * of a volume or snapshot.
+ */
 import { join } from 'node:path';
 import type { HostKind } from '../hosts/preshared-key.ts';
 
@@ -6,7 +9,7 @@ import type { HostKind } from '../hosts/preshared-key.ts';
 export const SECTOR_SIZE = 4096;
 /** The unit of allocation and sharing, in bytes. The EBS direct APIs use the same. */
 export const BLOCK_SIZE = 512 * 1024;
-/** The largest write that a disk is assumed to store wholly or not at all, in bytes. */
+/** The largest write that a disk is assumed to store atomically, in bytes. */
 export const ATOMIC_SIZE = 512;
 /** 64 TiB, as on EBS. */
 export const MAX_IMAGE_SIZE = 2 ** 46;
@@ -17,12 +20,12 @@ export const DATA_KEY_SIZE = 64;
 export const isId = (text: string): boolean => /^[a-z0-9][a-z0-9-]{0,99}$/.test(text);
 
 /**
- * The ids of the images that the server makes for itself begin with these: for a backup, and for a legal
- * order.
+ * The id prefixes of images that the server creates for itself: for a backup, and for a disclosure under a
+ * legal order.
  */
 export const CAPTURE_PREFIX = 'backup-';
 export const DISCLOSURE_PREFIX = 'read-';
-/** Whether a tenant has asked for the image. */
+/** Whether the image is a tenant's volume or snapshot, and not one that the server created for itself. */
 export const isTenantImage = (id: string): boolean =>
   !id.startsWith(CAPTURE_PREFIX) && !id.startsWith(DISCLOSURE_PREFIX);
 
@@ -34,7 +37,7 @@ export const volumeFolders = (data: string) => [
   { id: 'volumes', folder: volumesPath(data) },
   { id: CAPTURES_FOLDER, folder: join(data, CAPTURES_FOLDER) },
 ];
-/** Only the data folder of a volume host has this file. */
+/** Returns the path of the host's id file, which exists only in the data folder of a separate volume host. */
 export const hostIdPath = (data: string): string => join(volumesPath(data), 'host.id');
 
 export const VOLUME_HOST: HostKind = {

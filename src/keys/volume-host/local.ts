@@ -1,4 +1,7 @@
-/** A volume host inside this process, for work on the data folder of a server that does not run. */
+/**
+ * Runs a volume host inside the current process, so that a command can work on the volumes of a stopped
+ * server.
+ */
 
 import { makePair } from '../../base/processes/socket-pair.ts';
 import { createLog, errorOrigin } from '../../base/wire/process-log.ts';
@@ -9,7 +12,10 @@ export interface LocalVolumes extends AsyncDisposable {
   readonly client: VolumeClient;
 }
 
-/** Rejects with DataFolderError `locked` if another host uses the folder. */
+/**
+ * Opens the volumes of a data folder, and returns a connected client. Rejects with DataFolderError `locked`
+ * if another host uses the folder.
+ */
 export async function openLocalVolumes(data: string): Promise<LocalVolumes> {
   const log = createLog('volume-host');
   const onFatal = (error: unknown): void => log('sync-failed', errorOrigin(error));

@@ -1,6 +1,7 @@
 /**
- * The volume host: a process that owns the files of volumes and serves them over NBD. Arguments: the data
- * folder, the host and port for NBD clients, and the exit code of the previous host.
+ * The entry point of the volume host, the process that owns the files of EBS volumes and serves them over
+ * NBD. Its arguments are the data folder, the host and port for NBD clients, and the exit code of the
+ * previous process.
  */
 import type { Socket } from 'node:net';
 import { messageOf } from '../../base/errors.ts';

@@ -1,6 +1,7 @@
 /**
- * The manifests of captures (docs/internals/formats/volume-capture.md). They are on the host because nodes
- * keep nothing on disk.
+ * Stores the manifests of captures. A capture is the frozen copy of a volume or snapshot that a backup reads,
+ * and its manifest describes its blocks (docs/internals/formats/volume-capture.md). Manifests are kept on the
+ * volume host because the nodes of a cluster keep nothing on disk.
  */
 import { constants } from 'node:fs';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';

@@ -1,9 +1,10 @@
 /**
- * Every message from a front to the volume host (docs/internals/formats/volume.md). An image is the content
- * of a volume or snapshot, and a pool holds the blocks of all images under one data key.
+ * Defines every request that an API process can send to the volume host, which stores EBS volumes and serves
+ * them over NBD (docs/internals/formats/volume.md). An image is the content of a volume or snapshot, and a
+ * pool holds the blocks of all images under one data key.
  *
- * Each request can be repeated, by any front, and its effect on files is durable when the reply arrives.
- * Nothing belongs to a connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
+ * Any API process can safely repeat any request, and a request's effect on files is durable when the reply
+ * arrives. The host keeps no state per connection. Sizes are in bytes, and multiples of BLOCK_SIZE.
  */
 
 import { diskReport } from '../../base/files/disk-gauge.ts';
@@ -36,9 +37,11 @@ const key = optional(bytes);
 /** The block index at which to continue; absent at the end. */
 const next = optional(u32);
 /**
- * The account that pays for an image's map and new blocks. If the default share applies to it, `otherBytes`
- * is what else it holds on the host's disk. Without a writer nothing is limited, and only a capture's map is
- * charged, like its source's.
+ * The account that is charged for an image's block map and new blocks. `otherBytes` is present if the default
+ * storage limit applies to the account, and is the size of its other data on the host's disk.
+ *
+ * A request without a writer is not limited, and nothing is charged. The exception is the map of a backup's
+ * capture, which is charged to the same account as its source's map.
  */
 const writer = struct({ account: id, otherBytes: optional(u64) });
 export type Writer = FieldType<typeof writer>;
@@ -50,15 +53,15 @@ export const toVolumeHost = {
   /** Creates an empty, writable image. All images of a pool MUST have the same data key, or none. */
   create: define(1, struct({ id, pool: id, size: u64, encrypted: flag }), empty),
   /**
-   * Creates an image that shares the pool and present content of `source`, which may be in use. It needs no
-   * key. `size` defaults to that of the source, and cannot be less. If `id` exists, nothing changes.
+   * Creates an image that shares the pool and present content of `source`, which may be in use. Cloning needs
+   * no key. `size` defaults to that of the source, and cannot be less. If `id` exists, nothing changes.
    */
   clone: define(
     2,
     struct({ id, source: id, frozen: flag, size: optional(u64), writer: optional(writer) }),
     empty,
   ),
-  /** Makes an image read-only for good. */
+  /** Makes an image read-only permanently. */
   freeze: define(3, struct({ id }), empty),
   /**
    * Enlarges a writable image, unless it is that large already. NBD clients see the size when they next
@@ -66,11 +69,14 @@ export const toVolumeHost = {
    */
   grow: define(4, struct({ id, size: u64 }), empty),
   /**
-   * Ends the attachments of an image, and deletes it, its manifest and the blocks that only it has. It need
-   * not exist.
+   * Ends the attachments of an image, and deletes the image, its manifest, and the blocks that no other image
+   * shares. Succeeds if the image does not exist.
    */
   remove: define(5, struct({ id }), empty),
-  /** `blocks` counts the blocks of the image, and `poolBlocks` the distinct ones of its whole pool. */
+  /**
+   * Describes an image. `blocks` counts the blocks of the image, and `poolBlocks` the distinct ones of its
+   * whole pool.
+   */
   describe: define(
     6,
     struct({ id }),
@@ -95,8 +101,8 @@ export const toVolumeHost = {
   /** Returns the plaintext of a block; zeros if it is not mapped. */
   readBlock: define(10, struct({ id, index: u32, key }), struct({ data: bytes })),
   /**
-   * Replaces a whole block. It is mapped afterwards, even if it has only zeros. Nothing is written if the
-   * block got a write with a higher `sequence` since the host started.
+   * Replaces a whole block. The block is mapped afterwards, even if it has only zeros. Nothing is written if
+   * the block got a write with a higher `sequence` since the host started.
    */
   writeBlock: define(
     11,
@@ -121,8 +127,8 @@ export const toVolumeHost = {
 
   /**
    * Exports a writable image over NBD under its id, to clients with the TLS identity and the pre-shared key
-   * (32 to 64 bytes) of one of `holders`. Returns the listener's address. A repetition adds holders, and
-   * replaces their keys for new connections. A restart of the host ends all attachments.
+   * (32 to 64 bytes) of one of `holders`. Returns the listener's address. Repeating the request adds holders,
+   * and replaces their keys for new connections. A restart of the host ends all attachments.
    */
   attach: define(
     15,
@@ -136,7 +142,7 @@ export const toVolumeHost = {
     struct({ host: text, port: u32 }),
   ),
   /**
-   * Closes the connections of one holder, and drops its key. A delayed `attach` does not admit this identity
+   * Closes the connections of one holder, and drops its key. A delayed `attach` cannot add this identity
    * again.
    */
   revoke: define(24, struct({ identity: id }), empty),
@@ -145,8 +151,8 @@ export const toVolumeHost = {
    */
   detach: define(16, struct({ attachment: id }), empty),
   /**
-   * `port` is 0 before the first attachment. `problems` are for the operator. Counters begin at the host's
-   * start.
+   * Returns the host's status. `port` is 0 before the first attachment, `problems` are messages for the
+   * operator, and the counters begin when the host starts.
    */
   status: define(
     17,
@@ -162,7 +168,7 @@ export const toVolumeHost = {
       refusedConnections: u64,
     }),
   ),
-  /** Returns the id of the host's volumes, which is empty in the data folder of a server. */
+  /** Returns the id of a separate volume host, or an empty id for a host in a server's own data folder. */
   identify: define(18, empty, struct({ id: text })),
 
   /** Returns the SHA-256 of what `readStored` would return. */
@@ -192,7 +198,7 @@ export const toVolumeHost = {
     empty,
     struct({ written: list(struct({ account: id, bytes: u64 })), attached: list(id) }),
   ),
-  /** Replaces what earlier requests have reported about an account. */
+  /** Updates an account's `otherBytes`, replacing the value from earlier requests. */
   updateWriter: define(26, writer, empty),
 
   /** Returns the space under each folder that the host writes to. */

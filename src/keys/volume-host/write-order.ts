@@ -1,11 +1,14 @@
 /**
- * Orders the writes of one block that come from different nodes. It is in memory only: see
- * `VolumeClient.callIf`.
+ * Orders writes to the same block that arrive from different nodes, so that a delayed write cannot overwrite
+ * a later one. The sequence numbers are kept only in memory. `VolumeClient.callIf` explains why that is
+ * enough.
  */
+
+/** The highest sequence number that each rewritten block has received. */
 export class WriteOrder {
   /**
-   * The keys are image and block index. A first write overtakes nothing, so only rewritten blocks have an
-   * entry.
+   * Keyed by image id, then block index. A first write cannot overtake another, so only rewritten blocks have
+   * an entry.
    */
   readonly #latest = new Map<string, Map<number, number>>();
 
@@ -17,7 +20,7 @@ export class WriteOrder {
     return true;
   }
 
-  /** Call it once the image can no longer be written. */
+  /** Drops the entries of an image that can no longer be written. */
   forget(id: string): void {
     this.#latest.delete(id);
   }

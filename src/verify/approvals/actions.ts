@@ -1,5 +1,6 @@
 /**
- * What people sign to approve an action, and the record of that action: docs/internals/formats/approvals.md.
+ * The types of multi-party approval: the statement that people sign to approve an operator's action, and the
+ * record of that action in the audit log (docs/internals/formats/approvals.md).
  */
 
 import { DAY_MS } from '../../base/clock.ts';
@@ -7,7 +8,7 @@ import type { AccountId } from '../../base/ids.ts';
 import type { JsonObject } from '../../base/text/json.ts';
 import type { CoveredAction } from './rules.ts';
 
-/** The requester and the approvers sign this as canonical JSON. */
+/** A request for an action. The requester and the approvers sign it as canonical JSON. */
 export type Statement = {
   readonly v: 1;
   readonly server: string;
@@ -19,28 +20,30 @@ export type Statement = {
   /** The sentences that approvers read. */
   readonly effects: readonly string[];
   /**
-   * A hash of the versions of what `effects` describe. Only the server compares it, and earlier statements
-   * lack it.
+   * A hash of the versions of the data that `effects` describes. Only the server compares it. Statements of
+   * earlier versions lack it.
    */
   readonly state?: string;
   readonly requester: string;
   readonly reason: string;
   /** The hash of the rules in force; empty for the first rules. */
   readonly rules: string;
-  /** In ISO 8601. */
+  /** When the request expires, in ISO 8601. */
   readonly notAfter: string;
 };
 
-/** `signature` is the armored output of `ssh-keygen -Y sign`. */
+/** One person's signature. `signature` is the armored output of `ssh-keygen -Y sign`. */
 export type Signed = { readonly name: string; readonly sshKey: string; readonly signature: string };
 
+/** A reviewer's signed verdict on an action that has run. */
 export type Review = Signed & {
   readonly verdict: 'justified' | 'unjustified';
   readonly note: string;
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since the Unix epoch. */
   readonly time: number;
 };
 
+/** The record of an action that was approved and run. */
 export interface ApprovedAction {
   readonly statement: Statement;
   /** All signatures, including the requester's. */
@@ -49,9 +52,12 @@ export interface ApprovedAction {
   readonly approvers: readonly string[];
   /** The accounts that may see the action. */
   readonly accounts: readonly AccountId[] | 'all';
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since the Unix epoch. */
   readonly time: number;
-  /** The age recipient to which the action encrypted its secret. It is not signed, and 0.4.0 stored none. */
+  /**
+   * The age recipient to which the action encrypted its secret. This member is not signed, and version 0.4.0
+   * did not store it.
+   */
   readonly recipient?: string;
   readonly review?: Review;
 }
@@ -61,8 +67,8 @@ export const REQUEST_DAYS = 7;
 const SKEW_MS = 3_600_000;
 
 /**
- * Returns why a request is not valid at `now`, or undefined. The requester can edit its date before anyone
- * signs.
+ * Returns why a request is not valid at `now`, or undefined if it is valid. A distant expiry is refused too,
+ * because the requester can edit the date before anyone signs.
  */
 export function dateProblem({ notAfter }: Statement, now: number): string | undefined {
   const left = Date.parse(notAfter) - now;

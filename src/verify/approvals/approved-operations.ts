@@ -1,6 +1,6 @@
 /**
- * The entries of a log that need an approval once the server has custodians:
- * docs/internals/formats/approvals.md, "Replay".
+ * Defines which operations in an audit log must have an approval once the server has custodians, the people
+ * who approve an operator's sensitive actions (docs/internals/formats/approvals.md, "Replay").
  */
 
 import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
@@ -10,8 +10,8 @@ import { earlierAccount } from './earlier-statements.ts';
 import type { CoveredAction } from './rules.ts';
 
 /**
- * Each operation has the entry of the rules that applies. One that the server drops MUST stay, because logs
- * keep it.
+ * Maps each operation to the kind of action whose rule applies to it. An operation that the server no longer
+ * has MUST stay in this table, because old logs contain it.
  */
 export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
   ['AcceptRows', 'restore'],
@@ -39,10 +39,10 @@ export const APPROVED_OPERATIONS: ReadonlyMap<string, CoveredAction> = new Map([
   ['UpdateAccessKey', 'credentials'],
 ]);
 
-/** These operations do not run without custodians either. */
+/** The operations that always need an approval, even on a server that has no custodians yet. */
 export const ALWAYS_APPROVED = ['PutRules', 'ProduceOrder', 'DelayOrderNotice'];
 
-/** These entries exist only for an order whose `ProduceOrder` was approved. */
+/** The events that can exist only for a legal order whose `ProduceOrder` was approved. */
 export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed', 'OrderProduced'];
 
 /** Every operation of these actions concerns one account. Of the action `restore`, only two operations do. */
@@ -75,13 +75,16 @@ export function isForAccount(statement: Statement, account: string): boolean {
   return !isSingleAccount(statement) || earlierAccount(statement) === account;
 }
 
-/** Returns whether a call of one of the operations needed no approval because of its input. */
+/**
+ * Returns whether a logged call of one of `APPROVED_OPERATIONS` was exempt from approval, for example as a
+ * dry run.
+ */
 export function isExempt({ envelope, body }: ParsedEvent): boolean {
   const input = body?.requestParameters;
   if (envelope.name === 'UpdateAccessKey') return input?.status !== 'Active';
   if (envelope.name === 'ResumeAccount') return input?.dryRun === true;
-  // A repeated promotion only completes the first, and a claim needed no approval at commit 3af76ff0. No
-  // account has a copy of either.
+  // A repeated promotion only completes the first one, and ClaimStorage needed no approval at commit
+  // 3af76ff0. Neither kind of event is copied to any account's log.
   return (
     ['PromoteServer', 'ClaimStorage'].includes(envelope.name) &&
     envelope.account === OPERATOR_ACCOUNT &&

@@ -1,6 +1,7 @@
 /**
- * Reads facts that the statements of earlier versions have only in their sentences. Signed statements are
- * never rewritten, so these patterns MUST NOT follow a rewording of the sentences that approvers read now.
+ * Extracts the account or the age recipient from approval statements that earlier versions signed. Those
+ * versions recorded these facts only in the human-readable sentences of `effects`. Signed statements are
+ * never rewritten, so these patterns MUST NOT change when the current sentences are reworded.
  *
  * Requesters choose text that the sentences quote, such as the legal basis of an order. So each pattern
  * applies to one sentence, is anchored at its start, and has no free text before the value that it captures.

@@ -1,3 +1,7 @@
+/**
+ * Helpers for deciding whether a set of approvers meets a quorum: the number of approvals from each role that
+ * the custodians' rules require for an action.
+ */
 import { ServiceError } from '../../base/errors.ts';
 import {
   approvingRoles,
@@ -10,18 +14,20 @@ import {
 
 export const refused = (reason: string): ServiceError => new ServiceError('ApprovalRefusedException', reason);
 
-/** Throws ApprovalRefusedException if the action has no rule. */
+/** Returns the quorum for a kind of action. Throws ApprovalRefusedException if the action has no rule. */
 export function quorumFor({ actions }: Rules, action: CoveredAction): Quorum {
   const quorum = actions[action];
   if (quorum !== undefined) return quorum;
   throw refused(`The rules have no entry "${action}", so no quorum may ${coveredActions[action]}.`);
 }
 
+/** Whether the person has one of the roles that the quorum names. */
 export const mayApprove = ({ roles }: Person, quorum: Quorum): boolean =>
   approvingRoles.some((role) => quorum[role] !== undefined && roles.includes(role));
 
 /**
- * Whether the people fill every place of the quorum, one place each. For two roles, this is Hall's condition.
+ * Whether the people can fill every place in the quorum, with each person filling only one. For two roles,
+ * the counts below are the condition of Hall's marriage theorem.
  */
 export function meetsQuorum(people: readonly Person[], quorum: Quorum): boolean {
   const places = approvingRoles.reduce((sum, role) => sum + (quorum[role] ?? 0), 0);
@@ -35,5 +41,8 @@ export function meetsQuorum(people: readonly Person[], quorum: Quorum): boolean 
 
 type Named = Pick<Person, 'name' | 'sshKey'>;
 
-/** Either suffices, because a change of the rules can rename a key or give a name a new key. */
+/**
+ * Whether two entries are the same person. A match of either name or key suffices, because a change of the
+ * rules can rename a key's owner, or give a person a new key.
+ */
 export const isSamePerson = (a: Named, b: Named): boolean => a.name === b.name || a.sshKey === b.sshKey;

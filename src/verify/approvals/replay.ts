@@ -1,11 +1,12 @@
 /**
- * Replays the approvals and reviews of a log: docs/internals/formats/approvals.md, "Replay".
+ * Verifies, from the audit log, that every sensitive action of the operator had its multi-party approval, and
+ * that reviews of such actions are valid (docs/internals/formats/approvals.md, "Replay").
  *
  * The server enforces approvals, but a tenant should not have to trust that it did. This check reads the
- * log's events in order, and tracks which rules were in force at each. For every action that needs approval,
- * it verifies the signatures and the quorum, that the call had the signed input, and that the approval was
- * used only once. A contradiction fails the check. If entries or rules are missing, the result lists what
- * could not be checked.
+ * log's events in order, and tracks which approval rules were in force at each. For every action that needs
+ * approval, it verifies the signatures and the quorum, that the call had the signed input, and that the
+ * approval was used only once. A contradiction fails the check. If entries or rules are missing, the result
+ * lists what could not be checked.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { findSshSigner } from '../../base/crypto/ssh-signature.ts';
@@ -32,7 +33,7 @@ import { verifyFinding, verifyRequest } from './signers.ts';
 /** This limit bounds the memory that a hostile log can take. */
 const KEPT = 100_000;
 
-/** Each of these completes a sentence that begins with "The check could not". */
+/** The reasons for an incomplete check. Each completes a sentence that begins with "The check could not". */
 const UNCHECKED = {
   signers: 'check the signers of an approval, because the text of its rules is missing',
   rules: 'tell whether the rules that an approval names were ever in force',
@@ -47,33 +48,42 @@ const UNCHECKED = {
 
 interface SeenAction {
   readonly hash: string;
-  /** The request id of the call that spent the approval. Each account's copy of the event has the same. */
+  /**
+   * The request id of the call that used the approval. Each account's copy of the event has the same request
+   * id.
+   */
   call?: string;
   review?: string;
 }
 
+/**
+ * The state of one replay. Call `add` for each event in order, and then `end`. In the methods, `name`
+ * describes the entry or digest for error messages.
+ */
 export class ApprovalCheck {
   /** The approvals and reviews whose signatures are valid. Copies of one count once. */
   readonly counts = { approvals: 0, reviews: 0 };
   readonly #server: string;
   readonly #rules: RulesHistory;
   readonly #seen = new Map<string, SeenAction>();
-  /** For each account and approval, the id of the event that spent it. */
+  /** For each account and approval, the id of the event that used it. */
   readonly #spent = new Map<string, string>();
   readonly #approvedOrders = new Set<string>();
   /**
-   * For each order whose approval has not come yet, its first entry. A delayed notice precedes the approval.
+   * For each legal order whose approval has not been seen yet, the order's first entry. A delayed notice
+   * precedes its approval in the log.
    */
   readonly #awaitedOrders = new Map<string, string>();
   /** For each reason, the first entry that it applies to. */
   readonly #unchecked = new Map<keyof typeof UNCHECKED, string>();
   /**
-   * Whether the replay has had every entry since the account was created, or since before there were
+   * Whether the replay has seen every entry since the account was created, or since before there were
    * custodians.
    */
   #isWhole = false;
   /**
-   * A digest that states new rules before their `PutRules`, which can commit while the digest is being built.
+   * A digest that states new rules ahead of their `PutRules` event. This can happen if `PutRules` commits
+   * while the digest is being built.
    */
   #ahead: { readonly rules: string; readonly name: string } | undefined;
   /**
@@ -88,7 +98,7 @@ export class ApprovalCheck {
     this.#rules = new RulesHistory(rules);
   }
 
-  /** Checks the next event of the log. Throws TlogError, which calls the entry `name`. */
+  /** Checks the next event of the log. Throws TlogError, whose message refers to the entry as `name`. */
   add(event: ParsedEvent, name: string): void {
     const { envelope, body } = event;
     if (envelope.type !== 'LockholmEvent' || envelope.errorCode !== undefined) return;
@@ -107,31 +117,34 @@ export class ApprovalCheck {
     } else this.#addUnapproved(event, name);
   }
 
-  /** Notes the hash of the rules that a digest states, before its entries. */
+  /** Records the hash of the rules that a digest states. Call it before adding the digest's entries. */
   beginDigest(rules: string, name: string): void {
     if (rules === '' && this.#rules.lastStated)
       throw new TlogError('mismatch', `${name} states that there are no custodians, but the server had some`);
     this.#rules.noteStated(rules);
   }
 
-  /** Notes the same hash after the digest's entries. If they are missing, they may have changed the rules. */
+  /**
+   * Records the same hash after the digest's entries. If those entries are missing, they may have changed the
+   * rules.
+   */
   endDigest(rules: string, name: string, hasEntries: boolean): void {
     if (hasEntries && this.#rules.isSurprising(rules)) this.#ahead ??= { rules, name };
     else this.#rules.lastStated = rules;
   }
 
-  /** Notes that the next event creates the account whose log this is. */
+  /** Records that the next event creates the account that owns this log. */
   beginAccount(): void {
     this.#isWhole = true;
   }
 
-  /** Notes that entries are missing at this point, which may have changed the rules. */
+  /** Records that entries are missing at this point, which may have changed the rules. */
   skip(): void {
     this.#rules.inForce = undefined;
     this.#isWhole = false;
   }
 
-  /** Adds what an earlier check knew when it ended at this point. */
+  /** Merges in the saved state of an earlier check, which ended at this point of the log. */
   resume({ inForce, enacted, stated, replaced = {}, isWhole, spent, orders }: SavedReplay): void {
     const later = [...this.#rules.enacted];
     this.#rules.enacted.clear();
@@ -159,7 +172,11 @@ export class ApprovalCheck {
     };
   }
 
-  /** Ends the replay, and returns sentences that say what could not be checked. Throws TlogError. */
+  /**
+   * Ends the replay, and returns sentences that describe what could not be checked.
+   * @param acceptsLoss Whether to tolerate a contradiction that a lost entry would explain.
+   * @throws TlogError if such a contradiction was found and is not tolerated.
+   */
   end(acceptsLoss = false): readonly string[] {
     const [order] = this.#awaitedOrders.values();
     if (order !== undefined && this.#isWhole)
@@ -184,7 +201,7 @@ export class ApprovalCheck {
     this.#isWhole = false;
   }
 
-  /** Takes the named rules to be in force from here on. */
+  /** Treats the rules with this hash as in force from here on. */
   #adopt(rules: string, name: string): void {
     if (!this.#rules.canBe(rules))
       this.#contradiction ??= { name, problem: 'has an approval that names rules that were not in force' };
@@ -227,8 +244,8 @@ export class ApprovalCheck {
   }
 
   /**
-   * The notice of a delayed order repeats an approval from an earlier time, and so perhaps under earlier
-   * rules.
+   * Checks the approval in the delayed notice of a legal order. That approval was given earlier, and so
+   * perhaps under earlier rules.
    */
   #addDelayed(rules: string, { envelope }: ParsedEvent, name: string): void {
     if (this.#rules.wasInForce(rules)) {
@@ -256,7 +273,10 @@ export class ApprovalCheck {
     this.counts.approvals += 1;
   }
 
-  /** An approval serves one call, with the signed input, before its end and under the rules that it names. */
+  /**
+   * Checks that the event is a valid use of the approval, and marks the approval as used. An approval covers
+   * one call, with the signed input, before its expiry, and under the rules that it names.
+   */
   #spend(approval: ApprovedAction, { envelope, body }: ParsedEvent, seen: SeenAction, name: string): void {
     const { statement } = approval;
     if (envelope.name !== statement.operation) throw new Error(`it was given for ${statement.operation}`);
@@ -296,7 +316,7 @@ export class ApprovalCheck {
         return false;
       }
     };
-    // A finding does not name its rules. They are those of the action, or later ones.
+    // A review does not name its rules. They are the rules of the action, or later ones.
     if (this.#rules.since(statement.rules).some(isReviewerIn)) this.counts.reviews += 1;
     else if (this.#rules.wasInForce(statement.rules) && this.#rules.textOf(statement.rules) !== undefined)
       throw new Error(`${review.name} is not a reviewer, or took part in the action`);
@@ -327,7 +347,10 @@ export class ApprovalCheck {
 const newRulesOf = ({ statement }: ApprovedAction): Rules | undefined =>
   statement.operation === 'PutRules' ? parseRules(String(statement.input.Rules)) : undefined;
 
-/** Returns the file that the people signed. Throws unless each signature is valid for the key beside it. */
+/**
+ * Rebuilds the file that the people signed. Throws unless each signature is valid for the key recorded with
+ * it.
+ */
 function requireSigned(content: Omit<SignedFile, 'signatures'>, signers: readonly Signed[]): SignedFile {
   const file = parseSignedFile(
     JSON.stringify({ ...content, signatures: signers.map(({ signature }) => signature) }),
@@ -339,6 +362,7 @@ function requireSigned(content: Omit<SignedFile, 'signatures'>, signers: readonl
   return file;
 }
 
+/** Runs a check, and converts any error into a TlogError that names `subject`. */
 function explain<T>(subject: string, check: () => T): T {
   try {
     return check();
@@ -349,6 +373,6 @@ function explain<T>(subject: string, check: () => T): T {
   }
 }
 
-/** Returns the line of a summary. */
+/** Formats the counts for the summary of a check. */
 export const approvalLine = ({ approvals, reviews }: ApprovalCheck['counts']): string =>
   `${approvals} with valid signatures${reviews > 0 ? `, and ${reviews} of their reviews` : ''}`;

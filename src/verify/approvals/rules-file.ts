@@ -1,4 +1,8 @@
-/** Validates the rules of custodians: docs/internals/formats/approvals.md, "Rules". */
+/**
+ * Parses and validates the custodians' rules, which define who must approve an operator's sensitive actions
+ * (docs/internals/formats/approvals.md, "Rules"). Rules are refused if the loss of one person's key would
+ * make an action impossible to approve.
+ */
 
 import Type from 'typebox';
 import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
@@ -8,7 +12,7 @@ import { meetsQuorum } from './quorum.ts';
 import { approvingRoles, coveredActions, type Person, type Quorum, type Rules, roles } from './rules.ts';
 import { closed, parseDocument } from './signed-file.ts';
 
-/** The signatures of all must fit into one event. */
+/** The limit on people in the rules. All of their signatures must fit into one event. */
 const MAX_PEOPLE = 24;
 
 const optionally = <Value extends Type.TSchema>(names: readonly string[], value: Value) =>
@@ -43,8 +47,8 @@ const schema = Type.Object(
 const invalid = (problem: string) => validationError(`The rules are refused: ${problem}.`);
 
 /**
- * Parses rules in JSON, and drops the comments of their keys. Throws ValidationException with the first
- * problem.
+ * Parses rules in JSON, and removes the comments from their SSH keys. Throws ValidationException with the
+ * first problem.
  */
 export function parseRules(text: string): Rules {
   const { maxNoticeDelayDays = 0, actions, ...file } = parseDocument(schema, text, 'rules');
@@ -102,8 +106,8 @@ function quorumProblem(quorum: Quorum, people: readonly Person[], toChange: Quor
 }
 
 /**
- * Whether the others can request and approve, and leave a reviewer out. A reviewer can get a new key
- * afterwards.
+ * Whether, without the person `lost`, the others can still request and approve an action while one reviewer
+ * stays out of it. That reviewer may be the lost person, who can get a new key afterwards.
  */
 function canAct(people: readonly Person[], lost: Person, quorum: Quorum): boolean {
   return people

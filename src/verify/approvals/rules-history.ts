@@ -1,12 +1,15 @@
 /**
- * Follows which rules were in force along a log. Rules are named by their hash, and the empty hash means that
- * the server had no custodians.
+ * Tracks which approval rules were in force at each point of an audit log. The *name* of a set of rules is
+ * its hash, and the empty name means that the server had no custodians.
  *
- * Signers name the rules under which they sign, so a stranger could name rules that consist of that stranger.
- * Rules therefore count only if the log put them in force. The replay may begin in the middle of a server's
- * life: the account is younger, or its first entries have expired. The first action then shows the rules, and
- * each later one must agree with it or with a `PutRules` since. Until an action has shown them, the digests
- * do: each states the rules at the time when it was written, which is after its entries.
+ * Signers state the rules under which they sign, so an attacker could cite invented rules that list only the
+ * attacker. Rules therefore count only if the log put them in force.
+ *
+ * A replay may begin in the middle of a server's life, because the account is younger than the server or its
+ * first entries have expired. The first approved action then establishes the rules, and each later action
+ * must agree with it or with a later `PutRules`. Until that first action, the rules come from the account's
+ * digests (../log/account-digest.ts). Each digest states the rules at the time when it was written, which is
+ * after its entries.
  */
 import { hash } from 'node:crypto';
 import { DAY_MS } from '../../base/clock.ts';
@@ -20,16 +23,20 @@ export const hashOf = (value: object): string => hash('sha256', canonicalJson(va
 /** This limit bounds the memory that a hostile log can take. */
 const TEXTS_MAX = 1000;
 
+/** The rules that a replay of the log has found so far. */
 export class RulesHistory {
-  /** It is undefined until an entry shows it. */
+  /** The name of the rules in force. Undefined until an entry establishes them. */
   inForce: string | undefined;
   /** The rules that have been in force, oldest first. */
   readonly enacted = new Set<string>();
-  /** For each of the rules that a `PutRules` has replaced, its time in milliseconds since the epoch. */
+  /**
+   * For each set of rules that a `PutRules` has replaced, the time of that, in milliseconds since the Unix
+   * epoch.
+   */
   readonly replaced = new Map<string, number>();
-  /** The rules in the digest before the current entries. */
+  /** The rules that the digest before the current entries stated. */
   lastStated: string | undefined;
-  /** The rules that digests stated while no entry had shown any. */
+  /** The rules that digests stated before any entry had established the rules. */
   readonly #stated = new Set<string>();
   readonly #texts = new Map<string, Rules>();
 
@@ -53,7 +60,10 @@ export class RulesHistory {
     return this.enacted.has(name) || this.#stated.has(name);
   }
 
-  /** Returns the known rules that were in force from the named ones on, or all if those are earlier. */
+  /**
+   * Returns the known rules that were in force from the named ones on. If the named rules predate the replay,
+   * returns all known rules.
+   */
   since(name: string): readonly Rules[] {
     const all = [...this.#stated.difference(this.enacted), ...this.enacted];
     return all.slice(Math.max(0, all.indexOf(name))).flatMap((each) => this.#texts.get(each) ?? []);
@@ -67,8 +77,8 @@ export class RulesHistory {
   }
 
   /**
-   * Returns whether the named rules would be the first that an entry shows, and differ from those of the
-   * digests.
+   * Returns whether no entry has established the rules yet, and the named rules differ from those in the last
+   * digest.
    */
   isSurprising(name: string): boolean {
     return this.inForce === undefined && name !== (this.lastStated ?? name);
@@ -85,7 +95,7 @@ export class RulesHistory {
    */
   allowsNotice(name: string, time: number): boolean {
     const days = Math.max(0, ...this.since(name).map(({ maxNoticeDelayDays }) => maxNoticeDelayDays));
-    // The job that gives notice may run late.
+    // Allow one extra day, because the job that sends the notice may run late.
     return time <= (this.replaced.get(name) ?? Infinity) + (days + 1) * DAY_MS;
   }
 
@@ -93,7 +103,7 @@ export class RulesHistory {
     if (this.inForce !== undefined) this.replaced.set(this.inForce, time);
     this.inForce = this.#keep(rules);
     this.replaced.delete(this.inForce);
-    // Rules can return, and are then the newest again.
+    // Earlier rules can be enacted again, and then move to the end.
     this.enacted.delete(this.inForce);
     this.enacted.add(this.inForce);
   }

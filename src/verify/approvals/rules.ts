@@ -1,8 +1,15 @@
-/** The rules of a server's custodians: docs/internals/formats/approvals.md. */
+/**
+ * The types of the custodians' rules. Custodians are the people who must approve an operator's sensitive
+ * actions, and the rules list those people and the quorum for each kind of action
+ * (docs/internals/formats/approvals.md).
+ */
 
 import type { Witness } from '../log/witnesses.ts';
 
-/** The kinds of action that need approval, with what each allows. An action without a rule is closed. */
+/**
+ * The kinds of action that need approval, with what each allows. An action that has no rule cannot be
+ * approved.
+ */
 export const coveredActions = {
   accounts: 'create accounts',
   credentials: "create or reactivate access keys, and replace an account's age recipient",
@@ -19,7 +26,7 @@ export const coveredActions = {
 export type CoveredAction = keyof typeof coveredActions;
 
 export const approvingRoles = ['custodian', 'counsel'] as const;
-/** Everyone in the rules may request an action. An `operator` may do only that. */
+/** All roles. Everyone in the rules may request an action, and an `operator` may do only that. */
 export const roles = [...approvingRoles, 'reviewer', 'operator'] as const;
 export type Role = (typeof roles)[number];
 
@@ -40,7 +47,10 @@ export interface Rules {
   readonly actions: Readonly<Partial<Record<CoveredAction, Quorum>>>;
   /** The longest delay of a tenant's notice of a legal order. With 0, notice is always immediate. */
   readonly maxNoticeDelayDays: number;
-  /** Both or neither. An approved action waits until so many of the witnesses have cosigned a checkpoint. */
+  /**
+   * `witnesses` and `cosignatures` are both present or both absent. An approved action waits until
+   * `cosignatures` of the witnesses have cosigned a checkpoint.
+   */
   readonly witnesses?: readonly Witness[];
   readonly cosignatures?: number;
 }

@@ -1,3 +1,7 @@
+/**
+ * The schema of the state that a check of approvals (replay.ts) saves, so that the next check can continue
+ * from it.
+ */
 import Type, { type Static } from 'typebox';
 
 export const replaySchema = Type.Object({

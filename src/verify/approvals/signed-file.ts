@@ -1,4 +1,8 @@
-/** The files that people sign: docs/internals/formats/approvals.md. */
+/**
+ * Parses the JSON files that people sign for multi-party approval, and builds the text that their SSH
+ * signatures cover (docs/internals/formats/approvals.md). A file is either a request for an action, or a
+ * reviewer's finding on one.
+ */
 
 import Type, { type Static, type TSchema } from 'typebox';
 import { validationError } from '../../base/errors.ts';
@@ -49,7 +53,10 @@ const fileSchema = Type.Object(
   closed,
 );
 
-/** Parses JSON. Throws ValidationException, which names the `kind` of file. */
+/**
+ * Parses JSON and validates it against a schema. Throws ValidationException, whose message names the `kind`
+ * of file.
+ */
 export function parseDocument<Schema extends TSchema>(
   schema: Schema,
   text: string,
@@ -59,7 +66,7 @@ export function parseDocument<Schema extends TSchema>(
     // The round trip refuses what cannot be signed: infinite numbers, and nesting that overflows the stack.
     return parseAs(schema, JSON.parse(canonicalJson(JSON.parse(text))));
   } catch (error) {
-    // A syntax error quotes the text, which may be a secret file that was named by mistake.
+    // Do not repeat a syntax error: it quotes the text, which may be a secret file that was named by mistake.
     throw validationError(
       `This is not a ${kind} file: ${error instanceof SchemaError ? error.message : 'it is not JSON'}.`,
     );

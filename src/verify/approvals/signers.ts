@@ -1,6 +1,7 @@
 /**
- * Decides whether the right people signed a request or a finding. Every refusal is an
- * ApprovalRefusedException.
+ * Verifies that the right people signed a request for an operator's action, or a reviewer's finding on that
+ * action. The server runs these checks before it acts, and a tenant repeats them on the audit log. Every
+ * refusal is an ApprovalRefusedException.
  */
 
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
@@ -10,17 +11,22 @@ import { isSamePerson, mayApprove, meetsQuorum, quorumFor, refused } from './quo
 import { type Person, quorumInWords, type Rules } from './rules.ts';
 import { type SignedFile, signedText } from './signed-file.ts';
 
+/** What a request is checked against. */
 export interface Expectation {
   /** The members of the statement that the server and the call determine. */
   readonly subject: Pick<Statement, 'server' | 'log' | 'action' | 'operation' | 'input' | 'rules'>;
-  /** It is undefined only for the first rules. */
+  /** The rules in force. Undefined only for the request that sets the first rules. */
   readonly rules: Rules | undefined;
+  /** The proposed rules, if the request changes them. */
   readonly newRules: Rules | undefined;
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since the Unix epoch. */
   readonly now: number;
 }
 
-/** Returns who signed a request, and which of them approved it. */
+/**
+ * Verifies a request's subject, expiry, signatures and quorum. Returns who signed it, and which of them
+ * approved it.
+ */
 export function verifyRequest(
   file: SignedFile,
   expected: Expectation,
@@ -49,7 +55,9 @@ export function verifyRequest(
   return { signatures, approvers: approvers.map(({ name }) => name) };
 }
 
-/** Returns the signature of the reviewer who signed a finding on the action. */
+/**
+ * Verifies that one reviewer who took no part in the action signed the finding, and returns that signature.
+ */
 export function verifyFinding(
   file: SignedFile,
   { statement, signatures, approvers }: ApprovedAction,

@@ -1,6 +1,8 @@
 /**
- * The entries by which an account checks that its log is complete: docs/internals/formats/log-tree.md,
- * "Digests".
+ * Defines account digests, with which a tenant checks that the server has withheld none of its entries from
+ * the audit log. A digest is itself an entry of the log. It has the count and the hash of one account's
+ * entries in a range, and the hash of that account's previous digest (docs/internals/formats/log-tree.md,
+ * "Digests").
  */
 
 import { createHash } from 'node:crypto';
@@ -12,7 +14,10 @@ export const ACCOUNT_DIGEST = 'AccountDigest';
 
 /** The `additionalEventData` of a digest. Hashes are in hexadecimal. */
 export type AccountDigest = {
-  /** Indexes; `to` is exclusive. `from` is the `to` of the previous digest. */
+  /**
+   * The range of log indexes that the digest covers. `to` is exclusive, and `from` is the `to` of the
+   * previous digest.
+   */
   readonly from: number;
   readonly to: number;
   /** The number of the account's entries in that range for which `isDigested` holds. */
@@ -22,7 +27,7 @@ export type AccountDigest = {
   /** The leaf hash of the previous digest's entry; empty for the first. */
   readonly previous: string;
   /**
-   * The index before which none of its entries lies. Digests of earlier versions have neither this nor
+   * A lower bound on the indexes of the digest's entries. Digests of earlier versions have neither this nor
    * `journal`.
    */
   readonly start?: number;
@@ -31,14 +36,17 @@ export type AccountDigest = {
 
 /** The state of the server at the time when a digest was written. */
 export type JournalState = {
-  /** The index of the oldest entry that the journal had. */
+  /** The index of the oldest entry that the audit log still had. */
   readonly first: number;
   /** The hash of the custodians' rules; empty if there were none. */
   readonly rules: string;
   readonly expiry?: Expiry;
 };
 
-/** The last removal by retention: at `time` (ISO 8601), the entries before `first` were older than `days`. */
+/**
+ * The last time that retention removed entries: at `time` (ISO 8601), those before `first` were older than
+ * `days`.
+ */
 export type Expiry = { readonly first: number; readonly days: number; readonly time: string };
 
 type WithEnvelope = Pick<EntryBytes, 'envelope'>;
@@ -50,8 +58,8 @@ const FAILED = Buffer.from('"errorCode":');
 const SHARED = Buffer.from('"shared":');
 
 /**
- * Whether digests cover an entry, whose envelope the account may then read:
- * docs/internals/decisions/tenant-proofs.md. Digests are chained instead.
+ * Whether digests cover an entry, in which case the account may read its envelope
+ * (docs/internals/decisions/tenant-proofs.md). Digests do not cover other digests, which are chained instead.
  */
 export function isDigested(entry: WithEnvelope): boolean {
   if (envelopeIncludes(entry, FAILED) && !envelopeIncludes(entry, SHARED)) return false;
@@ -62,7 +70,7 @@ export function isDigested(entry: WithEnvelope): boolean {
   return resources.every((arn) => accountInArn(arn) === account);
 }
 
-/** Returns `hash` of a digest. Each item has one or more leaf hashes. */
+/** Computes the `hash` member of a digest. Each item has one or more leaf hashes. */
 export function digestHash(leaves: Iterable<Uint8Array>): string {
   const sum = createHash('sha256');
   for (const hashes of leaves) sum.update(hashes);

@@ -1,4 +1,12 @@
-/** The form of an entry of the audit log: docs/internals/formats/journal.md, "Envelope" and "Body". */
+/**
+ * The types and parsers for an entry of the audit log (docs/internals/formats/journal.md, "Envelope" and
+ * "Body").
+ *
+ * An entry has two parts. The *envelope* is a short JSON summary, whose hash is a leaf of the log's Merkle
+ * tree. The *body* has the details. The envelope contains the body's salted hash, so a body can be erased
+ * without breaking any proof. Several functions here read a field directly from the bytes, to avoid parsing
+ * JSON on hot paths.
+ */
 import { hash } from 'node:crypto';
 import type { Refusal } from '../../base/aws/call.ts';
 import type { JsonObject } from '../../base/text/json.ts';
@@ -78,7 +86,7 @@ const view = (bytes: Uint8Array): Buffer =>
 export const parseEnvelope = (event: { readonly envelope: Uint8Array }): Envelope =>
   JSON.parse(view(event.envelope).toString()) as Envelope;
 
-/** Tests cheaply whether an envelope may match, before it is parsed. */
+/** Whether the envelope's bytes contain the text. This is a cheap filter to apply before parsing. */
 export const envelopeIncludes = (event: { readonly envelope: Uint8Array }, text: string | Buffer): boolean =>
   view(event.envelope).includes(text);
 
@@ -99,18 +107,21 @@ export const parseEvent = (event: EntryBytes): ParsedEvent => ({
   body: parseBody(event),
 });
 
-/** The RFC 6962 leaf hash of an envelope. */
+/** Returns the RFC 6962 leaf hash of an envelope. */
 export const leafHash = (envelope: Uint8Array): Buffer =>
   hash('sha256', Buffer.concat([Buffer.of(0), envelope]), 'buffer');
 
 const LEAF_PREFIX = Buffer.of(0);
-/** The same hash in latin1, which is cheaper than a Buffer. */
+/** Like `leafHash`, but returns a latin1 string, which is cheaper than a Buffer. */
 export const leafText = (envelope: Uint8Array): string =>
   hash('sha256', Buffer.concat([LEAF_PREFIX, envelope]), 'latin1');
 
 const QUOTE = 0x22;
 const ID_FIELD = Buffer.from('"id":"');
-/** Event ids contain no escapes, so the text between the quotes is the id. */
+/**
+ * Returns the event id without parsing the envelope. Event ids contain no escapes, so the text between the
+ * quotes is the id.
+ */
 export function eventId(envelope: Buffer): string {
   const at = envelope.indexOf(ID_FIELD) + ID_FIELD.length;
   return envelope.toString('latin1', at, envelope.indexOf(QUOTE, at));
@@ -132,18 +143,24 @@ export function entryTime(event: { readonly envelope: Uint8Array }): number {
 }
 
 const OWN_TYPE = Buffer.from('"type":"LockholmEvent"');
-/** A search stops at every occurrence of its first byte, so it is several times faster without the quote. */
+/**
+ * A prefilter for `OWN_TYPE`. A search stops at every occurrence of its first byte, so it is several times
+ * faster without the leading quote.
+ */
 const OWN_WORD = Buffer.from('LockholmEvent');
 /** Whether an event has the type LockholmEvent. */
 export const isOwnEvent = (event: { readonly envelope: Uint8Array }): boolean =>
   envelopeIncludes(event, OWN_WORD) && envelopeIncludes(event, OWN_TYPE);
 
-/** Calls of some time may be missing from the journal, because the database has lost them. */
+/**
+ * The event that records that the database lost the entries of some period, so that calls may be missing from
+ * the log.
+ */
 export const JOURNAL_GAP = 'JournalGap';
 
 export const ENTRY_LOST = 'EntryLost';
 const LOST_NAME = Buffer.from(`"name":"${ENTRY_LOST}"`);
-/** Whether a repair has put this entry in the place of a damaged one. */
+/** Whether this entry is a placeholder that a repair put in place of a damaged one. */
 export const isLostEntry = (event: { readonly envelope: Uint8Array }): boolean =>
   isOwnEvent(event) && envelopeIncludes(event, LOST_NAME);
 

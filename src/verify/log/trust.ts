@@ -1,9 +1,15 @@
 import type { VerifierKey } from '../../base/tlog/note.ts';
 
-/** The keys that the reader of a log or a report has from another source than the evidence. */
+/**
+ * The public keys that the reader of a log or a report trusts, obtained separately from the evidence being
+ * checked.
+ */
 export interface Trust {
-  /** The log's key. Without it, a check uses the saved key, or else the one in the evidence. */
+  /**
+   * The log's key. If it is undefined, a check uses the key that the last check saved, or else the key in the
+   * evidence.
+   */
   readonly key: VerifierKey | undefined;
-  /** Each of these must have cosigned the checkpoint. */
+  /** The witnesses that must all have cosigned the checkpoint. */
   readonly witnesses: readonly VerifierKey[];
 }

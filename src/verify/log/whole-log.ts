@@ -1,4 +1,7 @@
-/** Compares a whole journal with its tree, in constant memory. */
+/**
+ * The operator's check of the whole audit log. It compares every stored entry with its leaf in the log's
+ * Merkle tree, in constant memory. A tile is a stored group of the tree's hashes.
+ */
 
 import { hash } from 'node:crypto';
 import { TlogError } from '../../base/tlog/error.ts';
@@ -17,7 +20,7 @@ import {
 
 export interface StoredLog {
   readonly readTile: ReadTile;
-  /** Yields the entries from an index on, or from the oldest that there is. */
+  /** Yields the entries from an index on, or from the oldest that remains. */
   read(from: number): AsyncIterable<IndexedEntry>;
   /** Returns the index before which retention has removed the entries. */
   firstRetained(): Promise<number>;
@@ -28,18 +31,19 @@ export interface VerifiedEntries {
   /** Entries that retention has removed. Only their hashes were checked. */
   readonly removed: number;
   readonly erasedBodies: number;
-  /** Entries that a repair has put in the place of damaged ones. */
+  /** Placeholders that a repair has put in place of damaged entries. */
   readonly lost: number;
-  /** The times of the first and the last entry that was checked, in milliseconds since the epoch. */
+  /** The times of the first and the last entry that was checked, in milliseconds since the Unix epoch. */
   readonly times: readonly [number, number] | undefined;
   /** Entries after the end of the tree. */
   readonly later: number;
 }
 
 /**
- * Checks every tile, and every entry from `first` on. Rejects with TlogError, which names the first that is
- * wrong, or with the error of a read. `progress` is called with an index, and `onEntry` with each intact
- * entry.
+ * Checks every tile, and every entry from index `first` on.
+ * @param progress Called with the index of the first entry of each tile that is loaded.
+ * @param onEntry Called with each intact entry.
+ * @throws TlogError, which names the first wrong entry or tile. Read errors are passed on.
  */
 export async function verifyEntries(
   tree: TileTree,
@@ -81,7 +85,7 @@ export async function verifyEntries(
     counts.checked += 1;
     next += 1;
   }
-  // Retention keeps the last entry of a tree, so that no claim of retention can hide a shortened journal.
+  // Retention keeps the last entry of a tree, so that no claim of retention can hide a shortened log.
   if (next < tree.size && newest === undefined && (await log.firstRetained()) > next)
     throw new TlogError('mismatch', `the audit log has none of the ${tree.size} entries of the checkpoint`);
   if (next < tree.size) throw new TlogError('mismatch', `entry ${next} is missing from the audit log`);
@@ -99,7 +103,7 @@ export function parseEntry(
     if ([name, time, id].every((text) => typeof text === 'string' && text.length <= 128))
       return { event, name: `entry ${index} (${name} at ${time}, event ${id})` };
   } catch {
-    // A syntax error would quote the entry.
+    // Do not rethrow: a syntax error would quote the entry.
   }
   throw new TlogError('malformed', `entry ${index} is malformed`);
 }

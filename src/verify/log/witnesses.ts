@@ -1,4 +1,7 @@
-/** Witnesses cosign checkpoints, so that a server cannot show different logs to different readers. */
+/**
+ * Validates the list of witnesses, and checks their cosignatures. A witness is an independent service that
+ * cosigns the audit log's checkpoints, so that a server cannot show different logs to different readers.
+ */
 import { TlogError } from '../../base/tlog/error.ts';
 import { findCosignature, type Note, parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
 

@@ -1,4 +1,12 @@
-/** A tenant's check of its log: docs/internals/decisions/tenant-proofs.md. */
+/**
+ * A tenant's verification of its audit log, which does not trust the server
+ * (docs/internals/decisions/tenant-proofs.md).
+ *
+ * The server supplies the evidence (evidence.ts). The check verifies the checkpoint's signature and its
+ * witnesses, and that the log extends the checkpoint saved by the last check. It recomputes the account's
+ * chain of digests to show that no entry was withheld or changed (digest-chain.ts), and proves that the last
+ * digest is in the log's Merkle tree. It also verifies the approvals of the operator's actions.
+ */
 import { isObject } from '../../base/text/json.ts';
 import { type Checkpoint, openCheckpoint } from '../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../base/tlog/error.ts';
@@ -14,13 +22,17 @@ import { type Evidence, type Head, parseRecord, schemas } from './evidence.ts';
 import { type OperatorAction, OperatorActions } from './operator-actions.ts';
 import type { Saved } from './saved-state.ts';
 
+/** The inputs of a check that do not come from the server. */
 export interface Expected extends Trust {
   readonly saved: Saved | undefined;
   /** The access key that made the calls, if the evidence comes from a server. */
   readonly accessKeyId?: string | undefined;
   /** Whether to continue after a restore, or after entries expired unchecked. */
   readonly acceptsLoss: boolean;
-  /** Receives each event before its digest is checked. `size` is the checkpoint's. */
+  /**
+   * Called with each event, before the digest that covers it is verified. `size` is the size of the
+   * checkpoint.
+   */
   readonly onEvent?: (event: ParsedEvent, index: number, size: number) => Promise<void> | undefined;
 }
 
@@ -30,35 +42,53 @@ export interface Verified extends Readonly<Tally>, Readonly<ApprovalCheck['count
   readonly size: number;
   /** The size of the saved checkpoint, if the log extends it. */
   readonly extended: number | undefined;
-  /** Sentences that say what could not be checked. If there are any, the outcome is "incomplete". */
+  /** Sentences that describe what could not be checked. If there are any, the outcome is "incomplete". */
   readonly incomplete: readonly string[];
-  /** Why the evidence lacks the account's older entries, if it does and has a good reason. */
+  /**
+   * Why the evidence lacks the account's older entries: an earlier check covered them, or they have expired.
+   * Undefined if none are missing, or if `incomplete` reports them.
+   */
   readonly earlier: 'checked' | Expiry | undefined;
   readonly acceptedLoss: string | undefined;
-  /** The server's own statement. Earlier versions made it only in the head, which no proof covers. */
+  /**
+   * Whether the server reports that it refuses some of the account's database rows. Earlier versions reported
+   * this only in the evidence's first record, which no proof covers.
+   */
   readonly hasRefusedRows: boolean;
   /** What the operator has done since the saved check, or in the whole log if there is none. */
   readonly actions: readonly OperatorAction[];
-  /** For each name, the number of further actions. */
+  /** For each event name, the number of actions that `actions` omits. */
   readonly unlistedActions: Readonly<Record<string, number>>;
-  /** Whether the custodians' rules differ from those at the saved check. A restore changes them unlogged. */
+  /**
+   * Whether the custodians' rules differ from those at the saved check. A restore can change them without a
+   * log entry.
+   */
   readonly hasNewRules: boolean;
   readonly saved: Saved;
 }
 
 /**
- * Entries may be lost, for a reason that can be innocent. No evidence can prove that it is, so the tenant
- * decides.
+ * Entries may have been lost, possibly for an innocent reason such as a restore. No evidence can prove that
+ * the reason is innocent, so the tenant must decide whether to accept the loss.
  */
 export class UnacceptedLoss extends TlogError {}
 
-/** The evidence was collected for another saved state, or for none. That says nothing against the server. */
+/**
+ * The evidence lacks the consistency proof for the saved checkpoint, because it was collected for another
+ * saved state or for none. This is not evidence against the server.
+ */
 export class MissingProof extends Error {}
 
 const mismatch = (problem: string) => new TlogError('mismatch', problem);
 const decode = (proof: readonly string[]) => proof.map((hash) => Buffer.from(hash, 'base64'));
 
-/** Rejects with TlogError at the first thing that is wrong, or with MissingProof. */
+/**
+ * Verifies an account's log.
+ * @returns The findings, and the state to save for the next check.
+ * @throws TlogError at the first thing that is wrong, which is an UnacceptedLoss if `acceptsLoss` would allow
+ *   it.
+ * @throws MissingProof if the evidence does not fit the saved state.
+ */
 export async function checkLog(evidence: Evidence, expected: Expected): Promise<Verified> {
   const records = evidence[Symbol.asyncIterator]();
   const head = parseRecord(schemas.head, (await records.next()).value, 'the first record');
@@ -66,7 +96,8 @@ export async function checkLog(evidence: Evidence, expected: Expected): Promise<
   let loss = acceptLoss(expected.saved && findRestore(head, checkpoint, expected.saved, key), expected);
   const saved = loss === undefined ? expected.saved : undefined;
   const extended = saved && requireExtends(head, checkpoint, openCheckpoint(saved.note, key));
-  // A missing cosignature has harmless causes too, so it must not hide what the saved checkpoint proves.
+  // Check the witnesses after consistency. A missing cosignature can be harmless, so it must not hide a
+  // contradiction with the saved checkpoint.
   requireCosignatures(checkpoint.note, expected.witnesses);
 
   const approvals = new ApprovalCheck(checkpoint, [head.Rules ?? [], head.EarlierRules ?? []].flat());
@@ -127,7 +158,7 @@ function verifyCheckpoint(head: Head, { key: given, saved }: Expected) {
   return { key, checkpoint };
 }
 
-/** Returns the size of the old checkpoint. */
+/** Verifies that the checkpoint extends an older one, and returns the older one's size. */
 function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): number {
   if (old.size > checkpoint.size)
     throw mismatch(
@@ -146,7 +177,9 @@ function requireExtends(head: Head, checkpoint: Checkpoint, old: Checkpoint): nu
   return old.size;
 }
 
-/** Describes the restore, if the log is not the saved one. */
+/**
+ * If the server has begun a new log since the saved check, as after a restore, returns a description of that.
+ */
 function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: VerifierKey): string | undefined {
   const old = openCheckpoint(saved.note, key);
   if (old.origin === checkpoint.origin) return undefined;
@@ -161,16 +194,16 @@ function findRestore(head: Head, checkpoint: Checkpoint, saved: Saved, key: Veri
 }
 
 /**
- * Returns why the evidence lacks older entries, if it does. The head is not signed, so it can never explain
- * that. Only the last digest can, or the saved check. Throws TlogError if the last digest shows that the
- * server has those entries.
+ * Returns why the evidence lacks older entries, if it does. The evidence's first record is not signed, so
+ * only the last digest or the saved check can explain that. Throws TlogError if the last digest shows that
+ * the server still has those entries.
  */
 function explainBeginning(
   { First, From }: Head,
   { missingBefore, isLinked, hasSkipped }: DigestChain,
   journal: JournalState | undefined,
 ): Verified['earlier'] | 'unexplained' {
-  // Earlier versions raised `First` for `--new`, and their digests say nothing about the journal.
+  // Earlier versions raised `First` for `--new`, and their digests have no `journal`.
   const leftOut = From ?? First;
   if (journal !== undefined && From !== undefined && First > journal.first)
     throw mismatch(
@@ -209,7 +242,7 @@ function acceptLoss(loss: string | undefined, { acceptsLoss }: Expected): string
   throw new UnacceptedLoss('mismatch', loss);
 }
 
-/** Returns the inclusion proof at the end of the evidence. */
+/** Adds the evidence's entries to the chain, and returns the inclusion proof that follows them. */
 async function readEntries(
   records: AsyncIterator<unknown>,
   chain: DigestChain,

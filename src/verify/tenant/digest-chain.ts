@@ -1,4 +1,11 @@
-/** Recomputes an account's digests from its entries, in constant memory. Methods throw TlogError. */
+/**
+ * Verifies that a tenant was given all of its entries in the audit log.
+ *
+ * The server logs *digests* for each account. A digest has the count and the hash of the account's entries in
+ * a range, and the hash of the previous digest (../log/account-digest.ts). This file recomputes each digest
+ * from the entries that the server supplied, in constant memory, so a withheld or changed entry causes a
+ * mismatch.
+ */
 import { createHash, type Hash, hash } from 'node:crypto';
 import { TlogError } from '../../base/tlog/error.ts';
 import type { ApprovalCheck } from '../approvals/replay.ts';
@@ -15,13 +22,13 @@ export interface Tally {
   orders: number;
   /** The entries without a body, because it may name resources of other accounts. */
   withoutBody: number;
-  /** When the operator last accepted rows that contradicted the journal. */
+  /** When the operator last accepted rows that contradicted the audit log. */
   rowsAccepted?: string | undefined;
-  /** When the operator last accepted a journal that may contradict its checkpoints. */
+  /** When the operator last accepted an audit log that may contradict its checkpoints. */
   logAccepted?: string | undefined;
   /** When the server was last restored from a backup. */
   restored?: string | undefined;
-  /** The time of the backup that it was then restored to. */
+  /** The time of the recovery point that the server was last restored to. */
   restoredTo?: string | undefined;
   since?: string | undefined;
   /** The time of the last call with a nonce, which begins a check. */
@@ -38,8 +45,8 @@ interface OpenDigest extends AccountDigest {
 }
 
 /**
- * The operator's events that may have undone a tenant's changes, by the member of Tally that has their last
- * time.
+ * The operator's events that may have undone a tenant's changes, each with the member of Tally that records
+ * its latest time.
  */
 const ROLLBACKS = [
   ['rowsAccepted', 'AcceptRows'],
@@ -48,31 +55,36 @@ const ROLLBACKS = [
 ] as const;
 
 const mismatch = (problem: string) => new TlogError('mismatch', problem);
-/** A check names this many gaps, the oldest ones. */
+/** The most gaps that a check lists. It keeps the oldest. */
 const GAPS_MAX = 100;
 
 /**
- * The operator's actions can concern several accounts, and summaries of throttled calls can name their keys.
+ * Whether the server may withhold this entry's body, because the body can name the resources of other
+ * accounts. That applies to operator actions on several accounts, and to summaries of throttled calls.
  */
 const mayLackBody = ({ type, name, inBody }: Envelope): boolean =>
   type === 'LockholmEvent' &&
   (name === 'CallsThrottled' || (!name.includes('Order') && String(inBody).includes('resources')));
 
+/**
+ * Checks the digests and entries of one account. Call `add` for each in order, then `end`. Methods throw
+ * TlogError.
+ */
 export class DigestChain {
   /**
-   * This and the other results hold only once `end` has returned, and the last digest is proved to be in the
-   * tree.
+   * The summary of the entries. This and the other public fields can be trusted only after `end` has
+   * returned, and the last digest has been proved to be in the tree.
    */
   readonly tally: Tally = { entries: 0, orders: 0, withoutBody: 0 };
-  /** The times from which the server has recorded that calls may be missing. */
+  /** The periods for which the server has recorded that calls may be missing. */
   readonly gaps: { readonly from: string; readonly to: string }[] = [];
   /** Whether the entries include the call with the evidence's nonce. */
   isFresh = false;
-  /** Whether that call found rows of the account that the server refuses. */
+  /** Whether that call reported that the server refuses some of the account's database rows. */
   hasRefusedRows = false;
   /**
-   * The length of the shortest prefix of the journal whose removal would explain what the evidence lacks,
-   * or 0.
+   * The length of the shortest prefix of the log whose removal would explain the missing entries, or 0 if
+   * none are missing.
    */
   missingBefore = 0;
   /** Whether the chain includes the saved digest. */
@@ -92,7 +104,7 @@ export class DigestChain {
     this.#approvals = approvals;
   }
 
-  /** Returns the event of an entry, or undefined for a digest. */
+  /** Checks the next entry. Returns its event, or undefined if the entry is a digest. */
   add(entry: Entry): ParsedEvent | undefined {
     const bytes = { envelope: Buffer.from(entry.Envelope), body: Buffer.from(entry.Body ?? '', 'base64') };
     const { event, name } = this.#parse(entry.Index, bytes);
@@ -151,8 +163,8 @@ export class DigestChain {
   }
 
   /**
-   * A proxy could repeat the nonce with its own key, and answer with its own log. With `--dev`, calls may
-   * name no key.
+   * Whether the call was made with the checker's own access key. A proxy could otherwise repeat the nonce
+   * with its own key, and reply with its own log. With `--dev`, calls may have no key.
    */
   #isOwnCall(body: ParsedEvent['body']): boolean {
     const caller = body?.userIdentity?.accessKeyId;
@@ -201,5 +213,5 @@ export class DigestChain {
   }
 }
 
-/** Returns the index at which the evidence says that it begins. */
+/** Returns the index at which the evidence claims to begin. */
 export const beginOf = ({ First, From = 0 }: Head): number => Math.max(First, From);

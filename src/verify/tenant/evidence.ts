@@ -1,4 +1,7 @@
-/** The records from which a tenant verifies its log: docs/internals/formats/evidence.md. */
+/**
+ * The schemas of the evidence: the records that the server supplies so that a tenant can verify its audit log
+ * (docs/internals/formats/evidence.md).
+ */
 import Type, { type Static, type TSchema } from 'typebox';
 import { parseAs, SchemaError } from '../../base/text/schema.ts';
 import { TlogError } from '../../base/tlog/error.ts';
@@ -31,10 +34,13 @@ export const schemas = {
 
 export type Head = Static<typeof schemas.head>;
 export type Entry = Static<typeof schemas.entry>;
-/** A head, then each digest followed by the entries that it covers, and an end. None of it is trusted. */
+/**
+ * The records in order: a `head`, then each digest followed by the entries that it covers, then an `end`.
+ * None of them is trusted.
+ */
 export type Evidence = AsyncIterable<unknown>;
 
-/** Throws TlogError unless the value has the schema. */
+/** Validates a record, and returns it. Throws TlogError, whose message calls the record `what`. */
 export function parseRecord<Schema extends TSchema>(
   schema: Schema,
   value: unknown,

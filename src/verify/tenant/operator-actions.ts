@@ -8,15 +8,18 @@ import type { JsonObject } from '../../base/text/json.ts';
 import type { ApprovedAction, Review } from '../approvals/actions.ts';
 import type { ParsedEvent } from '../log/entry.ts';
 
-/** These events only summarise the account's own calls. Version 0.4.0 was the last to write the second. */
+/**
+ * The events that only summarise the account's own calls. No version after 0.4.0 writes
+ * `CounterSessionClosed`.
+ */
 const ROUTINE = ['CallsThrottled', 'CounterSessionClosed'];
 
-/** An order has these events for each object that it discloses. */
+/** The events that a legal order produces for each object that it discloses. */
 const PER_ITEM = ['OrderItemDisclosed', 'OrderKeyUsed'];
 
 /**
- * A check lists this many actions of each name, and counts the others. Approved actions have a count of their
- * own, so that one operator cannot hide them behind actions that need no approval.
+ * How many actions of each name a check lists. The rest are only counted. Approved actions have a separate
+ * allowance, so that an operator cannot hide them behind actions that need no approval.
  */
 const LISTED_MAX = { perItem: 10, other: 1000 };
 
@@ -32,8 +35,9 @@ export interface OperatorAction {
   readonly review?: Review;
 }
 
+/** Collects the operator's actions from the events of a log. */
 export class OperatorActions {
-  /** Oldest first. */
+  /** The listed actions, oldest first. */
   readonly listed: OperatorAction[] = [];
   /** For each name, the number of actions that are not listed. */
   readonly unlisted = new Map<string, number>();

@@ -1,6 +1,7 @@
 /**
- * Key material that a test chose, under `--dev`. LocalStack takes more sizes and encodings than an import
- * into KMS does, so they are converted first. Such material is not secret, so copies of it are not erased.
+ * Converts key material that a test supplies for a new KMS key, which only a `--dev` server allows.
+ * LocalStack accepts more sizes and encodings than a KMS import does, so such material is first converted to
+ * an importable form. The material is not secret, so copies of it are not erased.
  */
 import { createPrivateKey, hash } from 'node:crypto';
 import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
@@ -10,7 +11,7 @@ import { privateBytes } from './key-pair.ts';
 
 type Conversion = (given: Buffer, spec: SupportedRow) => Buffer | undefined;
 
-/** Each is tried on bytes that an import would refuse. */
+/** The conversion for each key family. It is applied only to bytes that an import would refuse. */
 const conversions: Readonly<Partial<Record<SupportedFamily, Conversion>>> = {
   symmetric: (given) => hash('sha256', given, 'buffer'),
   // HMAC itself pads a short key with zeros and hashes a long one (RFC 2104, section 2), so no MAC changes.

@@ -1,6 +1,6 @@
 /**
- * GenerateDataKeyPair: a key pair for the client's own use, whose private key is encrypted under a symmetric
- * key.
+ * Implements GenerateDataKeyPair in the engine. It generates a key pair for the client's own use, whose
+ * private key is encrypted under a symmetric key.
  */
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
 import type { Handlers } from '../lanes/lane.ts';

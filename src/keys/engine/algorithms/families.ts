@@ -1,4 +1,7 @@
-/** Generates and imports key material for each family. Omitting a supported family is a compile error. */
+/**
+ * The table of functions that generate and import key material for each family of key specs, such as RSA or
+ * HMAC. Omitting a supported family is a compile error.
+ */
 import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
 import { generateEccKey } from './ecc/generate.ts';
 import { importEccKey } from './ecc/import.ts';

@@ -1,14 +1,18 @@
-/** Checks the bindings of key material against the table of key specs. */
+/**
+ * Validates the binding of a KMS key's material against the table of key specs. A binding states what a
+ * stored secret belongs to and what it may be used for (protocol/binding.ts).
+ */
 
 import { keyKind, supportedSpec } from '../../../base/aws/key-specs.ts';
 import { parseAccountId, parseKeyId, parseRegion } from '../../../base/ids.ts';
 import type { Binding } from '../protocol/binding.ts';
 import { EngineError } from '../protocol/messages.ts';
 
+/** A row of the table of key specs, for a spec that Lockholm supports. */
 export type SupportedRow = NonNullable<ReturnType<typeof supportedSpec>>;
 
 const MULTI_REGION = 'mrk-';
-/** Keys of other origins keep their material outside the engine. */
+/** The origins whose keys have material in the engine. */
 const ORIGINS = ['AWS_KMS', 'EXTERNAL', 'EXTERNAL_KEY_STORE'];
 
 /**

@@ -1,4 +1,7 @@
-/** Key pairs: kept as PKCS #8 (RFC 5958) in DER, from which the public key is derived. */
+/**
+ * Parses, exports and imports asymmetric key material. Only the private key is stored, as PKCS #8 (RFC 5958)
+ * in DER. The public key is derived from it.
+ */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
 import { isValidPrivateKey } from '../../algorithms/private-key.ts';

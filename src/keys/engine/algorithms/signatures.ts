@@ -1,4 +1,7 @@
-/** Sign and Verify for all families of signing keys, and GetPublicKey. */
+/**
+ * Implements Sign, Verify and GetPublicKey in the engine. Each request is validated here, and then passed to
+ * the signer for the key's family.
+ */
 import { type FamilyWith, isKeyPair } from '../../../base/aws/key-specs.ts';
 import type { KeySpec } from '../../../base/aws/shapes/kms.ts';
 import { messageSize } from '../../../base/aws/signing-algorithms.ts';

@@ -1,4 +1,7 @@
-/** The interface of each family of signing keys. signatures.ts validates the input beforehand. */
+/**
+ * The interface that each family of signing keys (RSA, ECC, ML-DSA) implements, and helpers that they share.
+ * signatures.ts validates the input before it calls a signer.
+ */
 import { type KeyObject, type SignKeyObjectInput, sign, verify } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { KeyPair } from './key-pair.ts';
@@ -10,25 +13,28 @@ export interface SigningInput {
   readonly message: Uint8Array;
 }
 
-/** Implementations MUST NOT read `message` or `signature` asynchronously: their buffers may be reused. */
+/**
+ * Signs and verifies with the keys of one family. Implementations MUST NOT read `message` or `signature`
+ * asynchronously: their buffers may be reused.
+ */
 export interface Signer {
   sign(key: KeyPair, what: SigningInput): Buffer | Promise<Buffer>;
   /** Returns false for any invalid signature, including a malformed one. */
   verify(key: KeyPair, what: SigningInput, signature: Uint8Array): boolean | Promise<boolean>;
 }
 
-/** Derives the hash from the end of the name of an RSA, ECDSA or Ed25519 algorithm: `sha256`. */
+/** Returns the hash, such as `sha256`, that the name of an RSA, ECDSA or Ed25519 algorithm ends in. */
 export const hashOf = (algorithm: string): string => `sha${algorithm.slice(-3)}`;
 
 /**
- * These two run on the thread pool and do not block the lane. `hash` is null if the algorithm defines its
- * own.
+ * Signs on the thread pool, without blocking the event loop. `hash` is null if the algorithm defines its own.
  */
 export const signOnPool: (
   hash: string | null,
   message: Uint8Array,
   key: KeyObject | SignKeyObjectInput,
 ) => Promise<Buffer> = promisify(sign);
+/** Verifies on the thread pool. See `signOnPool`. */
 export const verifyOnPool: (
   hash: string | null,
   message: Uint8Array,

@@ -1,4 +1,8 @@
-/** The fast lane: use of keys, authentication of rows. Every handler is synchronous. */
+/**
+ * The request handlers of the fast lane, one of the two engine processes that hold key material. This lane
+ * does symmetric cryptography and authenticates database rows. Every handler is synchronous.
+ * protocol/messages.ts documents the requests.
+ */
 import { createSecretKey } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';

@@ -1,4 +1,7 @@
-/** The table of a lane: a handler for each message that it answers. */
+/**
+ * The types of an engine's request handlers. Each of the two engines (the fast lane and the slow lane) has a
+ * table with one handler for each message that it serves.
+ */
 import type { MessageName, ReplyOf, RequestOf } from '../protocol/messages.ts';
 
 /**

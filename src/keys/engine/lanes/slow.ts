@@ -1,6 +1,10 @@
 /**
- * The slow lane: uses key pairs, generates keys and secrets, and is the only lane that changes the domain
- * state.
+ * The request handlers of the slow lane, one of the two engine processes that hold key material. This lane
+ * uses key pairs and generates keys and secrets. Only it changes the domain state, which has the server's
+ * internal keys. protocol/messages.ts documents the requests.
+ *
+ * To *seal* a secret here is to encrypt it into a token, the form in which the server stores it
+ * (../tokens.ts).
  */
 import { createPrivateKey } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
@@ -31,7 +35,9 @@ import { EngineError, type MessagesOf, type RequestOf } from '../protocol/messag
 import { openToken, readBinding, sealToken } from '../tokens.ts';
 import type { Handlers } from './lane.ts';
 
-/** Resolves when the other engine has the state or there is no other engine. */
+/**
+ * Sends a domain state to the other engine. Resolves when that engine has it, or at once if there is none.
+ */
 export type PushDomain = (blob: Buffer) => Promise<void>;
 
 /** Returns the handlers of the slow lane. `push` sends each newly loaded domain state to the fast lane. */

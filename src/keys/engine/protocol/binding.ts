@@ -1,6 +1,10 @@
 /**
- * A binding is the purpose of a token, and the associated data of its encryption. Encoded as u8 version, then
- * each field in this order as u8 length and UTF-8 bytes. See docs/internals/formats/token.md.
+ * Encodes and decodes bindings. The server stores each secret as an encrypted *token*, and the token's
+ * *binding* states what the secret belongs to and what it may be used for. The encoded binding is the
+ * associated data of the token's encryption, so a token does not decrypt for another account, key or purpose.
+ *
+ * The encoding is a u8 version, then each of `bindingFields` as a u8 length and UTF-8 bytes. See
+ * docs/internals/formats/token.md.
  */
 
 import { FrameError } from '../../../base/wire/codec.ts';

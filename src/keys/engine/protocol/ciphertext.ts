@@ -1,7 +1,7 @@
 /**
- * The unencrypted header of a ciphertext of SYMMETRIC_DEFAULT, which names scheme, key and material so that
- * Decrypt needs no KeyId. Authenticated: the whole header is associated data. Layout
- * (docs/internals/formats/ciphertext.md):
+ * Encodes and parses the header of a SYMMETRIC_DEFAULT ciphertext. The header names the scheme, key and
+ * material, so that Decrypt needs no KeyId. It is not encrypted, but it is authenticated as associated data.
+ * A whole ciphertext has this layout (docs/internals/formats/ciphertext.md):
  *
  *   u8  scheme       where the material is: 1 = the engine, 2 = an HSM, 3 = engine and external key
  *   u8  key id form  0 = UUID, 1 = multi-Region (mrk-)
@@ -20,12 +20,12 @@ export const SCHEME_HSM = 2;
 export const SCHEME_EXTERNAL = 3;
 export const HEADER_SIZE = 72;
 const NONCE_SIZE = 16;
-/** Bytes before the nonce. */
+/** The size in bytes of the header up to the nonce. */
 export const NAME_SIZE = HEADER_SIZE - NONCE_SIZE;
 const TAG_SIZE = 16;
 /**
- * Begins the context of the XKS proxy's ciphertexts, and no encryption context
- * (docs/internals/formats/xks-ciphertext.md).
+ * The prefix of the context of every ciphertext that the XKS proxy creates. No encoded encryption context
+ * begins with it (docs/internals/formats/xks-ciphertext.md).
  */
 export const XKS_CONTEXT = Buffer.from('\xff\xff\xff\xfflockholm/xks/1\0', 'latin1');
 

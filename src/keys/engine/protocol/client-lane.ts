@@ -1,6 +1,6 @@
 /**
- * The front's connection to one engine. A call stays pending until its reply or its deadline, and is resent
- * if the socket pair is replaced.
+ * The API process's connection to one of the two engines, the processes that hold key material. A call stays
+ * pending until its reply or its deadline, and is resent if the socket pair is replaced.
  */
 import type { Socket } from 'node:net';
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -125,7 +125,7 @@ export class ClientLane {
     }
   }
 
-  /** Asks again whether the domain state has arrived, and sends the calls that waited for it. */
+  /** Polls whether the engine has received the domain state. If so, the calls that waited for it are sent. */
   recheck(): void {
     if (this.#hello?.sealed) this.#greet();
   }
@@ -227,8 +227,8 @@ export class ClientLane {
     const call = this.#pending.get(id);
     if (call === undefined) return undefined;
     this.#pending.delete(id);
-    // Once a Map is in V8's old generation, its discarded tables keep finished calls alive until a full
-    // collection.
+    // Replace the empty Map. Once a Map is in V8's old generation, its discarded tables keep finished calls
+    // alive until a full collection.
     if (this.#pending.size === 0) this.#pending = new Map();
     this.#pendingBytes -= call.size;
     return call;

@@ -1,6 +1,7 @@
 /**
- * The front's client of the two engines. Calls wait while an engine restarts and are resent on the new socket
- * pair. Calls without a reply by their deadline fail as `unavailable`.
+ * The API process's client for the two engines, the sandboxed processes that hold key material. Calls wait
+ * while an engine restarts and are resent on the new socket pair. Calls without a reply by their deadline
+ * fail as `unavailable`.
  */
 import type { Socket } from 'node:net';
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
@@ -56,7 +57,7 @@ interface Bound {
 export class EngineClient implements Engine {
   readonly #options: EngineClientOptions;
   readonly #lanes: Readonly<Record<Lane, ClientLane>>;
-  /** Slow calls are shared fairly between the accounts that they are made for. */
+  /** These queues share the slow lane fairly between accounts. */
   readonly #generating = new FairQueue(GENERATED_AT_ONCE);
   readonly #slow = new FairQueue(SLOW_AT_ONCE);
   #domainKnown = false;
@@ -136,8 +137,8 @@ export class EngineClient implements Engine {
   }
 
   /**
-   * Once a state exists, a sealed engine soon gets it from its peer or the front, so calls wait instead of
-   * failing.
+   * Records that a domain state exists. From then on, a sealed engine soon gets the state from its peer or
+   * from the API process, so calls wait instead of failing.
    */
   #domainLoaded(): void {
     this.#domainKnown = true;

@@ -1,15 +1,22 @@
-/** The messages between supervisor and engine over the engine's IPC channel. They never contain key bytes. */
+/**
+ * The IPC messages between the supervisor and an engine, a sandboxed process that holds key material. They
+ * never contain key bytes.
+ */
 
 export const lanes = ['fast', 'slow'] as const;
-/** `fast`: symmetric cryptography and token use. `slow`: generation and the domain state. */
+/**
+ * Identifies one of the two engines. The `fast` lane does symmetric cryptography. The `slow` lane uses key
+ * pairs, generates keys and changes the domain state.
+ */
 export type Lane = (typeof lanes)[number];
 
 /** The last argument of an engine that records the uses of keys (use-recorder.ts). */
 export const RECORD_USES = '--record-uses';
 
-/** A total of uses covers this long. */
+/** The period over which the uses of a key are totalled. */
 export const MINUTE_MS = 60_000;
 
+/** A key as it appears in a key host's record of key uses. */
 export interface RecordedKey {
   readonly name: string;
   readonly keySpec: string;
@@ -17,7 +24,10 @@ export interface RecordedKey {
   readonly origin: string;
 }
 
-/** See docs/internals/formats/use-record.md. `count` is added to the total of the minute of `time`. */
+/**
+ * An entry in a key host's record of key uses (docs/internals/formats/use-record.md). `count` is added to the
+ * total for the minute that contains `time`.
+ */
 export type UseEntry = { readonly key: RecordedKey; readonly time: number } & (
   | { readonly kind: 'created' }
   | { readonly kind: 'seen' }
@@ -25,20 +35,23 @@ export type UseEntry = { readonly key: RecordedKey; readonly time: number } & (
   | { readonly kind: 'total'; readonly count: number }
 );
 
-/** It MUST resolve only when the entries are on disk. */
+/** Stores entries in the record of key uses. It MUST resolve only when they are on disk. */
 export type StoreUses = (entries: readonly UseEntry[]) => Promise<void>;
 
 /**
- * `front` and `peer` carry the engine's end of a new socket pair. `ping` is answered with `pong`, and `flush`
- * with `flushed`. `stored` answers `uses`.
+ * A message from the supervisor. `front` and `peer` carry the engine's end of a new socket pair. `ping` is
+ * answered with `pong`, and `flush` with `flushed`. `stored` answers `uses`.
  */
 export type ToEngine =
   | { readonly type: 'front' | 'peer' | 'ping' | 'flush' }
   | { readonly type: 'stored'; readonly id: number; readonly isStored: boolean };
 
 /**
- * `ready`: everything is loaded and the sandbox is closed. `root-held`: this engine can unseal the other one.
- * `peer-lost`: the pair between the engines ended on this side. `flushed`: all its uses have been sent.
+ * A message to the supervisor.
+ * - `ready`: all code is loaded and the sandbox is closed.
+ * - `root-held`: this engine has the root key, and can unseal the other engine.
+ * - `peer-lost`: the connection between the engines has closed on this side.
+ * - `flushed`: all counted key uses have been sent.
  */
 export type FromEngine =
   | { readonly type: 'ready' | 'root-held' | 'peer-lost' | 'pong' | 'flushed' }

@@ -1,12 +1,16 @@
 /**
- * Every message between a front and an engine, defined once for both sides. The engine sends only replies:
- * each request gets one reply of its own type or an error. No message returns stored key material, and none
- * unseals: engines unseal each other over their own socket pair (see peer.ts).
+ * Defines every request that the API process can send to an engine, one of the two sandboxed processes that
+ * hold key material. Both sides use these definitions.
  *
- * `binding` is what a token is bound to (binding.ts); the engine refuses a token whose binding differs. All
- * messages may be sent again after a lost reply: nothing takes effect until the front stores the result.
+ * Each request gets one reply of its own type, or an error. No message returns stored key material, and none
+ * unseals: the engines unseal each other over their own connection (peer.ts). Any request may be resent after
+ * a lost reply, because nothing takes effect until the API process stores the result.
  *
- * A server and its key host exchange these messages too. So a change of their layout needs a new version of
+ * A `token` is a stored, encrypted secret, and its `binding` states what it belongs to (binding.ts). The
+ * engine refuses a token that was created with another binding. The *domain state* has the keys that encrypt
+ * tokens (../domain-state.ts).
+ *
+ * A server and its key host exchange these messages too, so a change of their layout needs a new version of
  * that protocol (docs/internals/formats/key-host.md).
  */
 
@@ -30,8 +34,8 @@ const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;
 const bound = { binding: bytes, token: bytes } as const;
 /**
- * With `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), the reply's secret is CMS EnvelopedData
- * for its owner (algorithms/recipient/envelope.ts).
+ * If a request has a `recipient`, an RSA public key (SubjectPublicKeyInfo, DER), the secret in the reply is
+ * encrypted to that key as CMS EnvelopedData (algorithms/recipient/envelope.ts).
  */
 const forRecipient = { recipient: optional(bytes) } as const;
 
@@ -53,14 +57,14 @@ export const messages = {
     struct({ ...bound, plaintext: bytes, context: bytes }),
     withCounter(struct({ ciphertext: bytes })),
   ),
-  /** With `check`, decrypts but returns no plaintext (dry run). */
+  /** Decrypts a ciphertext. With `check` (a dry run), the reply has no plaintext. */
   decrypt: define(
     11,
     'fast',
     withUncounted(struct({ ...bound, ...forRecipient, ciphertext: bytes, context: bytes, check: flag })),
     withCounter(struct({ plaintext: secret })),
   ),
-  /** The plaintext stays in the engine. */
+  /** Moves a ciphertext to another key or context. The plaintext stays in the engine. */
   reEncrypt: define(
     12,
     'fast',
@@ -75,14 +79,14 @@ export const messages = {
     }),
     withCounter(withCounter(struct({ ciphertext: bytes }))),
   ),
-  /** `length` is 1 to 1024 bytes; `plaintext` is empty unless asked for. */
+  /** Generates a data key of 1 to 1,024 bytes. `plaintext` is empty unless `withPlaintext` is set. */
   generateDataKey: define(
     13,
     'fast',
     struct({ ...bound, ...forRecipient, length: u32, context: bytes, withPlaintext: flag }),
     withCounter(struct({ plaintext: secret, ciphertext: bytes })),
   ),
-  /** `length` is 1 to 1024 bytes. */
+  /** Returns 1 to 1,024 random bytes. */
   random: define(14, 'fast', struct({ ...forRecipient, length: u32 }), struct({ value: secret })),
   /** Encrypts a plaintext that came from an HSM to a recipient. */
   envelope: define(27, 'fast', struct({ recipient: bytes, plaintext: bytes }), struct({ envelope: bytes })),
@@ -94,11 +98,11 @@ export const messages = {
     struct({ valid: list(flag) }),
   ),
   /**
-   * The key for the batches of one writer of the journal. During a rotation of the seal, its former key
-   * follows.
+   * Returns the key that authenticates the batches of one writer of the audit log. During a rotation of the
+   * seal, the writer's former key follows it.
    */
   writerKeys: define(22, 'fast', struct({ name: text }), struct({ keys: list(bytes) })),
-  /** The SigV4 signing key of one day: `date` is YYYYMMDD. */
+  /** Derives the SigV4 signing key for one day. `date` is YYYYMMDD. */
   signingKey: define(
     17,
     'fast',
@@ -115,7 +119,8 @@ export const messages = {
     struct({ key: secret }),
   ),
   /**
-   * Checks a base64 signature of version 2. Its HMAC key is the secret itself, which a front must not see.
+   * Verifies a base64 Signature Version 2. This runs in the engine because the HMAC key is the secret access
+   * key itself, which the API process must not see.
    */
   verifySignatureV2: define(
     28,
@@ -129,11 +134,14 @@ export const messages = {
     struct({ keyId: u64, claims: bytes, message: bytes, signature: text }),
     struct({ valid: flag }),
   ),
-  /** Drops an opened token from the memory of both engines; the front erases the token itself. */
+  /** Evicts a decrypted token from the caches of both engines. The API process deletes the stored token. */
   forget: define(18, 'both', struct(bound), empty),
-  /** Drops all opened tokens. The front uses it when another node has deleted a token that it cannot name. */
+  /**
+   * Evicts all decrypted tokens. The API process sends this when another node has deleted a token that it
+   * cannot identify.
+   */
   forgetAll: define(21, 'both', empty, empty),
-  /** `message` has 1 to 4,096 bytes. */
+  /** Computes the HMAC of a message of 1 to 4,096 bytes. */
   generateMac: define(19, 'fast', struct({ ...bound, message: bytes }), withCounter(struct({ mac: bytes }))),
   verifyMac: define(
     20,
@@ -144,7 +152,7 @@ export const messages = {
 
   // Slow lane: use of key pairs, which can take milliseconds.
   /**
-   * `algorithm` and `type` are SigningAlgorithm and MessageType of the KMS API
+   * Signs a message or a digest. `algorithm` and `type` are SigningAlgorithm and MessageType of the KMS API
    * (base/aws/signing-algorithms.ts). Signatures are encoded as in AWS KMS: DER for ECDSA, otherwise as the
    * algorithm's standard defines.
    */
@@ -160,7 +168,7 @@ export const messages = {
     struct({ ...bound, algorithm: text, type: text, message: bytes, signature: bytes }),
     withCounter(struct({ valid: flag })),
   ),
-  /** SubjectPublicKeyInfo, DER. */
+  /** Returns the public key as SubjectPublicKeyInfo in DER. */
   publicKey: define(72, 'slow', struct(bound), struct({ publicKey: bytes })),
   rsaEncrypt: define(
     73,
@@ -216,7 +224,7 @@ export const messages = {
   ),
   /**
    * Generates a key pair for the client's own use. The private key (PKCS #8, DER) is encrypted under a
-   * symmetric key, and returned in clear only if asked for.
+   * symmetric key, and returned in plaintext only if asked for.
    */
   generateDataKeyPair: define(
     79,
@@ -224,7 +232,7 @@ export const messages = {
     struct({ ...bound, ...forRecipient, keyPairSpec: text, context: bytes, withPlaintext: flag }),
     withCounter(struct({ publicKey: bytes, plaintext: secret, ciphertext: bytes })),
   ),
-  /** Signs with the log's key (log-key.ts). The public key has 32 bytes. */
+  /** Signs a checkpoint of the audit log (log-key.ts). The returned public key has 32 bytes. */
   signCheckpoint: define(
     80,
     'slow',
@@ -235,16 +243,16 @@ export const messages = {
 
   // Slow lane: generation, and the domain state, which only this lane changes.
   /**
-   * Proposes the sealed domain state of epoch 1. It takes effect through loadDomain once the front has stored
-   * it. `dev` permanently marks the data folder as created with `--dev`.
+   * Proposes the sealed domain state of epoch 1. It takes effect through loadDomain once the API process has
+   * stored it. `dev` permanently marks the data folder as created with `--dev`.
    */
   createDomain: define(30, 'slow', struct({ dev: flag }), struct({ blob: bytes, epoch: u64 })),
   /** Loads a stored state of the current epoch or a later one, and pushes it to the fast lane. */
   loadDomain: define(31, 'slow', struct({ blob: bytes }), struct({ epoch: u64 })),
   /**
-   * Proposes a state with a new current domain key. It has the next epoch, or `minimumEpoch` if that is
-   * later, so that a restored store continues after the last epoch in the journal. It takes effect through
-   * loadDomain.
+   * Proposes a state with a new current domain key. The state has the next epoch, or `minimumEpoch` if that
+   * is later, so that a restored store continues after the last epoch in the audit log. It takes effect
+   * through loadDomain.
    */
   rotateDomainKey: define(
     32,
@@ -262,7 +270,7 @@ export const messages = {
   beginSealRotation: define(37, 'slow', struct({ generation: u32 }), struct({ blob: bytes, epoch: u64 })),
   /** Proposes a state without the former row key. */
   retireRowKey: define(38, 'slow', empty, struct({ blob: bytes, epoch: u64 })),
-  /** Returns the metadata of the domain state. Times are milliseconds since the epoch. */
+  /** Returns the metadata of the domain state. Times are milliseconds since the Unix epoch. */
   describeDomain: define(
     34,
     'slow',
@@ -309,7 +317,7 @@ export const messages = {
     struct({ token: bytes }),
   ),
   /**
-   * Decrypts a key store's password for a login. The front keeps it only in memory, while the store is
+   * Decrypts a key store's password for a login. The API process keeps it only in memory, while the store is
    * connected. Tokens of any other kind are refused.
    */
   openStoreCredential: define(47, 'slow', struct(bound), struct({ password: text })),
@@ -342,7 +350,7 @@ export const messages = {
     }),
     struct({ token: bytes, materialId: text, fingerprint: text }),
   ),
-  /** Generates an account's S3 root. */
+  /** Generates an account's S3 root, its master key for SSE-S3. */
   createS3Root: define(60, 'slow', struct({ binding: bytes }), struct({ token: bytes })),
   /** Generates a data key of 32 bytes under an S3 root, bound to `context`. */
   generateS3DataKey: define(
@@ -371,11 +379,15 @@ export type RequestOf<N extends MessageName> = FieldType<Messages[N]['request']>
 export type ReplyOf<N extends MessageName> = FieldType<Messages[N]['reply']>;
 
 /**
- * Why an engine refused. `sealed`: no domain state yet. `wrong-token`: altered, of another kind or bound to
- * something else. `invalid-ciphertext`: one failure whatever the cause. `unknown-domain-key`: the front
- * should reload the domain state. `stale-domain`: the state is older than the current one. `refused`: a use
- * that the binding does not allow, or a value out of bounds. `incorrect-material`: imported material is
- * invalid or not the expected one.
+ * The reasons why an engine refuses a request.
+ * - `sealed`: the engine has no domain state yet.
+ * - `wrong-token`: the token is altered, of another kind, or bound to something else.
+ * - `invalid-ciphertext`: decryption failed. The cause is not revealed.
+ * - `unknown-domain-key`: the API process should reload the domain state.
+ * - `stale-domain`: the state is older than the current one.
+ * - `refused`: the binding does not allow this use, or a value is out of bounds.
+ * - `internal`: an unexpected failure.
+ * - `incorrect-material`: imported material is invalid, or is not the expected material.
  */
 export const engineErrorCodes = [
   'sealed',

@@ -1,6 +1,7 @@
 /**
- * The messages between engines, over a socket pair of their own. Only these messages contain the root key.
- * Either end may send first; `taken` answers the other two and repeats their request id.
+ * The messages between the two engine processes, over a socket pair of their own. Only these messages contain
+ * the root key. Either end may send first. `taken` acknowledges the other two messages, and repeats their
+ * request id.
  */
 import { bytes, struct, u64 } from '../../../base/wire/codec.ts';
 

@@ -1,6 +1,8 @@
 /**
- * Until version 0.4.0, engines numbered the uses of keys, and some messages had fields for that. The frames
- * keep those fields, because a server and its key host exchange them, and either may still run 0.5.0. This
+ * Keeps obsolete fields in the engine's messages, for wire compatibility.
+ *
+ * Until version 0.4.0, engines numbered the uses of keys, and some messages had fields for that. The fields
+ * remain because a server and its key host exchange these messages, and either may still run 0.5.0. This
  * version sends constants in them, and ignores what it receives (docs/internals/formats/engine-frames.md).
  */
 import { type Field, flag, optional, text, u64 } from '../../../base/wire/codec.ts';
@@ -20,13 +22,13 @@ const followedBy =
     },
   });
 
-/** Appends what was the number of a use. */
+/** Appends the obsolete use counter to a message. */
 export const withCounter = followedBy(u64, 0);
 
-/** Appends what was the request to give a use no number. */
+/** Appends the obsolete flag that asked the engine not to count a use. */
 export const withUncounted = followedBy<boolean | undefined>(optional(flag), undefined);
 
-/** Prepends what was the session in which uses were numbered. */
+/** Prepends the obsolete name of the session in which uses were counted. */
 export const withSession = <T>(fields: Field<T>): Field<T> => ({
   ...fields,
   write(writer, value) {

@@ -1,6 +1,6 @@
 /**
- * The unencrypted fields of a token: u8 format version, u8 kind, u32 domain key id
- * (docs/internals/formats/token.md).
+ * Reads the unencrypted header of a token, which is a stored, encrypted secret. The header is a u8 format
+ * version, a u8 kind and a u32 domain key id (docs/internals/formats/token.md).
  */
 const DOMAIN_KEY_AT = 2;
 

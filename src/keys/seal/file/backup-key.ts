@@ -1,12 +1,12 @@
 /**
- * The key that encrypts a backup repository in a bucket: docs/internals/formats/backup-bucket.md. It opens no
- * token.
+ * Derives, from the root key, the key that encrypts a backup repository in a bucket
+ * (docs/internals/formats/backup-bucket.md). The backup key cannot decrypt stored key material.
  */
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
 import type { SealKeys } from './document.ts';
 
 const label = kdfLabel('lockholm/backup-key/1', 0);
 
-/** Returns 32 bytes in base64. */
+/** Returns the 32-byte backup key in base64. */
 export const backupKeyOf = ({ root }: SealKeys): string =>
   derive(root, label, Buffer.alloc(0)).toString('base64');

@@ -1,4 +1,11 @@
-/** A seal with slots, each of which wraps the root key: docs/internals/formats/seal-file.md, "Version 2". */
+/**
+ * The format and cryptography of a version 2 seal, the JSON file that protects the root key
+ * (docs/internals/formats/seal-file.md, "Version 2").
+ *
+ * Each *slot* of the seal is one unseal method, and holds the root key wrapped under the slot's own key. That
+ * key is stored in the file itself, printed by a program, or split into Shamir shares. The root key in turn
+ * authenticates the list of slots, and encrypts the seal's other secrets.
+ */
 import { createHash, createSecretKey, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
@@ -7,25 +14,26 @@ import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { keyHandle } from '../../engine/key-handle.ts';
 import type { Construction } from '../../pkcs11/construction.ts';
 
-/** Binary members are base64, and times are milliseconds since the epoch. */
+/** An encrypted value, and the salt from which its key is derived. Both are in base64. */
 interface Wrapped {
   readonly salt: string;
   readonly wrapped: string;
 }
+/** A slot whose key is stored in the seal file itself. */
 export interface FileSlot extends Wrapped {
   readonly id: string;
   readonly kind: 'file';
   readonly key: string;
 }
-/** A program prints the slot's key. */
+/** A slot whose key a program prints: the operator's command, or the helper for a PKCS #11 token. */
 export interface ProgramSlot extends Wrapped {
   readonly id: string;
   readonly kind: 'command' | 'pkcs11';
-  /** In a pkcs11 slot, the slot's key as the device wrapped it. */
+  /** In a pkcs11 slot, the slot's key, wrapped by the token. */
   readonly deviceWrapped?: string;
-  /** How the device wrapped it. The slots of 0.4.0 do not say, and used `aes-gcm`. */
+  /** How the token wrapped the key. Slots of version 0.4.0 lack this member, and used `aes-gcm`. */
   readonly construction?: Construction;
-  /** Whether the program prints the same key for every salt, so that a rotation cannot replace it. */
+  /** Whether the program prints the same key forevery salt, so that a rotation cannot replace it. */
   readonly isFixed: boolean;
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
   readonly isOffDisk: boolean;
@@ -35,31 +43,40 @@ export interface ShareHolder {
   readonly name: string;
   readonly recipient: string;
 }
+/** A slot whose key is split into Shamir shares, each encrypted to one share holder. */
 export interface QuorumSlot extends Wrapped {
   readonly id: string;
   readonly kind: 'quorum';
   readonly threshold: number;
   readonly shares: readonly (ShareHolder & { readonly encrypted: string; readonly sha256: string })[];
-  /** Whether its share holders have opened it once. */
+  /** Whether the share holders have unsealed with this slot at least once. */
   readonly isProved: boolean;
 }
 export type Slot = FileSlot | ProgramSlot | QuorumSlot;
 
 export interface SealHeader {
-  /** It starts at 1, and rises with each rotation. */
+  /** Starts at 1, and rises with each rotation. */
   readonly generation: number;
-  /** When the last rotation was completed. */
+  /** When the last rotation was completed, in milliseconds since the Unix epoch. */
   readonly rotated?: number;
-  /** The first generation whose root key was created on a key host. A server's write drops it. */
+  /**
+   * The first generation whose root key was created on a key host. It is dropped if a server writes the seal.
+   */
   readonly keyHostSince?: number;
   readonly slots: readonly Slot[];
-  /** A copy of the seal that has such a slot still opens the root key of that generation. */
+  /**
+   * The removed slots. An old copy of the seal that has such a slot still yields the root key of that
+   * generation.
+   */
   readonly removed: readonly {
     readonly id: string;
     readonly kind: Slot['kind'];
     readonly generation: number;
     readonly isOffDisk: boolean;
-    /** For a pkcs11 slot that used `aes-gcm`. A later slot knows the device's key by decrypting this. */
+    /**
+     * Kept for a pkcs11 slot that used `aes-gcm`. A later slot recognizes the token's key by decrypting this
+     * sample.
+     */
     readonly gcmSample?: GcmSample;
   }[];
 }
@@ -84,7 +101,10 @@ const contentLabel = kdfLabel('lockholm/seal-content/1', SALT_SIZE);
 export const newSalt = (): string => randomBytes(SALT_SIZE).toString('base64');
 const decode = (text: string): Buffer => Buffer.from(text, 'base64');
 
-/** Each salt is used once, so the nonce is fixed. Erases the plaintext. */
+/**
+ * Encrypts and erases the plaintext, under a key derived from `key` and the salt. Each salt is used once, so
+ * the nonce is fixed.
+ */
 function wrap(key: KeyObject, label: Label, salt: string, aad: Buffer, plaintext: Buffer): Wrapped {
   const { ciphertext, tag } = gcmEncrypt(
     keyHandle(derive(key, label, decode(salt))),
@@ -120,8 +140,8 @@ const headerData = ({ generation, rotated, keyHostSince, slots, removed }: SealH
   );
 
 /**
- * Encrypts the keys. The header is authenticated too, so that a rotation cannot be made to serve a planted
- * slot.
+ * Builds the seal document, with the keys encrypted under the root key. The header is authenticated too.
+ * Otherwise an attacker could insert a slot, and the next rotation would wrap the new root key for it.
  */
 export function closeSeal(header: SealHeader, { root, former, hostSecrets }: SealKeys): SealDocument {
   const encode = (key: KeyObject): string => key.export().toString('base64');
@@ -139,7 +159,10 @@ export function closeSeal(header: SealHeader, { root, former, hostSecrets }: Sea
 export const hasRootKey = (seal: SealDocument, root: KeyObject): boolean =>
   unwrap(root, contentLabel, seal, headerData(seal))?.fill(0) !== undefined;
 
-/** Returns `wrong-key` if the key is not the slot's, and `altered` if the seal was edited. */
+/**
+ * Unseals with the key of a slot. Returns `wrong-key` if the key is not the slot's, and `altered` if the seal
+ * was edited.
+ */
 export function openSlot(
   seal: SealDocument,
   slot: Slot,
@@ -166,7 +189,9 @@ export function encodeDocument(seal: SealDocument): string {
   return `${JSON.stringify({ ...seal, checksum: checksumOf(seal) }, null, 2)}\n`;
 }
 
-/** Returns `torn` for a damaged seal, and `format` for a file of another kind or version. */
+/**
+ * Parses a seal file. Returns `torn` for a damaged seal, and `format` for a file of another kind or version.
+ */
 export function parseDocument(text: string): SealDocument | 'torn' | 'format' {
   try {
     const { checksum, ...seal } = JSON.parse(text) as SealDocument & { checksum: string };
@@ -177,6 +202,6 @@ export function parseDocument(text: string): SealDocument | 'torn' | 'format' {
   }
 }
 
-/** It detects damage before any slot is tried. */
+/** Returns the checksum, which detects damage before any slot is tried. */
 const checksumOf = (seal: SealDocument): string =>
   createHash('sha256').update(canonicalJson(seal)).digest('hex');

@@ -1,11 +1,17 @@
-/** This error is not in file.ts, so that the program of a slot does not load the code that opens the seal. */
+/**
+ * The error type of the seal, the file that protects the root key. It is separate from file.ts, so that a
+ * slot's helper program does not load the code that unseals.
+ */
 
 import { CodedError } from '../../../base/errors.ts';
 
 /**
- * `exists`: it would be overwritten. `missing`, `torn`, `format`: no usable seal. `permissions`: other users
- * can read, write or replace it. `unavailable`: a system call or a slot's program failed. `refused`: a share,
- * a key or a change is wrong. Messages say what to do next.
+ * The kinds of failure. Each error's message includes what to do next.
+ * - `exists`: a seal would be overwritten.
+ * - `missing`, `torn`, `format`: the seal is absent, damaged, or in an unknown format.
+ * - `permissions`: other users can read, write or replace the seal.
+ * - `unavailable`: a system call or a slot's program failed.
+ * - `refused`: a share, a key or a change is wrong.
  */
 export type SealErrorCode =
   | 'exists'

@@ -1,4 +1,7 @@
-/** Creates, reads and replaces the seal file. */
+/**
+ * Creates, reads and replaces the seal file, which protects the root key. Writes are atomic and durable, and
+ * reads check the permissions of the file and its folder. document.ts and format.ts define the content.
+ */
 
 import { hash } from 'node:crypto';
 import {
@@ -41,7 +44,7 @@ const PRIVATE = 0o600;
 const MAX_SIZE = 16 * 1024 * 1024;
 
 export interface LoadedSeal {
-  /** A seal of version 1 appears as one with a file slot. */
+  /** The parsed seal. A version 1 seal is converted to a document with one file slot. */
   readonly seal: SealDocument;
   /** The hash of the file. */
   readonly sha256: string;
@@ -69,9 +72,10 @@ export function createSealFile(path: string, content: string | Buffer = newPlain
 }
 
 /**
- * Atomically creates or replaces a seal. The temporary name is fixed, so that a repetition removes what a
- * crash left. Throws SealError rather than write one that `loadSeal` would refuse for its size: a hostile
- * server could otherwise fill the seal of its key host with the secrets of invented HSM clusters.
+ * Atomically creates or replaces a seal. The temporary name is fixed, so a retry removes what a crash left
+ * behind.
+ * @throws SealError if the content exceeds the size that `loadSeal` accepts. Otherwise a compromised server
+ *   could make its key host's seal unreadable, by filling it with the secrets of invented HSM clusters.
  */
 export function replaceSealFile(path: string, content: string | Buffer): void {
   if (Buffer.byteLength(content) > MAX_SIZE)
@@ -79,7 +83,9 @@ export function replaceSealFile(path: string, content: string | Buffer): void {
   writeSeal(path, `${path}.new`, content, (temporary) => renameSync(temporary, path));
 }
 
-/** Throws SealError for a seal that is mounted read-only or through a link. */
+/**
+ * Throws SealError if the seal cannot be replaced, because its folder is read-only or it is a symbolic link.
+ */
 export function requireReplaceable(path: string): void {
   try {
     if (lstatSync(path).isSymbolicLink()) throw new Error('it is a symbolic link');
@@ -96,13 +102,13 @@ export function requireReplaceable(path: string): void {
 }
 
 /**
- * Reads and validates the seal. One without a file slot is not secret, so it may be a readable link. Throws
- * SealError.
+ * Reads and validates the seal. A seal without a file slot is not secret, so it may be a symbolic link, and
+ * readable by other users. Throws SealError.
  */
 export function loadSeal(path: string): LoadedSeal {
   let fd: number | undefined;
   try {
-    // A pipe in its place must not block the start.
+    // O_NONBLOCK keeps a named pipe at this path from blocking startup.
     fd = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
     const stats = fstatSync(fd);
     if (!stats.isFile() || stats.size > MAX_SIZE) throw invalid('format', path);
@@ -142,7 +148,7 @@ const invalid = (problem: 'torn' | 'format', path: string): SealError =>
     ? new SealError('torn', `${path} is damaged. Put back the copy of it that you keep apart from the data.`)
     : new SealError('format', `${path} is not a seal file of this version of Lockholm. Check --seal.`);
 
-/** Opens the seal with the key of a slot, and erases that key. Throws SealError. */
+/** Unseals with the key of a slot, and erases that key. Throws SealError. */
 export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Array): SealKeys {
   const keys = openSlot(seal, slot, slotKey);
   slotKey.fill(0);
@@ -153,7 +159,7 @@ export function requireOpened(seal: SealDocument, slot: Slot, slotKey: Uint8Arra
   return keys;
 }
 
-/** Throws SealError if the seal has no file slot. */
+/** Unseals with the file slot. Throws SealError if the seal has none. */
 export function openByFile(seal: SealDocument): SealKeys {
   const slot = seal.slots.find((each) => each.kind === 'file');
   if (slot === undefined)
@@ -194,8 +200,8 @@ function checkPermissions(mode: number, forbidden: number, path: string): void {
 }
 
 /**
- * An attacker who can write to a folder can replace the seal in it, unless only owners can rename files there
- * (the sticky bit, as in /tmp). Throws SealError. A missing folder is reported when the seal is opened.
+ * Throws SealError if other users can write to the folder, because they could then replace the seal. A folder
+ * with the sticky bit, such as /tmp, is accepted. A missing folder is reported later, when the seal is read.
  */
 export function checkSealFolder(folder: string): void {
   const mode = modeOf(folder);

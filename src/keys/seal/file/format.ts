@@ -1,7 +1,10 @@
 /**
- * The text of a file seal (docs/internals/formats/seal-file.md), three lines each ended by a newline:
- * `lockholm-seal-file-v1`, the root key in base64, and the first 16 bytes of HMAC-SHA-256(root key,
- * "lockholm-seal-file-v1 check") in hexadecimal, which detects a torn write.
+ * Encodes and parses a version 1 seal file, which has the root key in plaintext
+ * (docs/internals/formats/seal-file.md). The file has three lines, each ended by a newline:
+ * - `lockholm-seal-file-v1`
+ * - the root key in base64
+ * - the first 16 bytes of HMAC-SHA-256(root key, "lockholm-seal-file-v1 check") in hexadecimal, which detect
+ *   a torn write
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 

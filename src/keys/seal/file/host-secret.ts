@@ -1,8 +1,9 @@
 /**
- * The host secret opens the unattended HSMs of one family of clusters (docs/internals/formats/hsm-store.md,
- * "Wraps"). It is derived from the root key by SP 800-108r1 with label `lockholm/hsm-host-secret/1` and
- * SHA-256 of the family's name as context, so that a compromised HSM reveals nothing about another family's
- * secret.
+ * Derives host secrets from the root key. A host secret automatically unlocks the HSMs of one family of
+ * clusters (docs/internals/formats/hsm-store.md, "Wraps").
+ *
+ * The derivation is SP 800-108r1, with the label `lockholm/hsm-host-secret/1` and the SHA-256 of the family's
+ * name as context, so that a compromised HSM reveals nothing about another family's secret.
  */
 import { createHash } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';

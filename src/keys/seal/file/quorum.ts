@@ -1,4 +1,7 @@
-/** Splits the key of a quorum slot into Shamir shares, each of which is encrypted to one share holder. */
+/**
+ * Implements the seal's quorum slots, in which several people must cooperate to unseal. The slot's key is
+ * split into Shamir shares, and each share is encrypted to one share holder.
+ */
 import { hash, type KeyObject } from 'node:crypto';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
 import { fillRandom } from '../../../base/crypto/random.ts';
@@ -9,6 +12,7 @@ import { SealError } from './error.ts';
 
 const library = () => import('shamir-secret-sharing');
 
+/** Creates a slot that wraps the root key, and that any `threshold` of the holders can unseal. */
 export async function newQuorumSlot(
   { id, threshold, isProved }: Pick<QuorumSlot, 'id' | 'threshold' | 'isProved'>,
   holders: readonly ShareHolder[],
@@ -42,10 +46,10 @@ export async function newQuorumSlot(
 
 /** Keeps the shares that share holders have sent, until a slot has enough. */
 export class ShareCollector {
-  /** The key is the hash of each share, so that the shares of a replaced slot never count. */
+  /** The shares, keyed by their hash, so that the shares of a replaced slot never count. */
   readonly #shares = new Map<string, Uint8Array>();
 
-  /** Returns the share holders whose shares are here. */
+  /** Returns the names of the share holders whose shares have been received. */
   received({ shares }: QuorumSlot): readonly string[] {
     return shares.filter(({ sha256 }) => this.#shares.has(sha256)).map(({ name }) => name);
   }

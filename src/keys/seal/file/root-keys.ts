@@ -1,6 +1,6 @@
 /**
- * The root keys as the supervisor writes them into an engine's pipe: the current one, then the former one if
- * any.
+ * Generates root keys, and passes them from the supervisor to an engine through a pipe. The pipe carries the
+ * current root key, followed during a rotation by the former one.
  */
 import { readSync } from 'node:fs';
 import { newSecret } from '../../engine/key-handle.ts';
@@ -13,7 +13,7 @@ export const newSealKeys = (keys?: SealKeys): SealKeys =>
     ? { root: newSecret(), hostSecrets: new Map() }
     : { root: newSecret(), former: keys.root, hostSecrets: keys.hostSecrets };
 
-/** The caller erases the result. */
+/** Returns the bytes to write to the pipe. The caller erases them. */
 export function encodeRootKeys({ root, former }: SealKeys): Buffer {
   const parts = (former === undefined ? [root] : [root, former]).map((key) => key.export());
   const bytes = Buffer.alloc(parts.length * ROOT_KEY_SIZE);

@@ -1,6 +1,6 @@
 /**
- * This function is not in file.ts, so that the HSM host and the front do not load the code that opens the
- * seal.
+ * A synchronous fsync of a folder. It is separate from file.ts, so that the HSM host and the API process do
+ * not load the code that unseals.
  */
 import { closeSync, constants, fsyncSync, openSync } from 'node:fs';
 

@@ -1,4 +1,4 @@
-/** A socket with reads of exact lengths, batched writes and bounded buffers. */
+/** Wraps a socket for the NBD protocol, with reads of exact lengths, batched writes and bounded buffers. */
 import type { Socket } from 'node:net';
 
 /** The peer has closed the connection or broken the protocol. */
@@ -10,7 +10,10 @@ const READ_AHEAD = 128 * 1024;
 const BATCH_SIZE = 32 * 1024;
 const MAX_UNSENT = 256 * 1024;
 
-/** Only one caller may wait at a time. Waiting rejects with Disconnect once the socket is closed. */
+/**
+ * A buffered socket. Only one caller may wait on it at a time. Waiting rejects with Disconnect once the
+ * socket is closed.
+ */
 export class Channel {
   readonly socket: Socket;
   readonly #chunks: Buffer[] = [];
@@ -43,7 +46,7 @@ export class Channel {
     return this.until(() => this.#buffered >= length);
   }
 
-  /** Fills the buffer, and returns it. */
+  /** Fills the buffer with bytes that have already arrived (see `need`), and returns it. */
   take(into: Buffer): Buffer {
     for (let at = 0; at < into.length; ) {
       const chunk = this.#chunks.shift();
@@ -56,7 +59,7 @@ export class Channel {
     return into;
   }
 
-  /** Tests the condition after each event of the socket, and each call of `wake`. */
+  /** Waits until the condition holds. It is tested after each socket event and each call of `wake`. */
   async until(condition: () => boolean): Promise<void> {
     while (!this.socket.destroyed && !condition())
       await new Promise<void>((resolve) => {
@@ -70,7 +73,7 @@ export class Channel {
     this.#wake = undefined;
   }
 
-  /** Small writes of one event loop turn go out together. */
+  /** Writes bytes. Small writes within one event loop turn are sent together. */
   send(bytes: Buffer): void {
     const { socket } = this;
     if (!socket.writable) return;
@@ -83,8 +86,8 @@ export class Channel {
   }
 
   /**
-   * Gives up the socket for TLS. Bytes that arrived early are an attempt to inject plaintext into the
-   * session.
+   * Releases the socket, so that TLS can take it over. Throws Disconnect if unread bytes have arrived,
+   * because they are an attempt to inject plaintext into the session.
    */
   release(): Socket {
     if (this.#buffered > 0) throw new Disconnect();
@@ -94,7 +97,7 @@ export class Channel {
 
   readonly #receive = (chunk: Buffer): void => {
     const last = this.#chunks.at(-1);
-    // A peer that sends single bytes would otherwise cost an object for each.
+    // Merge small chunks. A peer that sends single bytes would otherwise cost one object per byte.
     if (last !== undefined && last.length + chunk.length < 1024) {
       const joined = Buffer.allocUnsafeSlow(last.length + chunk.length);
       chunk.copy(joined, last.copy(joined));

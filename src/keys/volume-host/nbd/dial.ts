@@ -1,4 +1,7 @@
-/** The client's side of NBD's negotiation (doc/proto.md, "Handshake" and "TLS support"). */
+/**
+ * Connects to the volume host as an NBD client, and negotiates TLS with a pre-shared key (doc/proto.md of the
+ * NBD project, "Handshake" and "TLS support").
+ */
 import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { Channel } from './channel.ts';
@@ -31,8 +34,8 @@ const FIRST_ERROR = 2 ** 31;
 const FLAGS = handshakeFlags.fixedNewstyle | handshakeFlags.noZeroes;
 
 /**
- * Connects, and sends `chosen` once the server has proved that it has the pre-shared key. Rejects with the
- * reason if that fails, or if the server refuses one of these options.
+ * Connects, and sends the `chosen` options once the server has authenticated with the pre-shared key. Rejects
+ * if that fails, or if the server refuses one of the options.
  */
 export async function dial(target: NbdTarget, chosen: readonly OptionRequest[]): Promise<Channel> {
   const { host, port, identity, psk } = target;
@@ -58,8 +61,8 @@ export async function dial(target: NbdTarget, chosen: readonly OptionRequest[]):
       socket: plain.release(),
       minVersion: 'TLSv1.3',
       pskCallback: () => ({ identity, psk }),
-      // Node calls this if the server has shown a certificate instead of using the key. Anybody can get a
-      // certificate.
+      // Node calls this only if the server presented a certificate instead of using the key. That proves
+      // nothing, because anyone can get a certificate.
       checkServerIdentity: () => new Error("the server does not have the attachment's key"),
       rejectUnauthorized: true,
     }).on('error', remember);

@@ -1,4 +1,7 @@
-/** NBD's fixed newstyle negotiation, in the mode FORCEDTLS (doc/proto.md, "Handshake" and "TLS support"). */
+/**
+ * The server's side of NBD's fixed newstyle negotiation, in FORCEDTLS mode (doc/proto.md of the NBD project,
+ * "Handshake" and "TLS support"). `greet` runs before the TLS handshake, and `negotiate` after it.
+ */
 import { FrameError, Reader } from '../../../base/wire/codec.ts';
 import type { Attachment } from '../attachments.ts';
 import { SECTOR_SIZE } from '../layout.ts';
@@ -35,8 +38,8 @@ interface Option {
 }
 
 /**
- * Refuses everything until the client asks for TLS. Resolves with the client's flags, or rejects with
- * Disconnect.
+ * Sends the greeting, and refuses every option until the client asks for TLS. Resolves with the client's
+ * flags, or rejects with Disconnect.
  */
 export async function greet(channel: Channel): Promise<number> {
   channel.send(Buffer.concat([INIT_MAGIC, OPTION_MAGIC, integer(2, ALL_FLAGS)]));
@@ -58,7 +61,10 @@ export async function greet(channel: Channel): Promise<number> {
   throw new Disconnect();
 }
 
-/** Answers an authenticated client until it opens its export. It cannot see or open any other. */
+/**
+ * Answers the options of an authenticated client until it opens its export. The client cannot see or open any
+ * other export.
+ */
 export async function negotiate(
   channel: Channel,
   attachment: Attachment,
@@ -104,7 +110,7 @@ export async function* readOptions(channel: Channel): AsyncGenerator<Option> {
   }
 }
 
-/** Sends all replies to an option but the last, whose type it returns. */
+/** Sends all replies to an option except the last, and returns the type of the last. */
 function answer(option: Option, attachment: Attachment, extensions: Extensions): number {
   const reader = new Reader(option.data);
   try {
@@ -137,7 +143,7 @@ function answer(option: Option, attachment: Attachment, extensions: Extensions):
 }
 
 function describeExport({ reply }: Option, reader: Reader, attachment: Attachment): number {
-  // The requests of two bytes each are skipped, because every client gets the same information.
+  // Skip the information requests, of two bytes each, because every client gets the same information.
   for (let left = 2 * (reader.u8() * 256 + reader.u8()); left > 0; left--) reader.u8();
   reader.end();
   reply(optionReplies.info, integer(2, infoTypes.export), sizeAndFlags(attachment));
@@ -163,7 +169,7 @@ function matchContexts({ code, reply }: Option, reader: Reader, extensions: Exte
   return optionReplies.ack;
 }
 
-/** The empty name selects the default export. */
+/** Whether an export name selects this attachment. The empty name is the default export. */
 const isOwnName = (name: string, { id }: Attachment): boolean => name === '' || name === id;
 
 const sizeAndFlags = ({ image }: Attachment): Buffer =>

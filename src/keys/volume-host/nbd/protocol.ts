@@ -1,5 +1,5 @@
 /**
- * The numbers of the NBD protocol (doc/proto.md in github.com/NetworkBlockDevice/nbd, "Values"). All are
+ * The constants of the NBD protocol (doc/proto.md in github.com/NetworkBlockDevice/nbd, "Values"). All are
  * big-endian.
  */
 

@@ -1,6 +1,7 @@
 /**
- * Carries one NBD connection without TLS to the volume host, and hides the host's restarts from the client.
- * The host acknowledges only durable changes, so it is enough to resend the requests that have no reply yet.
+ * Relays a local, unencrypted NBD connection to the volume host over TLS, and hides restarts of the host from
+ * the client. After a restart, the relay reconnects and resends the requests that have no reply yet. That is
+ * sufficient because the host acknowledges only durable changes.
  */
 import type { Socket } from 'node:net';
 import { Channel, Disconnect } from './channel.ts';
@@ -22,12 +23,12 @@ import {
 } from './protocol.ts';
 import { type NbdRequest, parseRequest, statusReply } from './requests.ts';
 
-/** Resolves with a connection on which the options are chosen. It MUST retry until the signal aborts. */
+/** Connects to the host and negotiates the `chosen` options. It MUST retry until the signal aborts. */
 export type Redial = (chosen: readonly OptionRequest[], signal: AbortSignal) => Promise<Channel>;
 
 interface Pending extends NbdRequest {
   readonly bytes: readonly Buffer[];
-  /** The size of the data that it sends or asks for. */
+  /** The number of bytes that the request writes or reads. */
   readonly cost: number;
   /** How often the connection ended in the middle of its reply. */
   interruptions: number;
@@ -36,12 +37,15 @@ interface Pending extends NbdRequest {
 const MAX_PENDING = 1024;
 const MAX_PENDING_BYTES = MAX_PAYLOAD;
 /**
- * The host reports a failure in the middle of a long read by disconnecting, so such a read is not resent for
- * ever.
+ * How often a request may be interrupted before it fails. The host reports a failure in the middle of a long
+ * read by disconnecting, so such a read must not be resent forever.
  */
 const MAX_INTERRUPTIONS = 3;
 
-/** Resolves when the client has disconnected or broken the protocol. Destroying the socket ends the relay. */
+/**
+ * Relays the connection of one client. Resolves when the client has disconnected or broken the protocol.
+ * Destroying the socket ends the relay.
+ */
 export const relay = (socket: Socket, redial: Redial): Promise<void> => new Relay(socket, redial).run();
 
 class Relay {
@@ -49,7 +53,7 @@ class Relay {
   readonly #redial: Redial;
   readonly #closed = new AbortController();
   readonly #chosen: OptionRequest[] = [];
-  /** By cookie, in the order of arrival. */
+  /** The requests without a reply, keyed by cookie, in order of arrival. */
   readonly #pending = new Map<bigint, Pending>();
   #pendingBytes = 0;
   #host: Channel | undefined;
@@ -81,7 +85,7 @@ class Relay {
     return host;
   }
 
-  /** Passes options on until the export is open, and records those that a new connection needs. */
+  /** Forwards options until the export is open, and records those that a new connection must repeat. */
   async #negotiate(): Promise<Channel> {
     const client = this.#client;
     const { fixedNewstyle, noZeroes } = handshakeFlags;
@@ -137,7 +141,7 @@ class Relay {
   }
 
   /**
-   * The client gets a reply only once it is complete. The host sends each as a simple reply or a single
+   * Forwards one reply, once all of it has arrived. The host sends each reply as a simple reply or a single
    * chunk.
    */
   async #forwardReply(host: Channel): Promise<void> {

@@ -1,4 +1,7 @@
-/** The requests and replies of NBD's transmission phase (doc/proto.md, "Transmission"). */
+/**
+ * Parses and validates the requests of NBD's transmission phase, and encodes its replies (doc/proto.md of the
+ * NBD project, "Transmission").
+ */
 import { BLOCK_SIZE } from '../layout.ts';
 import type { BlockMap } from '../store/block-map.ts';
 import { Disconnect } from './channel.ts';
@@ -25,6 +28,7 @@ export interface NbdRequest {
   readonly length: number;
 }
 
+/** Parses a request header. Throws Disconnect if its magic number is wrong. */
 export function parseRequest(head: Buffer): NbdRequest {
   if (head.readUInt32BE() !== REQUEST_MAGIC) throw new Disconnect();
   return {
@@ -37,8 +41,8 @@ export function parseRequest(head: Buffer): NbdRequest {
 }
 
 /**
- * The flags that each command takes beside FUA, its greatest length, and its error beyond the end ("Error
- * values").
+ * For each command: the flags that it accepts besides FUA, its maximum length, and the error for a range
+ * beyond the end of the image ("Error values").
  */
 const rules = new Map<number, { flags: number; maxLength: number; outside: number }>([
   [commands.read, { flags: 0, maxLength: MAX_PAYLOAD, outside: nbdErrors.invalid }],
@@ -76,6 +80,7 @@ export function readHead(request: NbdRequest, { structuredReplies }: Extensions)
   return head;
 }
 
+/** Returns the reply to BLOCK_STATUS, which lists the allocated and unallocated extents of a range. */
 export function blockStatusReply(request: NbdRequest, map: BlockMap): Buffer {
   const extents: { length: number; state: number }[] = [];
   for (const { offset, length } of pieces(request, BLOCK_SIZE)) {
@@ -113,7 +118,7 @@ function simpleHead({ cookie }: NbdRequest, error: number): Buffer {
   return head;
 }
 
-/** Each reply is one chunk, so it has the flag DONE. */
+/** Returns the header of a structured reply. Each reply is a single chunk, so the flag DONE is always set. */
 function chunkHead({ cookie }: NbdRequest, type: number, length: number): Buffer {
   const head = Buffer.allocUnsafe(20);
   head.writeUInt32BE(CHUNK_MAGIC);

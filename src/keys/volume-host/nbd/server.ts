@@ -1,4 +1,7 @@
-/** Accepts NBD clients, and authenticates them by the pre-shared key of a holder (RFC 8446, section 2.2). */
+/**
+ * The volume host's NBD server. It accepts clients, and authenticates each by TLS with a pre-shared key (RFC
+ * 8446, section 2.2). The key determines the one attached volume that the client may open.
+ */
 import { constants } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
@@ -25,6 +28,7 @@ const FAILURE_MS = 10 * 60_000;
 const MAX_CONNECTIONS_PER_ATTACHMENT = 16;
 const LIMITS = { total: 8192, perSource: 8192, unauthenticated: 512, unauthenticatedPerSource: 256 };
 
+/** Listens for NBD clients, limits their connections, and collects counters and problems for `status`. */
 export class NbdServer implements Observer, Disposable {
   readonly counters = { bytesRead: 0, bytesWritten: 0, failedRequests: 0, refusedConnections: 0 };
   readonly #wanted: NbdAddress;
@@ -126,7 +130,9 @@ export class NbdServer implements Observer, Disposable {
     setTimeout(() => socket.destroy(), CLOSE_MS).unref();
   }
 
-  /** Resolves once the client has proved that it has a key that is still valid. */
+  /**
+   * Runs the TLS handshake. Resolves once the client has authenticated with a key that has not been revoked.
+   */
   async #authenticate(socket: Socket): Promise<[Channel, Attachment]> {
     const handshake: { identity: string; claimed?: Holder | undefined; isDone?: true } = { identity: '' };
     const pskCallback = (_: unknown, identity: string): Buffer | null => {

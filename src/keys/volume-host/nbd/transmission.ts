@@ -1,7 +1,7 @@
 /**
- * Serves the requests of one connection. Long requests are carried out in pieces, so that a connection holds
- * little memory and the event loop only briefly. Every change is durable before its reply, so FUA and flush
- * add nothing.
+ * Serves the reads, writes and other requests of one NBD connection. Long requests run in pieces, so that a
+ * connection uses little memory and blocks the event loop only briefly. Every change is durable before its
+ * reply is sent, so FUA and flush have nothing to do.
  */
 
 import { isDiskFull } from '../../../base/outage.ts';
@@ -23,22 +23,30 @@ import {
   statusReply,
 } from './requests.ts';
 
+/** Receives a connection's statistics and unexpected errors. */
 export interface Observer {
   readonly counters: { bytesRead: number; bytesWritten: number; failedRequests: number };
   reportFailure(error: unknown): void;
 }
 
 const READ_PIECE = 128 * 1024;
-/** The limits on requests that wait for the disk. At either, no more are read. */
+/**
+ * The limits on requests that are waiting for the disk. At either limit, the connection stops reading
+ * requests.
+ */
 const MAX_WAITING = 128;
 const MAX_PREFETCHED_BYTES = 512 * 1024;
 /** This bounds the dirty pages of a connection, so that the kernel need not block its writes. */
 const MAX_UNSYNCED_BYTES = 64 * 1024 * 1024;
-/** All connections share it, so its content lasts only until the next `await`. */
+/**
+ * The buffer for incoming data. All connections share it, so its content is valid only until the next
+ * `await`.
+ */
 const incoming = Buffer.allocUnsafeSlow(BLOCK_SIZE);
 const requestHead = incoming.subarray(0, REQUEST_SIZE);
 const NO_HEAD = Buffer.alloc(0);
 
+/** The transmission phase of one NBD connection, which follows the handshake. */
 export class Transmission {
   readonly #channel: Channel;
   readonly #attachment: Attachment;
@@ -86,7 +94,7 @@ export class Transmission {
     return isOnePiece ? this.#readShort(request) : this.#readLong(request);
   }
 
-  /** Short reads wait for the disk in parallel. */
+  /** Serves a read that fits into one piece. Such reads wait for the disk in parallel. */
   #readShort(request: NbdRequest): void {
     const answer = (): void => {
       const error = this.#attempt(() =>
@@ -139,7 +147,7 @@ export class Transmission {
     return reply;
   }
 
-  /** The payload is consumed even after an error, because the next request follows it. */
+  /** Serves a write. The payload is consumed even after an error, because the next request follows it. */
   async #write(request: NbdRequest, refusal: number): Promise<void> {
     const { image, cipher } = this.#attachment;
     let error = refusal;
@@ -153,7 +161,7 @@ export class Transmission {
     this.#replyWhenDurable(request, error);
   }
 
-  /** A trimmed range reads as zeros too. */
+  /** Serves WRITE_ZEROES and TRIM. A trimmed range also reads as zeros. */
   async #zero(request: NbdRequest): Promise<void> {
     const { image, cipher } = this.#attachment;
     const space = request.flags & commandFlags.noHole ? 'allocate' : 'free';

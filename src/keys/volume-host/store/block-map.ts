@@ -1,6 +1,7 @@
 /**
- * The map from the blocks of an image to slots. It is kept in memory in the format of its file
- * (docs/internals/formats/volume.md).
+ * The block map of an image (the content of a volume or snapshot), which gives the slot in the pool's files
+ * that stores each block. The map is kept in memory in the format of its file: a header page, then pages of
+ * entries (docs/internals/formats/volume.md).
  */
 import { crc32 } from 'node:zlib';
 import { randomBelow } from '../../../base/crypto/random.ts';
@@ -21,7 +22,10 @@ export interface Header {
   readonly size: number;
   readonly encrypted: boolean;
   readonly frozen: boolean;
-  /** Only blocks of this version belong to the image alone, and may be changed in place. */
+  /**
+   * The image's current version. Only blocks with this version belong to the image alone, and may be changed
+   * in place.
+   */
   readonly version: number;
 }
 
@@ -30,16 +34,20 @@ export interface Entry {
   readonly version: number;
 }
 
-/** Versions are random, so that a restored server does not repeat those in its backups. */
+/**
+ * Returns a new version. Versions are random, so that a restored server does not repeat those in its backups.
+ */
 export const newVersion = (): number => (1 + randomBelow(2 ** 21 - 1)) * 2 ** 32 + randomBelow(2 ** 32);
 
 export const isImageSize = (size: number): boolean =>
   size > 0 && size <= MAX_IMAGE_SIZE && size % BLOCK_SIZE === 0;
 
+/** The file of a block map is corrupt. */
 export class DamagedMap extends Error {
   override readonly name = 'DamagedMap';
 }
 
+/** An image's block map. It tracks which pages have changed, and the pool writes them to the file. */
 export class BlockMap {
   #header: Header;
   #bytes: Buffer;
@@ -52,7 +60,7 @@ export class BlockMap {
   readonly #unused: number[] = [];
   readonly #dirty = new Set<number>();
 
-  /** Takes over the content of a file. Throws DamagedMap. */
+  /** Parses the content of a map file, and takes ownership of the buffer. Throws DamagedMap. */
   constructor(bytes: Buffer) {
     if (bytes.length === 0 || bytes.length % PAGE_SIZE !== 0) throw new DamagedMap('it is cut short');
     this.#bytes = bytes;
@@ -116,7 +124,7 @@ export class BlockMap {
     return slots;
   }
 
-  /** Returns the file of another image with the same blocks. */
+  /** Returns the content of a map file for another image with the same blocks. */
   copy(header: Header): Buffer {
     const file = Buffer.from(this.#bytes.subarray(0, this.#end));
     for (const at of this.#dirty) file.set(this.#encode(at), at);
@@ -132,8 +140,8 @@ export class BlockMap {
   }
 
   /**
-   * Frees the pages that these durable changes have emptied. Any earlier, a crash could leave a page number
-   * twice.
+   * Records that changes from `takeChanges` are durable, and frees the pages that they emptied. If a page
+   * were freed earlier, a crash could leave two pages with the same number.
    */
   confirm(changes: ReadonlyMap<number, Buffer>): void {
     for (const [at, page] of changes) {

@@ -1,6 +1,6 @@
 /**
- * The encryption of sectors: XTS-AES-256 (IEEE 1619; docs/internals/formats/volume.md). It detects no
- * tampering.
+ * Encrypts the sectors of a volume with XTS-AES-256 (IEEE 1619; docs/internals/formats/volume.md). XTS does
+ * not detect tampering.
  */
 import {
   createCipheriv,
@@ -13,8 +13,8 @@ import { VolumeError } from '../errors.ts';
 import { ATOMIC_SIZE, DATA_KEY_SIZE, SECTOR_SIZE } from '../layout.ts';
 
 /**
- * Both methods work in place on whole sectors. `offset` is the position of the first one in the image, in
- * bytes.
+ * Encrypts and decrypts the sectors of one image. Both methods work in place on whole sectors. `offset` is
+ * the position of the first one in the image, in bytes.
  */
 export interface SectorCipher {
   encrypt(sectors: Buffer, offset: number): void;
@@ -80,6 +80,6 @@ function tweakAt(offset: number): Buffer {
 
 const ZEROS = Buffer.alloc(SECTOR_SIZE);
 
-/** `length` is from 1 byte to one sector. */
+/** Whether a range has only zeros. `length` must be between 1 byte and one sector. */
 export const isZero = (bytes: Buffer, at: number, length: number): boolean =>
   bytes[at] === 0 && ZEROS.compare(bytes, at, at + length, 0, length) === 0;

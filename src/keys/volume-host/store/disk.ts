@@ -1,4 +1,7 @@
-/** The file operations of the store. Tests replace them with a model of a disk that loses power. */
+/**
+ * The file system interface of the volume store, and its real implementation. Tests substitute a simulated
+ * disk that can lose power.
+ */
 import { closeSync, constants, fdatasync, fstatSync, openSync, read, readSync, writeSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -6,7 +9,9 @@ import { loadFfi } from '../../../base/ffi.ts';
 import { freeSpace, spaceForContent } from '../../../base/files/disk-space.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 
-/** `read` and `write` are synchronous, so that a change of a block is one step and needs no lock. */
+/**
+ * An open file. `read` and `write` are synchronous, so that changing a block is one step and needs no lock.
+ */
 export interface DiskFile {
   size(): number;
   /** Fills the buffer, or throws. */
@@ -19,12 +24,12 @@ export interface DiskFile {
    * Returns the space of a range to the file system, where that is possible. The content is then unspecified.
    */
   punch(position: number, length: number): void;
-  /** Makes all writes durable that came before the call. */
+  /** Makes all earlier writes durable. */
   sync(): Promise<void>;
   close(): void;
 }
 
-/** A change of a name is durable only after `syncFolder` of its folder. */
+/** A file system. Creating, renaming or removing a file is durable only after `syncFolder` of its folder. */
 export interface Disk {
   open(path: string, mode: 'existing' | 'create'): DiskFile;
   list(folder: string): Promise<readonly string[]>;
@@ -34,7 +39,7 @@ export interface Disk {
   remove(path: string): Promise<void>;
   syncFolder(path: string): Promise<void>;
   /**
-   * Whether that many bytes fit without using the space that is reserved for the database and the journal.
+   * Whether that many bytes fit without using the space that is reserved for the database and the audit log.
    */
   hasSpace(folder: string, bytes: number): boolean;
 }
@@ -79,7 +84,10 @@ const loadLibc = () =>
   loadFfi().dlopen(null, { fallocate: { arguments: ['i32', 'i32', 'i64', 'i64'], return: 'i32' } });
 let libc: ReturnType<typeof loadLibc> | undefined;
 
-/** Node has no call for this. If it fails, the space stays in the file until the pool reuses it. */
+/**
+ * Deallocates a range with fallocate(2), which Node does not expose. If that fails, the space stays in the
+ * file until the pool reuses it.
+ */
 function punchHole(fd: number, position: number, length: number): void {
   if (process.platform !== 'linux') return;
   libc ??= loadLibc();

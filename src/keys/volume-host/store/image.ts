@@ -1,4 +1,10 @@
-/** Reads and writes the content of a volume or snapshot. */
+/**
+ * Reads and writes an image, which is the content of a volume or snapshot.
+ *
+ * The image's block map points to slots in the files of its pool, and clones share those slots. Writes are
+ * copy-on-write: a block that has the image's current version is changed in place, and any other block is
+ * first copied to a new slot.
+ */
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE, SECTOR_SIZE } from '../layout.ts';
 import { type BlockMap, type Entry, type Header, PAGE_SIZE } from './block-map.ts';
@@ -12,7 +18,7 @@ export interface ImagePool {
   readonly slots: Slots;
   /** Resolves when all earlier changes of the pool's images are durable. */
   commit(): Promise<void>;
-  /** Charges the map of an image, which now has that many bytes. */
+  /** Charges an account for the block map of an image, which now has `bytes` bytes. */
   chargeMap(id: string, writer: string | undefined, bytes: number): void;
 }
 
@@ -21,17 +27,17 @@ const sectorsBuffer = Buffer.allocUnsafeSlow(BLOCK_SIZE);
 const ZEROS = Buffer.alloc(BLOCK_SIZE);
 
 /**
- * Offsets are in bytes, and a range MUST NOT cross a block boundary. Changes are visible at once, and durable
- * after `pool.commit`. Methods throw VolumeError or an error of the system.
+ * An open image. Offsets are in bytes, and a range MUST NOT cross a block boundary. Changes are visible at
+ * once, and durable after `pool.commit`. Methods throw VolumeError or a system error.
  */
 export class Image {
   readonly id: string;
   readonly pool: ImagePool;
   readonly map: BlockMap;
   readonly file: DiskFile;
-  /** The slots that the map has lost since the last commit. */
+  /** The slots that the map has stopped referring to since the last commit. */
   readonly released: number[] = [];
-  /** The account that pays for new blocks and the map. */
+  /** The account that is charged for new blocks and for the map. */
   writer: string | undefined;
   isClosed = false;
 
@@ -46,7 +52,10 @@ export class Image {
     return this.map.header;
   }
 
-  /** Returns a promise if `read` would probably wait for the disk. It never rejects. */
+  /**
+   * Loads a range into the page cache. Returns a promise, which never rejects, if `read` would probably wait
+   * for the disk.
+   */
   prefetch(offset: number, length: number): Promise<unknown> | undefined {
     const entry = this.isClosed ? undefined : this.map.get(indexOf(offset));
     return entry && this.pool.slots.prefetch(entry.slot, offset % BLOCK_SIZE, length);
@@ -61,7 +70,7 @@ export class Image {
     } else this.#readSectors(offset, into.length, cipher).copy(into, 0, offset % SECTOR_SIZE);
   }
 
-  /** May encrypt `data` in place. */
+  /** Writes plaintext at an offset. It may encrypt `data` in place. */
   write(offset: number, data: Buffer, cipher: SectorCipher): void {
     this.requireWritable();
     const start = offset - (offset % SECTOR_SIZE);
@@ -93,7 +102,10 @@ export class Image {
     if (this.isClosed) throw new VolumeError('not-found', 'the image was removed');
   }
 
-  /** Every access passes here, so that none reaches a neighbouring slot, which may be another tenant's. */
+  /**
+   * Returns the map entry for a range, after checking its bounds. Every access goes through this check, so
+   * that none reaches a neighbouring slot, which may belong to another tenant.
+   */
   #entry(offset: number, length: number): Entry | undefined {
     this.#requireOpen();
     if (offset >= this.header.size || (offset % BLOCK_SIZE) + length > BLOCK_SIZE)
@@ -128,7 +140,7 @@ export class Image {
 
   #remap(index: number, entry: Entry | undefined): void {
     const before = this.map.get(index);
-    // The file grows now, so that a full disk fails this write and not the commit.
+    // Extend the map's file now, so that a full disk fails this write and not the commit.
     this.map.set(index, entry, (position) => {
       this.file.write(ZEROS.subarray(0, PAGE_SIZE), position);
       this.pool.chargeMap(this.id, this.writer, position + PAGE_SIZE);

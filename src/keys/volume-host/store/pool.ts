@@ -1,6 +1,9 @@
 /**
- * The folder of all images under one data key, and the order in which changes reach it
- * (docs/internals/formats/volume.md).
+ * A pool is the folder of all images (volumes and snapshots) that have the same data key. It has one block
+ * map for each image, and the slot files that store their blocks (docs/internals/formats/volume.md).
+ *
+ * This file orders writes so that a crash loses nothing that was acknowledged: a map refers to a slot only
+ * after the slot's content is durable, and a slot is reused only after no durable map refers to it.
  */
 import { basename, dirname, join } from 'node:path';
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
@@ -15,7 +18,10 @@ import type { Writers } from './writers.ts';
 export interface PoolOptions {
   readonly disk: Disk;
   readonly writers: Writers;
-  /** A sync has failed, so memory and disk may differ. The pool acknowledges nothing more. */
+  /**
+   * Called when a sync has failed, so that memory and disk may differ. The pool then acknowledges no more
+   * changes.
+   */
   onFatal(error: unknown): void;
   /** The message for each image whose files are damaged. Pools add to it. */
   readonly damaged: Map<string, string>;
@@ -25,7 +31,7 @@ export interface PoolOptions {
 export const imageIds = (names: readonly string[]): string[] =>
   names.filter((name) => name.endsWith('.map')).map((name) => basename(name, '.map'));
 
-/** Calls of the asynchronous methods MUST NOT overlap, except those of `commit`. */
+/** An open pool. Calls of its asynchronous methods MUST NOT overlap, except calls of `commit`. */
 export class Pool {
   readonly id: string;
   readonly slots: Slots;
@@ -83,13 +89,13 @@ export class Pool {
     writer: string | undefined,
   ): Promise<void> {
     const { disk, writers } = this.#options;
-    // These steps are the instant of the snapshot. With a new version, the source changes no shared slot in
-    // place.
+    // The snapshot is taken in these synchronous steps. Once the source has a new version, it no longer
+    // changes any shared slot in place.
     const file = source.map.copy({ ...source.header, ...change, version: newVersion() });
     if (!disk.hasSpace(this.#folder, file.length)) throw diskIsFull();
     if (writer !== undefined) writers.requireMapShare(this.#folder, writer, file.length);
-    // No share may stop a backup. A legal order's clone is not even charged, because usage would reveal the
-    // order.
+    // A storage limit must never stop a backup. The clone for a legal order is not even charged, because the
+    // account's usage would reveal the order.
     const payer =
       writer ?? (id.startsWith(CAPTURE_PREFIX) ? writers.payerOf(this.#mapPath(source.id)) : undefined);
     // Clones in other pools must see the charge while this one waits for the disk.
@@ -138,10 +144,7 @@ export class Pool {
     image.file.close();
   }
 
-  /**
-   * A map names a slot only when its content is durable, and a slot is reused only when no durable map names
-   * it.
-   */
+  /** Syncs the slots, then writes and syncs the maps, then frees the released slots. See the file header. */
   async #writeChanges(): Promise<void> {
     const changes = [...this.#open.values()]
       .map(({ map, file, released }) => ({
@@ -159,7 +162,10 @@ export class Pool {
     await this.slots.release(Uint32Array.from(changes.flatMap(({ released }) => released)));
   }
 
-  /** Linux drops the pages of a failed sync, so a second attempt would report success for lost data. */
+  /**
+   * Runs a sync, and fails the pool permanently if it fails. Linux drops the pages of a failed sync, so a
+   * retry would report success for lost data.
+   */
   async #orFail(sync: () => Promise<void>): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     try {
@@ -209,7 +215,7 @@ export class Pool {
     else await slots.punch(all);
   }
 
-  /** Resolves with undefined if the map is damaged. */
+  /** Opens an image. Resolves with undefined if its map is damaged. */
   async #load(id: string): Promise<Image | undefined> {
     const file = this.#options.disk.open(this.#mapPath(id), 'existing');
     try {
@@ -234,7 +240,11 @@ export class Pool {
   }
 }
 
-/** After a kill, a release may be in the page cache only. After a failed sync, its page is not even dirty. */
+/**
+ * Makes a map durable as it was read, before the slots that it has released are reused. After a kill, the
+ * map's last change may be only in the page cache. After a failed sync, that page is not even dirty, so the
+ * map is rewritten.
+ */
 async function makeDurable({ file, map, header }: Image): Promise<void> {
   if (!header.frozen) file.write(map.copy(header), 0);
   await file.sync();

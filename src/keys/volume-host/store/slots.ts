@@ -1,4 +1,8 @@
-/** The files that hold the blocks of a pool, and the number of maps that refer to each slot. */
+/**
+ * Stores the blocks of a pool, which is the set of volumes and snapshots under one data key. A *slot* is the
+ * place of one block in the pool's files. Clones share slots, so each slot has a count of the block maps that
+ * refer to it, and is free when that count is zero.
+ */
 import { join } from 'node:path';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { VolumeError } from '../errors.ts';
@@ -6,9 +10,9 @@ import { BLOCK_SIZE, isTenantImage } from '../layout.ts';
 import type { Disk, DiskFile } from './disk.ts';
 import type { Writers } from './writers.ts';
 
-/** A file has at most 1 TiB, because ext4 allows only 16. */
+/** A file has at most 1 TiB, because ext4 limits files to 16 TiB. */
 const SLOTS_PER_FILE = 2 ** 21;
-/** The most slots that one call punches, because the call blocks. */
+/** The most slots to deallocate in one system call, which blocks the event loop. */
 const MAX_RUN = 32;
 /** A read that takes longer than this, in milliseconds, did not come from the page cache. */
 const cachedReadMs = (bytes: number): number => 0.05 + bytes / 1e6;
@@ -18,6 +22,7 @@ const discarded = Buffer.allocUnsafeSlow(BLOCK_SIZE);
 
 export const diskIsFull = (): VolumeError => new VolumeError('full', 'the disk of the volumes is full');
 
+/** The slot files of one pool, with their reference counts. */
 export class Slots {
   readonly #disk: Disk;
   readonly #writers: Writers;
@@ -27,7 +32,8 @@ export class Slots {
   #hasNewFile = false;
   #references: Uint32Array;
   /**
-   * The number of tenants' images that have each slot now. It only decides whether a write counts as growth.
+   * For each slot, the number of tenant images that currently refer to it. It is used only to decide whether
+   * a write counts as growth.
    */
   #holders: Uint32Array;
   #used = 0;
@@ -38,7 +44,8 @@ export class Slots {
   /** The number of slots that the files had when they were opened. */
   readonly found: number = 0;
   /**
-   * A map names slots beyond the end. The files must not grow, or that image would show the blocks of others.
+   * Set if a map refers to slots beyond the end of the files. The files must then not grow, or that image
+   * would expose the blocks of other images.
    */
   isCutShort = false;
 
@@ -55,7 +62,7 @@ export class Slots {
     }
     this.#references = new Uint32Array(this.found + 1);
     this.#holders = new Uint32Array(this.found + 1);
-    // After a power cut, slots may be charged that the files have lost.
+    // After a power cut, accounts may still be charged for slots that the files no longer have.
     writers.refund(folder, this.found, Number.POSITIVE_INFINITY);
   }
 
@@ -72,9 +79,9 @@ export class Slots {
   }
 
   /**
-   * Brings a range into the page cache on another thread, so that reads wait for the disk in parallel. While
-   * reads hit the cache it returns undefined, because a change of threads costs more than they do. Errors are
-   * left to `read`.
+   * Loads a range into the page cache on another thread, so that reads wait for the disk in parallel. While
+   * reads are hitting the cache, it returns undefined, because switching threads would cost more than the
+   * read. Errors are left for `read` to report.
    */
   prefetch(slot: number, offset: number, length: number): Promise<unknown> | undefined {
     if (this.#prefetches === 0) return undefined;
@@ -91,9 +98,9 @@ export class Slots {
   }
 
   /**
-   * Overwrites a free slot with a whole block, and returns it. The slot stays free until it is retained. If
-   * the block takes the place of a slot that no other volume or snapshot has, the writer does not grow, so
-   * its share does not apply.
+   * Writes a whole block to a free slot, and returns the slot, which stays free until `retain` is called. If
+   * the block replaces a slot that no other volume or snapshot shares, the writer's usage does not grow, so
+   * its storage limit is not checked.
    */
   fill(block: Buffer, writer: string | undefined, replaced: number | undefined): number {
     if (!this.#disk.hasSpace(this.#folder, BLOCK_SIZE)) throw diskIsFull();
@@ -112,6 +119,7 @@ export class Slots {
     return slot;
   }
 
+  /** Adds one reference to each slot. */
   retain(slots: Iterable<number>): void {
     for (const slot of slots) if (this.#count(slot, 1) === 1) this.#used += 1;
   }
@@ -132,7 +140,7 @@ export class Slots {
     await this.punch(freed);
   }
 
-  /** Returns the space of those slots that are free to the file system. `slots` are in ascending order. */
+  /** Deallocates the disk space of those given slots that are free. `slots` must be in ascending order. */
   async punch(slots: Iterable<number>): Promise<void> {
     let end = 0;
     for (const first of slots) {

@@ -1,4 +1,7 @@
-/** All images in a folder. Only those in use, and a few recent ones, are kept in memory. */
+/**
+ * The volume store, which manages all images (volumes and snapshots) in a folder, grouped into one pool for
+ * each data key. Only the images in use, and a few recently used ones, are kept in memory.
+ */
 import { basename, join } from 'node:path';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { VolumeError } from '../errors.ts';
@@ -21,7 +24,10 @@ export function requireImageSize(size: number): void {
   if (!isImageSize(size)) throw new VolumeError('refused', 'a size is a multiple of 512 KiB, up to 64 TiB');
 }
 
-/** The methods do what the messages of the same names describe. The caller MUST have locked the folder. */
+/**
+ * The images of one folder. `create`, `clone` and `remove` implement the requests of the same names in
+ * ../messages.ts. The caller MUST have locked the folder.
+ */
 export class VolumeStore {
   readonly #folder: string;
   readonly #options: PoolOptions;
@@ -31,7 +37,7 @@ export class VolumeStore {
   readonly #leases = new Map<string, number>();
   /** Open images without a lease, oldest first. */
   readonly #idle = new Set<string>();
-  /** A task that needs both queues enters that of its image first. */
+  /** A task that needs both queues enters the image's queue first. */
   readonly #imageQueue = new TaskQueue();
   readonly #poolQueue = new TaskQueue();
 
@@ -40,7 +46,7 @@ export class VolumeStore {
     this.#options = options;
   }
 
-  /** Finds the images, and clears away what an interrupted creation or removal has left. */
+  /** Finds the images, and deletes the leftovers of any interrupted creation or removal. */
   static async open(folder: string, options: Omit<PoolOptions, 'damaged' | 'writers'>): Promise<VolumeStore> {
     const { disk } = options;
     const store = new VolumeStore(folder, { ...options, damaged: new Map(), writers: new Writers(disk) });
@@ -149,7 +155,10 @@ export class VolumeStore {
     return this.#inPool(requireImage(), run, requireImage);
   }
 
-  /** Runs a task alone in its pool. `check` runs after the wait, and before the pool is opened or created. */
+  /**
+   * Runs a task with exclusive access to a pool. `check` runs after the wait, and before the pool is opened
+   * or created.
+   */
   #inPool<T>(id: string, task: (pool: Pool) => Promise<T>, check?: () => unknown): Promise<T> {
     return this.#poolQueue.run(async () => {
       check?.();

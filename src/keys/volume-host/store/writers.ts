@@ -1,12 +1,15 @@
 /**
- * Counts the blocks that each account has written, and stops it at its default share of the disk
- * (docs/internals/decisions/ledger.md).
+ * Counts the volume storage that each account uses, and enforces the account's default share of the disk
+ * (docs/internals/decisions/ledger.md). The volume host must do this itself, because one NBD request can fill
+ * a disk.
  *
- * The host must do this itself, because one NBD request can fill a disk. Images share blocks, even across
- * accounts, so a slot is charged to the account that filled it, until it is free. Each pool has a file with
- * the writer of each slot. A map can be large too, and each clone copies it, so a file beside it names the
- * account that pays for it. These files are never synced and their errors are ignored: a wrong count must not
- * cost a volume, and decides no access.
+ * Images share blocks, even across accounts, so a slot (the place of one block) is charged to the account
+ * that filled it, until the slot is free. Each pool has a file that records the writer of each slot. A block
+ * map can be large too, and each clone copies it, so a file beside the map names the account that is charged
+ * for it.
+ *
+ * These files are never synced, and their errors are ignored: a wrong count decides no access, and must not
+ * make a volume unusable.
  */
 import { basename, join } from 'node:path';
 import { SHARE_RATIO } from '../../../base/files/disk-space.ts';
@@ -16,16 +19,16 @@ import type { Writer } from '../messages.ts';
 import type { Disk, DiskFile } from './disk.ts';
 
 export const WRITERS_FILE = 'writers';
-/** Added to the name of a map, it gives the file with the entry of the map's payer. */
+/** The suffix of the file, beside a map, that names the account charged for that map. */
 export const PAYER_SUFFIX = '.payer';
-/** An entry is the account's id plus one, or zero for none. */
+/** The size of an entry, which is an account id plus one, or zero for no account. */
 const ENTRY_SIZE = 6;
 const entryOf = (account: string): number => Number(account) + 1;
 const accountOf = (entry: number): string => String(entry - 1).padStart(12, '0');
 
 /**
- * An account's maps may take this part of the free space. Backups copy each map, add a manifest of three
- * times its size, and are never refused. These copies must fit into the space that the share leaves.
+ * The fraction of the free space that an account's maps may take. Backups copy each map, add a manifest of
+ * three times its size, and are never refused, so those copies must fit into the remaining space.
  */
 const MAP_SHARE = 1 / 100;
 
@@ -35,6 +38,7 @@ const overShare = (usage: string): VolumeError =>
     `The request would exceed the account's default storage limit. ${usage} Delete volumes or snapshots, or ask the operator to raise the limit.`,
   );
 
+/** The storage usage of each account that has written to the volume store. */
 export class Writers {
   readonly #disk: Disk;
   /**
@@ -46,7 +50,7 @@ export class Writers {
   readonly #maps = new Map<string, { readonly entry: number; bytes: number }>();
   /** The bytes that are charged to each entry. */
   readonly #counts = new Map<number, number>();
-  /** The part of these that is in the maps of volumes and snapshots. */
+  /** The part of `#counts` that the maps of volumes and snapshots take. */
   readonly #mapBytes = new Map<number, number>();
   readonly #otherBytes = new Map<string, number | undefined>();
 
@@ -63,7 +67,7 @@ export class Writers {
     return this.#counts.get(entryOf(account)) ?? 0;
   }
 
-  /** Records what a front reports about an account, and returns the account. */
+  /** Records what an API process reports about an account, and returns the account. */
   update(writer: Writer | undefined): string | undefined {
     if (writer !== undefined) this.#otherBytes.set(writer.account, writer.otherBytes);
     return writer?.account;
@@ -183,7 +187,7 @@ export class Writers {
       using closing = new DisposableStack();
       use(closing.adopt(this.#disk.open(path, 'create'), (file) => file.close()));
     } catch {
-      // The files of the slots report a disk that is full or broken.
+      // Ignored: a full or broken disk is reported when the slot files are written.
     }
   }
 }

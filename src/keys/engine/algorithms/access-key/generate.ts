@@ -1,8 +1,11 @@
-/** The secret of an access key: 40 characters of the base64 alphabet, 240 random bits, as on AWS. */
+/** Generates the secret of an access key. As on AWS, it has 40 base64 characters (240 random bits). */
 import { randomBytes } from '../../../../base/crypto/random.ts';
 
 const SECRET_BYTES = 30;
-/** AWS KMS requires 43 to 64 characters of an XKS proxy's secret. This gives 48. */
+/**
+ * The random bytes in the secret of an external key store (XKS) proxy. AWS KMS requires 43 to 64 characters,
+ * and 36 bytes give 48.
+ */
 const XKS_SECRET_BYTES = 36;
 
 /** Returns a new secret as ASCII bytes, which the caller erases. */

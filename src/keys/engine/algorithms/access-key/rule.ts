@@ -1,7 +1,9 @@
 /**
- * Checks the binding of an access-key secret: the key belongs to an account and to no Region, and has no key
- * material. An empty usage means the account's root, `user` one of its users, and `xks` one of its XKS
- * proxies.
+ * Validates the binding of a secret access key. A binding states what a stored secret belongs to
+ * (protocol/binding.ts).
+ *
+ * An access key belongs to an account and to no Region, and its key material fields are empty. `usage` names
+ * the owner: empty for the account's root user, `user` for an IAM user, and `xks` for an XKS proxy.
  */
 import { parseAccountId } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';

@@ -1,7 +1,7 @@
 /**
- * The secret access key of a temporary session. It is derived from the session's claims, which the client
- * sends with each request, so nothing is stored. Altered claims yield a different secret, which the client
- * cannot compute.
+ * Derives the secret access key of an STS session. The secret is derived from the session's claims, which the
+ * client sends with each request, so nothing is stored. Altered claims yield a different secret, which the
+ * client cannot compute.
  *
  *     secret = base64(HMAC-SHA-256(session key, claims)[0..30])
  *

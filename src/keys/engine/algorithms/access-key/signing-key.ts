@@ -1,10 +1,11 @@
 /**
- * SigV4's derived signing key ("Signature Version 4", "Create a signed request", step "derive a signing
- * key").
+ * Derives the SigV4 signing key from a secret access key ("Signature Version 4", "Create a signed request",
+ * step "derive a signing key").
  */
 import { createHmac, type KeyObject } from 'node:crypto';
 import { EngineError } from '../../protocol/messages.ts';
 
+/** The credential scope of a signature. */
 export interface Scope {
   /** YYYYMMDD. */
   readonly date: string;

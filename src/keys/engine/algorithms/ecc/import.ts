@@ -2,7 +2,8 @@ import type { SupportedRow } from '../key-material.ts';
 import { importKeyPair } from '../key-pair.ts';
 
 /**
- * Accepts only a private key on the curve of the key spec (KMS developer guide, "Importing key material").
+ * Returns imported material in its stored form, or undefined unless it is a valid private key on the spec's
+ * curve (KMS developer guide, "Importing key material").
  */
 export const importEccKey = (material: Buffer, spec: SupportedRow, isReimport = false): Buffer | undefined =>
   importKeyPair(material, spec, isReimport, (key, { curve }) => {

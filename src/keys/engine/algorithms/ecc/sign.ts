@@ -1,6 +1,6 @@
 /**
- * ECDSA with signatures in DER, and Ed25519 (FIPS 186-5, sections 6 and 7). Node has no Ed25519ph,
- * so @noble/curves does it.
+ * Signs and verifies with elliptic-curve KMS keys: ECDSA with DER signatures, and Ed25519 (FIPS 186-5,
+ * sections 6 and 7). Node lacks the prehashed variant Ed25519ph, so @noble/curves provides it.
  */
 import { ed25519ph } from '@noble/curves/ed25519.js';
 import { signEcdsa, verifyEcdsa } from '../../../algorithms/ecdsa.ts';

@@ -1,4 +1,4 @@
-/** DeriveSharedSecret: ECDH (SP 800-56A, section 5.7.1.2). */
+/** Implements DeriveSharedSecret in the engine, with ECDH (SP 800-56A, section 5.7.1.2). */
 import { createPublicKey, diffieHellman, type KeyObject } from 'node:crypto';
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenToken } from '../../opened-tokens.ts';

@@ -1,10 +1,11 @@
+/** Validates key material that is imported into an HMAC key. */
 import type { SupportedRow } from '../key-material.ts';
 
 const MAX_KEY_BYTES = 128;
 
 /**
- * A key is at least as long as the hash, and at most 1,024 bits (KMS developer guide, "Importing key
- * material").
+ * Returns whether a key size is valid: at least the hash length, and at most 1,024 bits (KMS developer guide,
+ * "Importing key material").
  */
 export const isHmacKeySize = (bytes: number, hashBits: number): boolean =>
   bytes >= hashBits / 8 && bytes <= MAX_KEY_BYTES;

@@ -1,4 +1,4 @@
-/** GenerateMac and VerifyMac: HMAC (RFC 2104) over the raw message. */
+/** Implements GenerateMac and VerifyMac in the engine, with HMAC (RFC 2104) over the raw message. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenedToken, OpenToken } from '../../opened-tokens.ts';

@@ -1,4 +1,7 @@
-/** RSA key pairs under which key material is wrapped. */
+/**
+ * Generates import keys: the RSA key pairs that GetParametersForImport returns, under which a client wraps
+ * the key material that it wants to import.
+ */
 import { createHash } from 'node:crypto';
 import { parseKeyPair, publicBytes } from '../key-pair.ts';
 import { rsaKeyPairPool } from '../rsa/key-pair-pool.ts';

@@ -1,7 +1,8 @@
 /**
- * Checks the binding of an import key, which names a KMS key of origin EXTERNAL and how its material is
- * wrapped (KMS API reference, "GetParametersForImport"). No other engine code branches on the wrapping key
- * spec or algorithm.
+ * Validates the binding of an import key, the RSA key pair under which a client wraps key material for
+ * import. The binding (protocol/binding.ts) names a KMS key of origin EXTERNAL, the wrapping key spec and the
+ * wrapping algorithm (KMS API reference, "GetParametersForImport"). No other engine code branches on the last
+ * two.
  */
 import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';

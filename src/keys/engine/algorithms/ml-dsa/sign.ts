@@ -1,6 +1,7 @@
 /**
- * ML-DSA with an empty context (FIPS 204, section 5.2). Node signs messages only: it ignores the option for
- * an external `mu` (the hash of public key and message), so @noble/post-quantum signs those.
+ * Signs and verifies with ML-DSA and an empty context (FIPS 204, section 5.2). Node signs whole messages
+ * only: it ignores the option for an external `mu` (the hash of public key and message). @noble/post-quantum
+ * handles that case.
  */
 import { type DSAInternal, ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quantum/ml-dsa.js';
 import { randomBytes } from '../../../../base/crypto/random.ts';

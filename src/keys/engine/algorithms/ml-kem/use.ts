@@ -1,4 +1,4 @@
-/** Encapsulate and Decapsulate: ML-KEM (FIPS 203, sections 7.2 and 7.3). */
+/** Implements Encapsulate and Decapsulate with ML-KEM (FIPS 203, sections 7.2 and 7.3). */
 import { decapsulate, type KeyObject } from 'node:crypto';
 import { ml_kem512, ml_kem768, ml_kem1024 } from '@noble/post-quantum/ml-kem.js';
 import { randomBytes } from '../../../../base/crypto/random.ts';
@@ -30,8 +30,9 @@ export const mlKemUses = (open: OpenToken): Handlers<'encapsulate' | 'decapsulat
 });
 
 /**
- * Node takes the seed from OpenSSL's generator, so two callers could get the same secret after a VM snapshot
- * is reverted. @noble/post-quantum accepts a seed from the kernel, and needs only the public key.
+ * Generates a shared secret and its ciphertext. Node takes the seed from OpenSSL's generator, so two callers
+ * could get the same secret after a VM snapshot is reverted. @noble/post-quantum accepts a seed from the
+ * kernel, and needs only the public key.
  */
 function encapsulateSecret(key: KeyObject): { sharedSecret: Uint8Array; ciphertext: Uint8Array } {
   const parameterSet = parameterSets[key.asymmetricKeyType ?? ''];
@@ -43,8 +44,8 @@ function encapsulateSecret(key: KeyObject): { sharedSecret: Uint8Array; cipherte
 }
 
 /**
- * Fails only if the size is wrong. Other invalid ciphertexts yield a pseudorandom secret (implicit
- * rejection).
+ * Recovers the shared secret. Fails only if the size is wrong. Other invalid ciphertexts yield a pseudorandom
+ * secret (implicit rejection).
  */
 function decapsulateSecret(key: KeyObject, ciphertext: Uint8Array): Buffer {
   try {

@@ -2,6 +2,8 @@
  * Encrypts secrets to a recipient's RSA key as CMS EnvelopedData (RFC 5652, section 6), using RSAES-OAEP with
  * SHA-256 and AES-256-CBC, as AWS KMS does. AWS's SDK for enclaves reads exactly these BER encodings:
  * structures of indefinite length around parts of definite length.
+ *
+ * A recipient is the party, such as an enclave, that a KMS request names in its `Recipient` parameter.
  */
 import { constants, createCipheriv, createHash, publicEncrypt } from 'node:crypto';
 import { recipientKey } from '../../../../base/crypto/public-key.ts';
@@ -30,7 +32,9 @@ const RSAES_OAEP_SHA_256 = Buffer.from(
   '303c06092a864886f70d010107302fa00f300d06096086480165030402010500a11c301a06092a864886f70d010108300d06096086480165030402010500',
   'hex',
 );
-/** The recipient is named by a key identifier, which gives both structures this version. */
+/**
+ * The version of both EnvelopedData and RecipientInfo. It is 2 because a key identifier names the recipient.
+ */
 const VERSION_2 = element(INTEGER, Buffer.from([2]));
 
 /** Returns the plaintext unchanged if there is no recipient, and otherwise its `envelope`. */

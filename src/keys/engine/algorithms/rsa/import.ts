@@ -2,8 +2,8 @@ import type { SupportedRow } from '../key-material.ts';
 import { importKeyPair } from '../key-pair.ts';
 
 /**
- * Accepts only an RSA private key with the spec's modulus length (KMS developer guide, "Importing key
- * material").
+ * Returns imported material in its stored form, or undefined unless it is a valid RSA private key with the
+ * spec's modulus length (KMS developer guide, "Importing key material").
  */
 export const importRsaKey = (material: Buffer, spec: SupportedRow, isReimport = false): Buffer | undefined =>
   importKeyPair(

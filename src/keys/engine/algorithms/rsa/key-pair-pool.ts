@@ -14,15 +14,18 @@ const STOCK: ReadonlyMap<number, number> = new Map([
   [4096, 2],
 ]);
 /**
- * Milliseconds until the stock is first filled, which takes several seconds of a processor. That must not
- * slow down the start of the server, and a server that lives for one run of tests needs no stock.
+ * The delay before the stock is first filled, in milliseconds. Filling takes several CPU-seconds, which must
+ * not slow down startup, and a short-lived test server needs no stock.
  */
 const FIRST_AFTER = 600_000;
 const NEXT_AFTER = 1000;
 
 const generate = promisify(generateKeyPair);
 
-/** Returns each pregenerated key pair only once, and generates on demand when the stock is empty. */
+/**
+ * A stock of pregenerated RSA keys. Each key is returned only once. If the stock is empty, a key is generated
+ * on demand.
+ */
 export class RsaKeyPairPool {
   readonly #stock: ReadonlyMap<number, number>;
   readonly #ready = new Map<number, Buffer[]>();
@@ -84,5 +87,5 @@ export class RsaKeyPairPool {
   }
 }
 
-/** Shared by KMS keys, data key pairs and the keys that wrap imported material. */
+/** The engine's pool, shared by KMS keys, data key pairs and import keys. */
 export const rsaKeyPairPool = new RsaKeyPairPool();

@@ -1,6 +1,6 @@
 /**
- * RSASSA-PSS and RSASSA-PKCS1-v1_5. As in AWS KMS, MGF1 uses the same hash and the salt is as long as the
- * hash.
+ * Signs and verifies with RSA KMS keys, using RSASSA-PSS and RSASSA-PKCS1-v1_5. As in AWS KMS, MGF1 uses the
+ * same hash and the salt is as long as the hash.
  */
 import { constants } from 'node:crypto';
 import type { PssParameters } from '../../../algorithms/pss.ts';

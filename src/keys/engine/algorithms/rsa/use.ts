@@ -1,4 +1,7 @@
-/** RSAES-OAEP (RFC 8017, section 7.1). As in AWS KMS, MGF1 uses the same hash and the label is empty. */
+/**
+ * Implements Encrypt, Decrypt and ReEncrypt for RSA keys, with RSAES-OAEP (RFC 8017, section 7.1). As in AWS
+ * KMS, MGF1 uses the same hash and the label is empty.
+ */
 import { constants, publicEncrypt, subtle } from 'node:crypto';
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenedToken, OpenToken } from '../../opened-tokens.ts';
@@ -65,8 +68,8 @@ function encrypt(token: OpenedToken, algorithm: string, plaintext: Uint8Array): 
 }
 
 /**
- * Uses Web Crypto, the only API that decrypts RSA on the thread pool. Throws `invalid-ciphertext`, whatever
- * the cause.
+ * Decrypts with Web Crypto, the only API that decrypts RSA on the thread pool. Throws `invalid-ciphertext`,
+ * whatever the cause.
  */
 async function decrypt(token: OpenedToken, algorithm: string, ciphertext: Uint8Array): Promise<Buffer> {
   const { privateKey } = openKeyPair(token, 'ENCRYPT_DECRYPT', algorithm);

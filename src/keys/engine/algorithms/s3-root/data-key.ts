@@ -1,8 +1,10 @@
 /**
- * Data keys under an S3 root (docs/internals/formats/stored-object.md, "Data keys under an S3 root"). Each
- * data key is wrapped under its own key, derived from the root and a random 128-bit nonce. The AES-256-GCM
- * nonce is fixed, which is safe because a derived key encrypts only once. Associated data: the header, then
- * the canonical encryption context.
+ * Wraps and unwraps the data keys of SSE-S3 objects under an S3 root, which is an account's master key for
+ * SSE-S3 (docs/internals/formats/stored-object.md, "Data keys under an S3 root").
+ *
+ * Each data key is wrapped under its own key, derived from the root and a random 128-bit nonce. The
+ * AES-256-GCM nonce is fixed, which is safe because a derived key encrypts only once. The associated data is
+ * the header, followed by the canonical encryption context.
  */
 import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../../base/crypto/gcm.ts';
 import { derive, kdfLabel } from '../../../../base/crypto/kdf.ts';

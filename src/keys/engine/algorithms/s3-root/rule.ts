@@ -1,9 +1,12 @@
-/** Checks the binding of an account's S3 root: it has a root id, no Region, and empty key material fields. */
+/**
+ * Validates the binding (protocol/binding.ts) of an S3 root, which is an account's master key for SSE-S3. The
+ * binding has the root's id, no Region, and empty key material fields.
+ */
 import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';
 import { EngineError } from '../../protocol/messages.ts';
 
-/** Bytes. */
+/** The size of an S3 root in bytes. */
 export const S3_ROOT_SIZE = 32;
 
 /** Throws `refused` unless the binding describes an S3 root. */

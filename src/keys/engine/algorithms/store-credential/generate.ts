@@ -1,4 +1,7 @@
-/** A password for `kmsuser`: letters and digits, as in AWS KMS, 190 random bits in 32 characters. */
+/**
+ * Generates the password with which a custom key store logs in to its CloudHSM cluster as `kmsuser`. As in
+ * AWS KMS, it has 32 letters and digits (190 random bits).
+ */
 import { randomBelow } from '../../../../base/crypto/random.ts';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';

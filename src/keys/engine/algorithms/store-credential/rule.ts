@@ -1,6 +1,7 @@
 /**
- * Checks the binding of a key store's credential: it names account, Region, store and login, and no key
- * material.
+ * Validates the credential with which the server logs in to a custom key store, or connects to a tenant's HSM
+ * machine. The credential's binding (protocol/binding.ts) names the account, Region, store and login, and its
+ * key material fields are empty.
  */
 import { parseAccountId, parseRegion } from '../../../../base/ids.ts';
 import type { Binding } from '../../protocol/binding.ts';

@@ -1,6 +1,6 @@
 /**
- * SYMMETRIC_DEFAULT on opened tokens: checks that a token allows this use and that a ciphertext names its
- * key.
+ * Encrypts and decrypts with SYMMETRIC_DEFAULT keys. It checks that the key material allows this use, and
+ * that a ciphertext's header names this key. message.ts has the cryptography.
  */
 
 import { GCM_TAG_SIZE } from '../../../../base/crypto/gcm.ts';
@@ -13,7 +13,10 @@ import { MESSAGE_NONCE_AT, MESSAGE_NONCE_SIZE, openMessage, sealMessage } from '
 
 /** KMS API reference, Encrypt: 1 to 4,096 bytes. */
 const MAX_PLAINTEXT = 4096;
-/** An XKS proxy gets the inner ciphertext of AWS KMS, which is longer. */
+/**
+ * The limit when Lockholm acts as an XKS proxy. The proxy encrypts ciphertexts of AWS KMS, which are longer
+ * than their plaintexts.
+ */
 const MAX_XKS_PLAINTEXT = 4300;
 const NO_NONCE = Buffer.alloc(MESSAGE_NONCE_SIZE);
 

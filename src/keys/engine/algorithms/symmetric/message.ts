@@ -1,8 +1,9 @@
 /**
- * SYMMETRIC_DEFAULT (docs/internals/formats/ciphertext.md). Each message has a key of its own, derived from
- * the key material and a random 128-bit nonce (kdf.ts), as in "AWS KMS Cryptographic Details", "Symmetric
- * encryption". The AES-256-GCM nonce is fixed, which is safe because a message key encrypts only one message.
- * Associated data: the header (protocol/ciphertext.ts), then the canonical encryption context.
+ * Encrypts and decrypts one message with the SYMMETRIC_DEFAULT algorithm
+ * (docs/internals/formats/ciphertext.md). Each message has a key of its own, derived from the key material
+ * and a random 128-bit nonce (kdf.ts), as in "AWS KMS Cryptographic Details", "Symmetric encryption". The
+ * AES-256-GCM nonce is fixed, which is safe because a message key encrypts only one message. The associated
+ * data is the header (protocol/ciphertext.ts), followed by the canonical encryption context.
  */
 import type { KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../../base/crypto/gcm.ts';
@@ -40,7 +41,10 @@ export function openMessage(material: KeyObject, blob: Buffer, context: Uint8Arr
 
 const scratch = Buffer.alloc(HEADER_SIZE + 16 * 1024);
 
-/** The header has a fixed size, so the concatenation is unambiguous. */
+/**
+ * Returns header || context, usually in a shared buffer. The header has a fixed size, so the concatenation is
+ * unambiguous.
+ */
 function associatedData(header: Buffer, context: Uint8Array): Buffer {
   const size = HEADER_SIZE + context.length;
   const out = size <= scratch.length ? scratch : Buffer.allocUnsafe(size);

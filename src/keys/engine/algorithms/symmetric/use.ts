@@ -1,4 +1,4 @@
-/** The uses of symmetric encryption keys. */
+/** Implements Encrypt, Decrypt, ReEncrypt and GenerateDataKey for symmetric KMS keys. */
 import type { Handlers } from '../../lanes/lane.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { generateRandom } from '../../random.ts';
