@@ -1,6 +1,7 @@
 /**
- * AWS JSON 1.1: POST / with `X-Amz-Target: <prefix>.<operation>`. An operation without output answers with an
- * empty body; an error has `__type` and a message.
+ * Implements the AWS JSON 1.1 protocol, which KMS uses. A request is `POST /` with the header
+ * `X-Amz-Target: <prefix>.<operation>`. An operation without output responds with an empty body. An error has
+ * `__type` and a message.
  */
 import type { Service } from '../../../base/aws/call.ts';
 import type { ServiceError } from '../../../base/errors.ts';
@@ -14,7 +15,8 @@ import { bindOperations } from './services.ts';
 const CONTENT_TYPES = 'application/x-amz-json-';
 const CONTENT_TYPE = 'application/x-amz-json-1.1';
 /**
- * AWS's front end generates these two errors, and capitalises `Message` in them. SDKs accept both spellings.
+ * AWS capitalises `Message` in these two errors, which its shared gateway generates. SDKs accept both
+ * spellings.
  */
 const capitalised: readonly string[] = ['AccessDeniedException', 'SerializationException'];
 /** Returns the name of an error's message member. The CloudHSM v2 service model also capitalises it. */

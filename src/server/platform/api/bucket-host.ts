@@ -2,9 +2,9 @@
  * Decides whether a request's host name selects a bucket (S3 user guide, "Virtual hosting of buckets").
  *
  * `PUT /logs/pay.csv` to `payroll.keys.example.com` can mean the key `logs/pay.csv` in the bucket `payroll`,
- * or the key `pay.csv` in the bucket `logs`. Nothing else in the request says which, and a wrong guess stores
- * the object under another bucket's key and policy. So the server compares the host with its own names, and
- * refuses what they leave open: docs/internals/decisions/bucket-hosts.md.
+ * or the key `pay.csv` in the bucket `logs`. Nothing else in the request distinguishes the two, and a wrong
+ * guess stores the object under another bucket's key and policy. So the server compares the host with its own
+ * names, and refuses requests that remain ambiguous: docs/internals/decisions/bucket-hosts.md.
  */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
@@ -16,15 +16,15 @@ const DEV_DOMAINS = ['s3.localhost.localstack.cloud', 's3.localhost'];
 
 /** The settings that contain names of this server. */
 export interface NameSettings {
-  /** Every access key and signature is accepted. */
+  /** Whether the server runs with `--dev`, where every access key and signature is accepted. */
   readonly dev: boolean;
   /** The names whose subdomains are buckets, in lower case. */
   readonly s3Domain: readonly string[];
-  /** An origin. Null: derived from `listen`. */
+  /** The API's origin, or null if it is derived from `listen`. */
   readonly publicUrl: string | null;
-  /** An origin. Null: that of `consoleListen`. */
+  /** The console's origin, or null if it is derived from `consoleListen`. */
   readonly consoleUrl: string | null;
-  /** An origin. Null: that of `xksListen`. */
+  /** The XKS proxy's origin, or null if it is derived from `xksListen`. */
   readonly xksUrl: string | null;
 }
 
@@ -56,7 +56,7 @@ export class ServerNames {
     this.addMachine(hostname());
   }
 
-  /** Adds the host name of a node: `node1` also stands for `node1.keys.example.com`. */
+  /** Adds the host name of a node. For example, `node1` also adds `node1.keys.example.com`. */
   addMachine(name: string): void {
     const full = name.toLowerCase();
     const [short] = full.split('.');
@@ -64,7 +64,7 @@ export class ServerNames {
     for (const parent of this.#parents) this.#own.add(`${short}.${parent}`);
   }
 
-  /** The longest name of the server that the Host header ends with decides. */
+  /** Classifies the Host header, by the longest name of this server that it ends with. */
   meaningOf(head: HttpHead): HostMeaning {
     const host = (head.get('host') ?? '').replace(/\.?(?::[0-9]*)?$/, '').toLowerCase();
     if (host.startsWith('[') || isIP(host) !== 0) return SERVER;
@@ -82,7 +82,10 @@ export class ServerNames {
     return meaning.is === 'bucket' ? meaning.bucket : undefined;
   }
 
-  /** Returns the name of this server that a bucket of this name would have as its host name, if any. */
+  /**
+   * Returns the server's own name that would collide with this bucket's host name, or undefined if there is
+   * none.
+   */
   takenBy(bucket: string): string | undefined {
     return this.#domains.map((domain) => `${bucket}.${domain}`).find((host) => this.#own.has(host));
   }
@@ -105,8 +108,8 @@ export function hostNameOf(url: string | null): readonly string[] {
 }
 
 /**
- * Whether the request has a signature for S3 in a header or its URL, which is not verified yet. Its client
- * means an object, even if the path is one of the server's own.
+ * Returns whether the request has an S3 signature in a header or its URL, without verifying it. Such a
+ * request is for an object, even if its path is one of the server's own, such as /healthz.
  */
 export const isSignedForS3 = (head: HttpHead): boolean =>
   serviceInSignature(head) === 's3' || /(?:^|&)AWSAccessKeyId=/.test(head.query);

@@ -1,7 +1,6 @@
 /**
- * Bounds the memory of calls in progress, which may be waiting for their turn, and of large answers that
- * their clients have not read yet. The limit of connections does not bound the former, because a call
- * outlives its connection.
+ * Limits the memory that each tenant uses for calls in progress, and for large responses that its clients
+ * have not read yet. The connection limit is not enough, because a call can outlive its connection.
  */
 import { ServiceError } from '../../../base/errors.ts';
 import { MIB } from '../../../base/lru-cache.ts';
@@ -9,13 +8,13 @@ import { MemoryShares } from '../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../base/scheduling/party.ts';
 import type { AnsweredRequest, Reply } from './protocol.ts';
 
-/** Each of the two budgets is for all parties together. */
+/** The size of each of the two budgets, which all tenants share. */
 const BUDGET_BYTES = 128 * MIB;
 /** The estimated memory of a call without its body. */
 export const CALL_BYTES = 8 * 1024;
 /**
- * Smaller answers are not counted, so a party with unread ones can still call Encrypt. A connection holds
- * only one.
+ * Smaller responses are not counted, so that a tenant with unread responses can still call Encrypt. A
+ * connection holds only one response.
  */
 const LARGE_BYTES = 64 * 1024;
 
@@ -23,12 +22,12 @@ const throttled = (what: string) =>
   new ServiceError('ThrottlingException', `Your account has too many ${what}. Try again.`);
 const UNREAD = 'large responses that it has not read';
 
-/** Counts the memory of the current party, and throws ThrottlingException if it is over its share. */
+/** Accounts for the memory of the current tenant, and throws ThrottlingException if it is over its share. */
 export class CallMemory {
   readonly #calls = new MemoryShares(BUDGET_BYTES);
   readonly #answers = new MemoryShares(BUDGET_BYTES);
 
-  /** Returns a function that MUST be called when the call has ended. */
+  /** Reserves memory for a call, and returns a function that MUST be called when the call has ended. */
   holdCall(bodyBytes: number): () => void {
     const party = currentParty();
     if (this.#calls.isOverShare(party)) throw throttled('requests in progress');
@@ -38,8 +37,8 @@ export class CallMemory {
   }
 
   /**
-   * Returns the reply with its text built and, if it is large, with `release`. It throws only if it
-   * `mayRefuse`.
+   * Builds the reply's text. If the reply is large, reserves memory for it and adds `release`. Throws
+   * ThrottlingException only if `mayRefuse` is set.
    */
   holdReply(reply: Reply, request: AnsweredRequest, mayRefuse: boolean): Reply {
     const body = typeof reply.body === 'string' ? reply.body : reply.body(request);

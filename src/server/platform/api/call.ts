@@ -1,4 +1,7 @@
-/** The state of one call in the pipeline. */
+/**
+ * Holds the state of one API call while it passes through the request pipeline (pipeline.ts): its caller, its
+ * input, the data for its audit event, and whether it has committed.
+ */
 
 import type { Call, Caller, CallRecord, Signature, Target } from '../../../base/aws/call.ts';
 import { newUuid } from '../../../base/crypto/random-uuid.ts';
@@ -32,7 +35,7 @@ export interface CallFacts {
   readonly isInternal?: boolean;
 }
 
-/** The pipeline's side of a call's commits. */
+/** The pipeline functions through which a call commits its changes. */
 export interface Committer {
   /** Commits a change together with the success event of the call. */
   commit(call: PipelineCall, change: RowsChange): Promise<CommitEvent>;
@@ -79,7 +82,10 @@ export class PipelineCall implements Call<RowsChange> {
   input: Fields | undefined;
   /** Set once the input is resolved. */
   targets: readonly Target[] = [];
-  /** `refused` until the call has been authorised. A `throttled` call does not run and has no event. */
+  /**
+   * Which audit budget pays for the call's event (journal-budget.ts). It is `refused` until the call has been
+   * authorised. A `throttled` call does not run and has no event.
+   */
   admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
   committed: CommitEvent | undefined;
@@ -129,7 +135,9 @@ export class PipelineCall implements Call<RowsChange> {
     this.commitBegun = false;
   }
 
-  /** Gives a repetition of the call's policy decisions as many steps as the first time. */
+  /**
+   * Resets the budget of policy evaluation steps, so that a repeated authorisation gets as many as the first.
+   */
   renewBudget(): void {
     this.budget = budgetOf(this.caller);
   }

@@ -1,4 +1,4 @@
-/** The reset of a `--dev` server, under its own path and under LocalStack's. */
+/** Serves the endpoint that resets a `--dev` server, under Lockholm's own path and under LocalStack's. */
 import type { Caller, Service } from '../../../base/aws/call.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import type { Region } from '../../../base/ids.ts';
@@ -15,9 +15,9 @@ const BODY_LIMIT = 1024;
 const CONTENT_TYPE = 'application/json';
 
 export interface DevProtocolParts {
-  /** MUST have the operation `Reset`. */
+  /** The service that handles the reset. It MUST have the operation `Reset`. */
   readonly service: Service;
-  /** The caller that the journal records for a reset. */
+  /** The caller that the audit log records for a reset. */
   readonly caller: Caller;
   readonly region: Region;
   /** See `DevParts.domains`. */

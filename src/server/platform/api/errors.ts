@@ -14,7 +14,7 @@ import { RowError } from '../database/rows-contract.ts';
 import type { Admission } from './journal-budget.ts';
 import { QuotaError } from './limits.ts';
 
-/** The codes of services that have none of their own. */
+/** The error codes for services that do not define their own. */
 export const commonFaults: FaultNames = {
   quota: 'LimitExceededException',
   internal: 'InternalFailure',
@@ -88,7 +88,7 @@ export const tooManyChanges = (cause?: unknown): ServiceError =>
 export const tooManyBodies = (): ServiceError =>
   new ServiceError('ThrottlingException', 'Too many requests are being received at once. Try again.');
 
-/** Returns the error for a call whose event exceeds the caller's journal budget. SDKs retry it. */
+/** Returns the error for a call whose event exceeds the caller's audit budget. SDKs retry it. */
 export const tooManyEvents = (admission: Admission): ServiceError =>
   new ServiceError(
     'ThrottlingException',

@@ -1,3 +1,5 @@
+/** Builds the audit event of an API call from the state that the request pipeline has collected. */
+
 import type { CallRecord } from '../../../base/aws/call.ts';
 import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { ServiceError } from '../../../base/errors.ts';
@@ -6,7 +8,7 @@ import type { EventFacts } from '../audit/contract.ts';
 import { OPERATOR_SERVICE } from '../auth/authorizer.ts';
 import type { PipelineCall } from './call.ts';
 
-/** Returns the facts of a call's journal event. With `error`, the event records a failure. */
+/** Returns the contents of a call's audit event. With `error`, the event records a failure. */
 export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts {
   const { service, operation } = call.bound;
   const { record } = call;

@@ -1,4 +1,7 @@
-/** The calls that one service makes to another, on behalf of its caller. */
+/**
+ * Supports internal calls: those that one service makes to another on behalf of its caller, such as S3's
+ * calls to KMS.
+ */
 
 import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
@@ -6,7 +9,10 @@ import { PipelineCall } from './call.ts';
 import { toServiceError } from './errors.ts';
 import type { InternalRequest } from './pipeline-parts.ts';
 
-/** Returns what policies and the journal see of an internal call. `time` is in ms since the epoch. */
+/**
+ * Returns the attributes of an internal call that policies and the audit log see. `time` is in milliseconds
+ * since the epoch.
+ */
 export function internalFacts({ input: _, ...request }: InternalRequest, time: number) {
   // CloudTrail shows the calling service instead of an address and a user agent.
   const from = request.caller.invokedBy ?? request.bound.service.eventSource;
@@ -14,9 +20,9 @@ export function internalFacts({ input: _, ...request }: InternalRequest, time: n
 }
 
 /**
- * Resolves and authorises an internal call, but neither runs nor journals it. Returns the ARN of its first
- * target, or undefined if the call would be refused, for whatever reason. Rejects with ServiceError if the
- * server has a fault or throttles the call.
+ * Resolves and authorises an internal call, but does not run it or write an audit event. Returns the ARN of
+ * its first target, or undefined if the call would be refused, for whatever reason. Rejects with ServiceError
+ * if the server has a fault or throttles the call.
  */
 export async function findResource(
   request: InternalRequest,

@@ -1,6 +1,10 @@
 /**
- * Keeps one account, or strangers, from filling the disk with events:
- * docs/internals/decisions/ledger.md#the-budget-of-events.
+ * Limits the rate at which callers add to the audit log, so that neither one account nor unauthenticated
+ * clients can fill the disk.
+ *
+ * Each account has daily budgets, measured in bytes of events. They apply to refused calls and anonymous
+ * calls. Authorised calls are limited only if the account has recently written a lot compared with the free
+ * disk space. See docs/internals/decisions/ledger.md#the-budget-of-events.
  */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';
@@ -13,7 +17,7 @@ import type { EncodedEvent } from '../audit/contract.ts';
 export interface JournalBudgetParts {
   /** The size of each budget of an account. The value may change at run time. */
   readonly bytesPerDay: () => number;
-  /** Measures the disk under the journal. */
+  /** Returns the free bytes on the disk that holds the audit log. */
   readonly freeBytes: () => number;
   readonly clock: Clock;
   readonly log: Log;
@@ -31,7 +35,10 @@ const MEASURE_EVERY_MS = 1000;
 const WARN_EVERY_MS = 60_000;
 const UNLIMITED: readonly TokenBucket[] = [];
 
-/** The counts of a party: an account's own principals, its anonymous callers, or its web identities. */
+/**
+ * The usage of one tenant. An account's own principals, its anonymous callers and its web identities count as
+ * three separate tenants.
+ */
 interface Usage {
   /** The bytes written, which decay with a half-life of one day. */
   bytes: number;
@@ -49,7 +56,10 @@ export class JournalBudget {
   readonly #parts: JournalBudgetParts;
   readonly #usage = new LruCache<Usage>({ bytes: 8 * MIB, sizeOf: smallValue });
   readonly #ofParties = new LruCache<TokenBucket>({ bytes: 8 * MIB, sizeOf: smallValue });
-  /** Tenants can create principals at will, which must not evict the budgets of accounts. */
+  /**
+   * A separate cache, because tenants can create any number of principals, which must not evict account
+   * budgets.
+   */
   readonly #ofPrincipals = new LruCache<TokenBucket>({ bytes: 8 * MIB, sizeOf: smallValue });
   #free = { bytes: 0, at: Number.NEGATIVE_INFINITY };
   #lastThrottled: { readonly party: string; readonly admission: Admission; readonly at: number } | undefined;
@@ -130,18 +140,24 @@ export class JournalBudget {
 
 const newUsage = (): Usage => ({ bytes: 0, decayedAt: 0, throttled: 0, warnedAt: 0 });
 
-/** Whether the caller is journalled in an account that gave it no credentials. */
+/** Returns whether the caller's events are recorded in an account that gave it no credentials. */
 const isStranger = ({ type }: Caller): boolean => type === 'Anonymous' || type === 'WebIdentityUser';
 
-/** Sessions count as their role or user, because a caller can create any number of them. */
+/**
+ * Returns the principal whose budget a caller uses. Sessions count as their role or user, because a caller
+ * can create any number of them.
+ */
 export const principalKeyOf = ({ session, principalId, account }: Caller): string =>
   session === undefined ? principalId : session.source || account;
 
-/** Names the caller's party: an account's own principals, its anonymous callers, or its web identities. */
+/**
+ * Returns the tenant that a call is charged to. An account's anonymous callers and its web identities each
+ * count separately from its own principals.
+ */
 export const partyOf = ({ account, caller }: Sender): string =>
   isStranger(caller) ? `${account} (${caller.type})` : account;
 
-/** The bytes of one hour can be spent at once. */
+/** Creates a token bucket for a daily budget. One hour's worth of bytes can be spent at once. */
 const dailyBucket = (bytes: number): TokenBucket =>
   new TokenBucket({ burst: bytes / 24, perSecond: (bytes * 1000) / DAY_MS });
 

@@ -1,13 +1,15 @@
 /**
- * Refuses what would take an account over its limits, or into the disk's reserve:
- * docs/internals/decisions/ledger.md.
+ * Enforces storage limits. A change is refused if it would take an account over its limits, or use the disk's
+ * reserved space (docs/internals/decisions/ledger.md).
  *
- * The store keeps the true sums. Reading them for every commit would be slow, so each account has a tally in
- * memory: the sums as last read, plus the growth that this node has admitted since. Deletions are not
- * subtracted, so the tally errs upwards, and a change that fits it is admitted at once. Before a refusal, the
- * account's commits in progress finish and the sums are read again. One server therefore applies a limit
- * exactly. Nodes learn of each other's commits only by reading, which they do once a second while the account
- * grows.
+ * The database keeps the true usage of each account. Reading it for every commit would be slow, so each
+ * account also has a tally in memory: the usage as last read, plus the growth that this node has admitted
+ * since. Deletions are not subtracted, so the tally can only overestimate, and a change that fits it is
+ * admitted at once.
+ *
+ * Before a change is refused, the account's commits in progress finish and the usage is read again. A single
+ * server therefore applies a limit exactly. In a high-availability cluster, a node sees the commits of other
+ * nodes only when it rereads the usage, which it does once a second while the account grows.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -52,22 +54,23 @@ interface WrittenBlocks {
   readonly isOnDisk: boolean;
 }
 
-/** The sums are read again in the background at this age, and are no longer used at the second. */
+/** A tally is refreshed in the background after `REFRESH_MS`, and is no longer used after `EXPIRY_MS`. */
 const REFRESH_MS = 1000;
 const EXPIRY_MS = 10_000;
 /**
- * Two readings for one account are this many times their duration apart, so that refused calls cannot occupy
- * the store.
+ * The pause between two reads of an account's usage, as a multiple of the read's duration. It keeps refused
+ * calls from overloading the database.
  */
 const PAUSE_FACTOR = 4;
 const MAX_PAUSE_MS = 1000;
 const OVERDRAFT = { burst: MIB, perSecond: (MIB * 1000) / DAY_MS };
 /**
- * The database logs every row that it writes, so a larger change needs room even if it replaces as much as it
- * adds.
+ * The database logs every row that it writes, so a change above this size needs free space even if it
+ * replaces as much as it adds.
  */
 const LARGE_CHANGE = MIB;
 
+/** The in-memory estimate of one account's usage. */
 class Tally {
   used = noAmounts();
   /** The growth that was admitted since the last reading began. */
@@ -90,8 +93,9 @@ class Tally {
   }
 }
 
+/** Tracks the usage of each account, and admits or refuses the commits and uploads that add to it. */
 export class Ledger {
-  /** No row records a write to a volume, so this is the volume host's last report. */
+  /** The volume host's last report of written blocks. No database row records a write to a volume. */
   blocks: WrittenBlocks = { bytes: new Map(), isOnDisk: false };
   readonly #parts: LedgerParts;
   readonly #tallies = new Map<string, Tally>();
@@ -174,8 +178,8 @@ export class Ledger {
   }
 
   /**
-   * Returns the bytes that rows and content take of an account's default share, or undefined if that does not
-   * apply.
+   * Returns the bytes of rows and content that count towards an account's default storage limit, or undefined
+   * if the account does not have that limit.
    */
   async heldOfShare(account: string): Promise<number | undefined> {
     const standing = await this.#recentStanding(account);
@@ -184,15 +188,15 @@ export class Ledger {
   }
 
   /**
-   * Returns an account's storage limit, and whether it is reached. It is for files that grow without a
+   * Returns an account's storage limit, and whether it is reached. Use it for files that grow without a
    * commit.
    */
   async storageLimit(
     account: string,
   ): Promise<{ readonly bytes: Limits['bytes']; readonly isReached: boolean }> {
     const standing = await this.#recentStanding(account);
-    // As for rows, blocks do not count: others could otherwise ration the HSMs of an account with large
-    // volumes.
+    // As for rows, volume blocks do not count here. Otherwise other accounts could fill the disk, and so
+    // restrict the HSMs of an account with large volumes.
     const isReached = refusalOf(standing, { ...noAmounts(), rowBytes: 1 }, 0)?.[0] === 'limit';
     return { bytes: limitsOf(standing).bytes, isReached };
   }
@@ -205,12 +209,15 @@ export class Ledger {
     return this.#standingOf(tally, (await this.#parts.rows.get(accountTable, account))?.value);
   }
 
-  /** A call changes the resources of one account, so the first entry names the payer. */
+  /**
+   * Returns the account that pays for a change. A call changes the resources of one account, so the first
+   * entry decides.
+   */
   #payerOf([first]: readonly LedgerEntry[]): MaybePromise<string | undefined> {
     return first && (first.account || this.#parts.ownerOf(first.bucket));
   }
 
-  /** Calls `take` synchronously after the check, so that two calls cannot get the same space. */
+  /** Checks the limits, and then calls `take` synchronously, so that two calls cannot get the same space. */
   #admit<T>(tally: Tally, growth: Amounts, needed: number, take: () => T, overdraw?: () => boolean) {
     const { rows } = this.#parts;
     const arrived = performance.now();
@@ -223,8 +230,8 @@ export class Ledger {
       this.#refreshIfDue(tally);
       return true;
     };
-    // A commit that begins during a reading can be counted twice, so none may overtake a call that could be
-    // refused.
+    // A commit that begins while the usage is being read can be counted twice. So no call may overtake a
+    // waiting call, which could then be refused wrongly.
     if (tally.waiting === 0 && fitsTally()) return take();
     const isOwnCall = currentParty() === tally.account;
     const decide = async () => {
@@ -258,11 +265,11 @@ export class Ledger {
     const ended = (): void => {
       tally.isRefreshing = false;
     };
-    // If the store keeps failing, the tally expires, and calls get the error.
+    // If the database keeps failing, the tally expires, and calls get the error.
     this.#queue.run(() => this.#read(tally), tally.account).then(ended, ended);
   }
 
-  /** Calls for one account MUST NOT overlap. */
+  /** Rereads an account's usage from the database. Calls for one account MUST NOT overlap. */
   async #read(tally: Tally): Promise<void> {
     const { store, rows, space } = this.#parts;
     const pause = tally.pausedUntil - performance.now();
@@ -313,7 +320,9 @@ function spendOverdraft({ overdraft }: Tally, bytes: number): boolean {
   return true;
 }
 
-/** A commit may fail, so the space that it would free does not count before the next reading. */
+/**
+ * Drops negative amounts. A commit may fail, so the space that it would free counts only after the next read.
+ */
 const onlyGrowth = (amounts: Amounts): Amounts => ({
   rowCount: Math.max(0, amounts.rowCount),
   rowBytes: Math.max(0, amounts.rowBytes),

@@ -1,4 +1,7 @@
-/** Decides whether an account may grow: docs/internals/decisions/ledger.md. */
+/**
+ * The rules for an account's limits on storage and HSMs. ledger.ts tracks the usage, and calls these
+ * functions to decide whether a change is allowed (docs/internals/decisions/ledger.md).
+ */
 
 import type { AtLimit, Call, Service } from '../../../base/aws/call.ts';
 import { CodedError } from '../../../base/errors.ts';
@@ -7,20 +10,27 @@ import type { Account } from '../auth/accounts.ts';
 import { bytesOf } from '../database/charges.ts';
 import type { Amounts } from '../database/contract.ts';
 
-/** `limit`: the account has reached one of its limits. `full`: only the reserve of the disk is left. */
+/**
+ * A change was refused for lack of quota. `limit`: the account has reached one of its limits. `full`: only
+ * the disk's reserved space is left.
+ */
 export class QuotaError extends CodedError<'limit' | 'full'> {
   override readonly name = 'QuotaError';
 }
 
-/** The default limit on the HSMs of one of several accounts: AWS's quota for two Regions. */
+/**
+ * The default limit on an account's HSMs if the server has several accounts. It is AWS's quota for two
+ * Regions.
+ */
 const DEFAULT_PROCESSES = 12;
 
+/** An account's limits and usage, and the server's free space. */
 export interface Standing {
   readonly account: Pick<Account, 'storageLimit' | 'hsmLimit'> | undefined;
   readonly used: Amounts;
   /** The bytes of uploads in progress. */
   readonly reserved: number;
-  /** The bytes of the blocks that it has written to the same disk. */
+  /** The bytes of volume blocks that the account has written to the same disk. */
   readonly blockBytes: number;
   /** The bytes that are free for tenants. */
   readonly room: number;
@@ -30,7 +40,10 @@ export interface Standing {
 }
 
 export interface Limits {
-  /** Infinity means no limit. `share` is the default of several accounts, which depends on the free space. */
+  /**
+   * The storage limit, or Infinity for none. `share` is the default if the server has several accounts: a
+   * limit that depends on the free space.
+   */
   readonly bytes: number | 'share';
   readonly processes: number;
 }
@@ -49,9 +62,9 @@ export const heldWithoutBlocks = ({ used, reserved, hasContentOnDisk }: Standing
 const ADVICE = 'Delete unused resources, or ask the operator to raise the limit.';
 
 /**
- * Returns why an account may not grow, or undefined if it may. `needed` is the room that the change's rows
- * need. The message gives the usage only if `isOwnCall`, because other accounts and anonymous clients can
- * write to a bucket too.
+ * Returns why an account may not grow, or undefined if it may. `needed` is the disk space, in bytes, that the
+ * change's rows need. The message includes the usage only if `isOwnCall`, because other accounts and
+ * anonymous clients can also write to the account's buckets.
  */
 export function refusalOf(
   standing: Standing,
@@ -79,11 +92,12 @@ export function refusalOf(
     ];
   if (bytes !== 'share') return undefined;
   const content = hasContentOnDisk ? growth.contentBytes : 0;
-  // The share shrinks as others fill the disk. The owner of large volumes must then still get keys and users.
+  // The share shrinks as others fill the disk. Volume blocks count only against new content, so that an
+  // account with large volumes can still create keys and users.
   const held = heldWithoutBlocks(standing) + (content > 0 ? standing.blockBytes : 0);
   const more = growth.rowBytes + content;
-  // If the request does not even fit on the disk, that is the better reason, and the upload's own check gives
-  // it.
+  // If the request does not fit on the disk at all, the upload's own check reports that, which is the clearer
+  // error.
   if (more > 0 && more <= room && held + more > SHARE_RATIO * (room - more))
     return [
       'limit',
@@ -93,7 +107,8 @@ export function refusalOf(
 }
 
 /**
- * These operations remove something. The few bytes that they may add are bounded by what there is to remove.
+ * Matches the operations that remove something. They may add a few bytes, but only as often as there is
+ * something to remove.
  */
 const REMOVAL = /^(?:Abort|Delete|Detach|Disable|Disconnect|Remove|Reset|Retire|Revoke|Untag)/;
 

@@ -1,6 +1,7 @@
 /**
- * LocalStack's status endpoints, on which existing scripts and Testcontainers modules wait. Only a `--dev`
- * server has them. Many scripts search the answer as text, so it has the spacing of Python's `json.dumps`.
+ * Emulates LocalStack's status endpoints, on which existing scripts and Testcontainers modules wait. Only a
+ * `--dev` server has them. Many scripts search the answer as text, so it has the spacing of Python's
+ * `json.dumps`.
  */
 import { basename } from 'node:path';
 import { lockholmVersion } from '../../../base/files/version.ts';

@@ -31,7 +31,7 @@ export class OperatorJson implements Protocol {
   readonly authenticator: Authenticator;
   readonly #routes = new Map<string, Route>();
 
-  /** `region` is recorded in the journal entries of operator commands. */
+  /** `region` is recorded in the audit log entries of operator commands. */
   constructor(service: Service, caller: Caller, region: Region) {
     const authenticated: Authenticated = { caller, region };
     this.authenticator = { authenticate: () => authenticated };
@@ -55,7 +55,10 @@ export class OperatorJson implements Protocol {
   }
 }
 
-/** Only operators see that the disk is full or that data is corrupt, because only they can fix that. */
+/**
+ * Returns the details of a full disk or corrupt data. Only operators see them, because only operators can fix
+ * the cause.
+ */
 function writeFailureMessage(cause: unknown): string | undefined {
   if (cause instanceof JournalError && cause.code === 'corrupt') return cause.message;
   if (cause instanceof JournalError)

@@ -1,4 +1,7 @@
-/** The types through which the rest of the server configures, calls and observes the pipeline. */
+/**
+ * The types through which the rest of the server configures, calls and observes the request pipeline
+ * (pipeline.ts).
+ */
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { ServiceError } from '../../../base/errors.ts';
@@ -17,26 +20,30 @@ import type { BoundOperation, Fields } from './services.ts';
 export interface PipelineParts {
   readonly rows: Rows;
   readonly journal: Journal;
-  /** Without it, no call is throttled for the size of its events. */
+  /** Limits audit events. If absent, no call is throttled for the size of its events. */
   readonly budget?: JournalBudget;
-  /** Without it, no change is refused for its size. */
+  /** Enforces storage limits. If absent, no change is refused for its size. */
   readonly ledger?: Pick<Ledger, 'commit'>;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
   readonly authorizer: Authorizer;
   readonly clock: Clock;
   readonly log: Log;
   readonly clientOf: (head: HttpHead) => Client;
-  /** On several nodes, every call first awaits this (database/catch-up.ts). */
+  /**
+   * Waits for the changes of other nodes. In a high-availability cluster, every call first awaits this
+   * (database/catch-up.ts).
+   */
   readonly catchUp?: (() => Promise<void>) | undefined;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
   /**
-   * Runs before each commit, and returns conditions for it. Rejects if the caller's credential has ended
+   * Runs before each commit, and returns conditions for it. Rejects if the caller's credential was revoked
    * since it was authenticated (auth/revocation.ts).
    */
   readonly checkCredential?: (call: PipelineCall) => Promise<RowsChange> | undefined;
   /**
-   * Holds back a successful response until what it depends on is backed up. If it rejects, the call fails.
+   * Delays a successful response until the data that it depends on is backed up. If it rejects, the call
+   * fails.
    */
   readonly beforeAnswer?: (call: PipelineCall) => Promise<void> | undefined;
 }
@@ -46,9 +53,12 @@ export interface InternalRequest {
   readonly bound: BoundOperation;
   readonly caller: Caller;
   readonly region: Region;
-  /** As decoded: blobs are Uint8Array, timestamps milliseconds. */
+  /** The decoded input: blobs are Uint8Array, and timestamps are milliseconds since the epoch. */
   readonly input: Fields;
-  /** These two are seen by the journal and by policies. They default to the name of the calling service. */
+  /**
+   * The address and user agent that policies and the audit log see. Both default to the name of the calling
+   * service.
+   */
   readonly sourceIp?: string;
   readonly userAgent?: string;
   /**

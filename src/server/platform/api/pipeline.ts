@@ -1,11 +1,14 @@
 /**
- * Runs every call through the same steps, whatever its protocol. If each operation did its own checks, one
- * that forgot a step could run without permission, or leave no trace in the audit log.
+ * The request pipeline, which runs every API call through the same steps, whatever its protocol. If each
+ * operation did its own checks, one that forgot a step could run without permission, or leave no trace in the
+ * audit log.
  *
- * `#answer` authenticates a request. `#perform` then decodes, validates, resolves, authorises and runs it,
- * and returns the result only once its event is durable. A request that fails authentication gets no event of
- * its own, so that a client without credentials cannot fill the disk. The exception is a removed person,
- * whose credentials still prove who sent it: auth/removed-person.ts.
+ * `#answer` authenticates a request. `#perform` then decodes and validates it, resolves the resources that it
+ * names, authorises it and runs it. The result is returned only once the call's audit event is durable.
+ *
+ * A request that fails authentication gets no event of its own, so that a client without credentials cannot
+ * fill the disk. The exception is an offboarded SSO user, whose credentials still prove who sent the request
+ * (auth/removed-person.ts).
  */
 
 import type { ServiceError } from '../../../base/errors.ts';
@@ -38,8 +41,8 @@ import { type Waiter, WaitingRequests } from './waiting-requests.ts';
 export type { CallObserver, InternalRequest, PipelineParts, Request };
 
 /**
- * The maximum number of changes that a party queues for one row, which is a few seconds of work for the
- * store.
+ * The maximum number of changes that one tenant can queue for one row: a few seconds of work for the
+ * database.
  */
 const MAX_WAITING = 1000;
 export const NEWEST_TLS = '1.3';
@@ -55,8 +58,8 @@ interface Arrival extends Waiter {
 class Waited extends Error {}
 
 /**
- * Runs external and internal calls. A call's result is returned only once its event is durable in the
- * journal.
+ * Runs external and internal calls. A call's result is returned only once its event is durable in the audit
+ * log.
  */
 export class Pipeline {
   /** Counts the requests that were refused before authentication, by error code. */
@@ -95,7 +98,7 @@ export class Pipeline {
     });
   }
 
-  /** Why no call can succeed now, or undefined. */
+  /** The reason why no call can succeed now, or undefined if the pipeline is ready. */
   get unready(): string | undefined {
     return this.#unwritable;
   }
@@ -132,7 +135,9 @@ export class Pipeline {
     return protocol.errorReply(error);
   }
 
-  /** Authenticates a request before its input is decoded or anything is journalled. */
+  /**
+   * Authenticates a request, runs it and sends the reply. Nothing is decoded or logged before authentication.
+   */
   async #answer(
     { request, authenticated, answer }: Arrival,
     waitedMs: number,
@@ -177,9 +182,11 @@ export class Pipeline {
   }
 
   /**
-   * The steps of every call whose caller is known, in order: decode, validate, resolve, authorise, run,
-   * encode, journal. Rejects with ServiceError alone, once the failure is journalled. Each `await` lets the
-   * other calls of the same turn reach the same step, so that its code stays in the processor's caches.
+   * Runs an authenticated call: decode, validate, resolve, authorise, run, encode, and write the audit event.
+   * Rejects only with ServiceError, after the failure is in the audit log.
+   *
+   * Each `await` lets the other calls of the same event loop turn reach the same step, so that the step's
+   * code stays in the processor's caches.
    */
   async #perform<Answer>(call: PipelineCall, source: Source<Answer>): Promise<Answer> {
     let answer: Answer | undefined;
@@ -213,14 +220,15 @@ export class Pipeline {
   }
 
   /**
-   * A client decides how long a streamed listing lasts, so each page passes the checks of a new request. Only
-   * the age of the signature is not checked again: that limits replays, and a later page is not one.
+   * Loads the next page of a streamed listing. The client controls how long a listing lasts, so each page is
+   * authenticated and authorised like a new request. Only the age of the signature is not checked again: that
+   * check limits replays, and a later page is not a replay.
    */
   async #nextPage(request: Request, { signature }: Authenticated, input: Fields): Promise<unknown> {
     await this.catchUp();
     const call = this.#callOf(request, await authenticate(request, signature?.time));
     call.input = input;
-    // The event of the first page stands for all.
+    // The audit event of the first page covers all pages.
     call.admission = 'authorised';
     await this.#parts.beforeResolve?.(call);
     return this.#run(call, input);
@@ -229,7 +237,7 @@ export class Pipeline {
   async #run(call: PipelineCall, input: Fields): Promise<unknown> {
     const { operation } = call.bound;
     const { targets, resolved } = await operation.resolve(input, call);
-    // Other parties may be waiting for the rows that the call holds.
+    // Do not yield while the call holds row locks, because other tenants may be waiting for them.
     const waiting = call.held?.size ? undefined : yieldIfBusy();
     if (waiting !== undefined) await waiting;
     call.targets = targets;
@@ -240,7 +248,7 @@ export class Pipeline {
   }
 
   /**
-   * Returns whether the journal has space for the call's event. A call that has begun to run always gets its
+   * Returns whether the audit budget allows the call's event. A call that has begun to run always gets its
    * event.
    */
   #admit(call: PipelineCall, admission: Admission): boolean {
@@ -250,7 +258,10 @@ export class Pipeline {
     return isAdmitted;
   }
 
-  /** Most calls succeed at once, and so do not pay for the promises of a retry. */
+  /**
+   * Runs a call, and retries it after a conflict. The first attempt is separate, so that the many calls that
+   * succeed at once avoid the cost of the retry loop.
+   */
   async #runWithRetries(call: PipelineCall, input: Fields): Promise<unknown> {
     const first = this.#run(call, input);
     try {
@@ -262,7 +273,7 @@ export class Pipeline {
     }
   }
 
-  /** After a conflict with another change, the call runs again while it holds the rows that it changes. */
+  /** Reruns a call that conflicted with another change. The call keeps its row locks between attempts. */
   #retryConflicts(call: PipelineCall, input: Fields, first: Promise<unknown>): Promise<unknown> {
     let runs = 0;
     const run = async (): Promise<unknown> => {
@@ -306,7 +317,7 @@ export class Pipeline {
 
   async #commit(call: PipelineCall, change: RowsChange): Promise<EncodedEvent> {
     call.held ??= new Set();
-    // Another change came first, so what the call read may be out of date.
+    // If the call had to wait for a lock, another change came first, and what the call read may be stale.
     if ((await this.#queues.take(call.held, change)) && call.repeatable) throw new Waited();
     // The credential's rows are added after the locks, because all calls of one credential share them.
     const checked = await this.#checkRights(call, change);
@@ -327,7 +338,7 @@ export class Pipeline {
     return { ...change, expect: [...(change.expect ?? []), ...(unchanged?.expect ?? [])] };
   }
 
-  /** Journals a failed call unless it is throttled, and returns the error for the client. */
+  /** Records a failed call in the audit log unless it is throttled, and returns the error for the client. */
   async #fail(call: PipelineCall, thrown: unknown, protocol?: Protocol): Promise<ServiceError> {
     const error = toServiceError(thrown, call.bound.faults);
     const { requestId, service, operation } = call;
@@ -343,7 +354,7 @@ export class Pipeline {
       return wasThrottled ? error : tooManyEvents('refused');
     }
     try {
-      // A committed change took effect, so the journal must record its success.
+      // A committed change took effect, so the audit log must record its success.
       await this.#append(
         call,
         call.committed ?? this.#parts.encodeEvent({ ...eventFacts(call, error), errorCode: code }),
@@ -366,7 +377,7 @@ export class Pipeline {
     }
   }
 
-  /** Marks the pipeline as unready until the journal accepts another entry. */
+  /** Marks the pipeline as unready until the audit log accepts another entry. */
   #waitForJournal(): void {
     if (this.#unwritable !== undefined) return;
     this.#unwritable = UNWRITABLE;

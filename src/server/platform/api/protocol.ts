@@ -1,6 +1,6 @@
 /**
- * The interface of a protocol. It finds the operation of a request, decodes the input and encodes the answer.
- * All other steps are the same for every protocol (pipeline.ts).
+ * The interface that each wire protocol implements. A protocol finds the operation of an HTTP request,
+ * decodes its input and encodes the response. All other steps are the same for every protocol (pipeline.ts).
  */
 import type { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
@@ -16,7 +16,7 @@ export interface AnsweredRequest {
 
 export interface Reply {
   readonly status: number;
-  /** The code that the client sees, if the protocol renames errors. The journal records it. */
+  /** The code that the client sees, if the protocol renames errors. The audit log records it. */
   readonly errorCode?: string;
   /** Absent with an empty body. */
   readonly contentType?: string;
@@ -51,8 +51,8 @@ export interface Listing {
   readonly requestId: string;
   readonly input: Fields;
   /**
-   * Authenticates, authorises and runs the request again, in the same event. It MUST only be used while the
-   * reply is sent.
+   * Authenticates, authorises and runs the request again for the next page, without a new audit event. It
+   * MUST be called only while the reply is being sent.
    */
   nextPage(input: Fields): Promise<unknown>;
 }
@@ -61,7 +61,7 @@ interface RouteTo {
   /** Overrides the protocol's authenticator. */
   readonly authenticator?: Authenticator;
   readonly bound: BoundOperation;
-  /** Bytes. */
+  /** The maximum size of the body, in bytes. */
   readonly bodyLimit: number;
   encode(output: unknown): Reply;
   /** Replaces `encode` if the reply may be a stream of pages. */
@@ -81,7 +81,8 @@ export interface BufferedRoute extends RouteTo {
   payloadHash?(head: HttpHead, body: Buffer): string;
 }
 /**
- * The signature covers what `x-amz-content-sha256` declares; the body is checked as the operation reads it.
+ * A route whose body is streamed. The signature covers the hash that `x-amz-content-sha256` declares, and the
+ * body is verified as the operation reads it.
  */
 export interface StreamedRoute extends RouteTo {
   readonly streamed: true;
@@ -97,7 +98,7 @@ export type Route = BufferedRoute | StreamedRoute;
 /** A route that cannot be resolved until the body is read, because the body names the operation. */
 export interface NamedInBody {
   readonly streamed: false;
-  /** Bytes. */
+  /** The maximum size of the body, in bytes. */
   readonly bodyLimit: number;
   find(body: Buffer): BufferedRoute | ServiceError;
 }

@@ -1,6 +1,6 @@
 /**
- * Smithy's restJson1. Method and path name the operation, and members travel in the path, query, headers or
- * body.
+ * Implements Smithy's restJson1 protocol. The HTTP method and path select the operation, and input members
+ * are sent in the path, query, headers or body.
  */
 
 import { hash } from 'node:crypto';
@@ -38,7 +38,7 @@ interface HttpBinding {
 export interface RestJsonOptions {
   /** The generated bindings, by operation. */
   readonly http: Readonly<Record<string, HttpBinding>>;
-  /** In bytes. */
+  /** The maximum size of a binary payload, in bytes. */
   readonly maxPayload: number;
   /** Returns the members of an error besides its message. */
   errorMembers(error: ServiceError): Fields;

@@ -1,6 +1,7 @@
 /**
- * Locks rows within this process. Changes of a row wait for each other, so that a change which had a conflict
- * runs again alone. Parties take turns at a row. Conflicts with other nodes are found at the commit.
+ * Provides row locks within this process. Changes to the same row wait for each other, so that a call that
+ * had a conflict can retry without competition. Waiting tenants are served round-robin. Conflicts with other
+ * nodes are detected at commit.
  */
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { currentParty } from '../../../base/scheduling/party.ts';
@@ -17,7 +18,7 @@ export class RowQueues {
   readonly #queues = new Map<string, RoundRobin<() => void> | undefined>();
   readonly #limit: number;
 
-  /** `limit` is the maximum number of waiters of one party for one row. */
+  /** `limit` is the maximum number of one tenant's calls that may wait for one row. */
   constructor(limit: number) {
     this.#limit = limit;
   }

@@ -1,3 +1,8 @@
+/**
+ * Prepares a service's operations for the request pipeline, by compiling the validator of each operation's
+ * input.
+ */
+
 import type { FaultNames, Operation, Service } from '../../../base/aws/call.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import type { RowsChange } from '../database/rows-contract.ts';

@@ -1,4 +1,7 @@
-/** Where the pipeline gets a call's input from, and what it makes of the output. */
+/**
+ * Defines a call's source: the object from which the request pipeline reads the input, and with which it
+ * encodes the output. This lets HTTP requests and internal calls share the same pipeline steps.
+ */
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import type { PipelineCall } from './call.ts';
 import type { CallMemory } from './call-memory.ts';
@@ -22,7 +25,7 @@ export interface Request {
 }
 
 export interface Source<Answer> {
-  /** Throws ServiceError if the call must not wait for its turn. */
+  /** Called before the call is queued. Throws ServiceError to refuse it, for example for lack of memory. */
   admit?(): void;
   read(): Fields | Promise<Fields>;
   encode(output: unknown): Answer;
@@ -30,7 +33,10 @@ export interface Source<Answer> {
   readonly protocol?: Protocol;
 }
 
-/** The source of a client's call. Its body and its reply count against the memory of the caller's party. */
+/**
+ * The source of a call from an HTTP client. Its body and its reply count against the tenant's share of
+ * memory.
+ */
 export class ExternalSource implements Source<Reply> {
   readonly protocol: Protocol;
   /** MUST be called when the call has ended. */

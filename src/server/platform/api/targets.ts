@@ -1,12 +1,15 @@
-/** Authorises the targets of a call: before it runs, and again before it commits. */
+/**
+ * Authorises the targets of a call, which are the pairs of action and resource that it needs permission for.
+ * The request pipeline does this before the call runs, and again before it commits.
+ */
 
 import type { Target } from '../../../base/aws/call.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
 import type { PipelineCall } from './call.ts';
 
 /**
- * Throws or rejects with AccessDeniedException at the first target that is not allowed. Most decisions are
- * made from memory, and then there is no promise to wait for.
+ * Authorises each target in turn. Throws or rejects with AccessDeniedException at the first one that is not
+ * allowed. Most decisions need only cached data, and then no promise is returned.
  */
 export function authorise(authorizer: Authorizer, call: PipelineCall, from = 0): Promise<void> | undefined {
   const { targets } = call;
@@ -20,9 +23,9 @@ export function authorise(authorizer: Authorizer, call: PipelineCall, from = 0):
 }
 
 /**
- * Decides on the same targets with today's policies, because a session is revoked by a Deny, and a body or a
- * copy can take long. The targets are not resolved again: an alias may have moved since, and the decision
- * must be about what the call commits. Rejects with AccessDeniedException.
+ * Authorises the same targets again with the current policies. An upload or a copy can take long, and a
+ * session may have been revoked by a Deny meanwhile. The targets are not resolved again: an alias may have
+ * moved, and the decision must be about what the call commits. Rejects with AccessDeniedException.
  */
 export async function authoriseAgain(authorizer: Authorizer, call: PipelineCall): Promise<void> {
   call.renewBudget();

@@ -1,6 +1,6 @@
 /**
- * Summarises the calls that get no event of their own, so that a flood cannot hide what else its sender
- * tried.
+ * Summarises the calls that exceed the audit budget (journal-budget.ts) and so get no audit event of their
+ * own. Without a summary, an attacker could hide other attempts behind a flood of calls.
  */
 
 import type { Call } from '../../../base/aws/call.ts';
@@ -11,7 +11,7 @@ import { partyOf, principalKeyOf } from './journal-budget.ts';
 
 const PERIOD_MS = 60_000;
 const MAX_GROUPS = 32;
-/** The characters that are kept of a text that the caller chooses. */
+/** Text that the caller chooses is truncated to this many characters. */
 const MAX_TEXT = 160;
 
 /**
@@ -28,8 +28,7 @@ interface Summary extends Pick<Call, 'account' | 'region' | 'time'> {
 }
 
 /**
- * Writes at most one event `CallsThrottled` a minute for each party of the journal budget
- * (docs/internals/formats/journal.md).
+ * Writes at most one `CallsThrottled` event per minute for each tenant (docs/internals/formats/journal.md).
  */
 export class ThrottledCalls {
   readonly #write: (facts: EventFacts) => Promise<void>;
@@ -44,7 +43,8 @@ export class ThrottledCalls {
   }
 
   /**
-   * `errorCode` is the reason for which the call was refused, even if its client only sees the throttling.
+   * Counts a throttled call. `errorCode` is the reason why it was refused, even if its client sees only the
+   * throttling.
    */
   add(call: Call<never>, errorCode: string): void {
     const { account, region, time, caller, sourceIp, record } = call;
@@ -74,7 +74,7 @@ export class ThrottledCalls {
     }
   }
 
-  /** Writes the pending summaries. Call it before the journal closes. */
+  /** Writes the pending summaries. Call it before the audit log closes. */
   async flush(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
@@ -90,5 +90,8 @@ export class ThrottledCalls {
   }
 }
 
-/** Also replaces what would grow in JSON, so that a caller cannot make the summary too large for an event. */
+/**
+ * Truncates text, and replaces characters that JSON would escape or encode in several bytes, so that a caller
+ * cannot make the summary too large for an event.
+ */
 const clip = (text: string): string => text.slice(0, MAX_TEXT).replaceAll(/[^ !#-[\]-~]/g, '?');

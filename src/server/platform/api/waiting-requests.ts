@@ -1,8 +1,11 @@
 /**
- * Holds the requests of a node until it has read the change feed. That takes a millisecond, except in a
- * failover of the database, when all requests of that time collect here. They are not authenticated yet, so
- * the memory is shared out by the sender's address. A request whose client has left is dropped: the client
- * has probably sent it again, and a late change could undo a newer one.
+ * Queues incoming requests in a high-availability cluster until this node has read the other nodes' changes
+ * from the database. That normally takes a millisecond, but during a database failover all requests
+ * accumulate here.
+ *
+ * The requests are not authenticated yet, so memory is shared fairly by client address. A request whose
+ * client has disconnected is dropped: the client has probably retried it, and a late change could undo a
+ * newer one.
  */
 import { MIB } from '../../../base/lru-cache.ts';
 import { MemoryShares } from '../../../base/scheduling/memory-shares.ts';
@@ -11,13 +14,16 @@ import { StoreError } from '../database/contract.ts';
 import { CALL_BYTES } from './call-memory.ts';
 
 const BUDGET_BYTES = 128 * MIB;
-/** Each new address gets a share, and one sender can have many. */
+/**
+ * The hard limit on memory. It is needed because each new address gets a share, and one client can have many
+ * addresses.
+ */
 const MAX_BYTES = 2 * BUDGET_BYTES;
 const SWEEP_MS = 500;
 
 export interface Waiter {
   readonly request: { readonly bodyBytes?: number };
-  /** Whether the answer is still wanted after so many milliseconds. */
+  /** Returns whether the client is still waiting for the response after `waitedMs` milliseconds. */
   isWanted(waitedMs: number): boolean;
 }
 
@@ -33,6 +39,7 @@ interface Batch<T> {
 
 const bytesOf = ({ request }: Waiter): number => CALL_BYTES + (request.bodyBytes ?? 0);
 
+/** Holds requests until the read of the change feed that they wait for has ended, within a memory budget. */
 export class WaitingRequests<T extends Waiter> {
   readonly #proceed: (waiter: T, waitedMs: number, failure?: unknown) => void;
   readonly #addressOf: (waiter: T) => string;

@@ -1,6 +1,8 @@
 /**
- * Access keys are rows of the table `access-key`, keyed by access key id. The secret is stored as a token
- * that only an engine can open. It appears in plaintext only once, in the response that creates the key.
+ * Defines and creates long-term access keys. They are rows of the table `access-key`, keyed by access key id.
+ *
+ * The secret is stored as a token: an encrypted blob that only the engine process can decrypt. It appears in
+ * plaintext only once, in the response that creates the key.
  */
 
 import type { Caller } from '../../../base/aws/call.ts';
@@ -15,7 +17,9 @@ import { defineTable } from '../database/table.ts';
 import { entityArn, type User } from './directory/entity.ts';
 import { type Lineage, lineageOf } from './people.ts';
 
-/** Keys from before `operatorCredential` was recorded have none. */
+/**
+ * A stored access key. Keys that were created before `operatorCredential` was introduced lack that member.
+ */
 export interface AccessKey extends Lineage {
   readonly account: AccountId;
   /** The ARN of the account's root, or the ARN that the user had when the key was created. */
@@ -79,7 +83,7 @@ export const accessKeyBinding = (
 
 export interface NewAccessKey {
   readonly accessKeyId: string;
-  /** To be shown once, and never stored or logged. */
+  /** The secret access key. It must be shown only once, and never stored or logged. */
   readonly secret: string;
   /** Creates the key when committed. */
   readonly change: RowsChange;

@@ -1,4 +1,7 @@
-/** Accounts are rows of the table `account`, keyed by id. Each is created with one root access key. */
+/**
+ * Defines, creates and lists accounts. They are rows of the table `account`, keyed by id. Each account is
+ * created with one root access key.
+ */
 
 import type { Clock } from '../../../base/clock.ts';
 import { randomBelow } from '../../../base/crypto/random.ts';
@@ -16,19 +19,21 @@ export interface Account {
   readonly name: string;
   /** IAM's account alias; null after it was deleted. */
   readonly alias?: string | null;
-  /** The laws that the account has declared for itself. */
+  /** The jurisdictions that the account has declared for itself. */
   readonly laws?: readonly Law[];
   /**
-   * The most bytes that the account may hold, or null for no limit. Without these two, the defaults apply.
+   * The storage limit in bytes, or null for no limit. If this or `hsmLimit` is absent, its default applies.
    */
   readonly storageLimit?: number | null;
-  /** The most HSMs that it may have in all Regions. */
+  /** The maximum number of HSMs across all Regions. */
   readonly hsmLimit?: number;
   /** While the account is suspended, the id of the restore that suspended it. */
   readonly suspendedBy?: string;
-  /** When its owner last took it back from a thief, in milliseconds since the epoch: see theft.ts. */
+  /**
+   * When the owner last secured the account after a server theft, in milliseconds since the epoch (theft.ts).
+   */
   readonly secured?: number;
-  /** Its sessions from before this time are refused. It is in milliseconds since the epoch. */
+  /** Sessions that were issued before this time are refused. In milliseconds since the epoch. */
   readonly sessionsSince?: number;
   /** Milliseconds since the epoch. */
   readonly created: number;

@@ -1,4 +1,7 @@
-/** The user that a new account gets for daily work, so that the root access key can be locked away. */
+/**
+ * Creates the IAM administrator that a new account gets for daily work, so that its root access key can be
+ * stored safely.
+ */
 
 import type { Clock } from '../../../base/clock.ts';
 import type { AccountId } from '../../../base/ids.ts';

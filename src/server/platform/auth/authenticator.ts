@@ -1,3 +1,8 @@
+/**
+ * The interfaces through which the request pipeline authenticates requests. sigv4/verifier.ts implements
+ * them, and dev/authenticator.ts does so for `--dev`.
+ */
+
 import type { Caller, Signature } from '../../../base/aws/call.ts';
 import type { AccountId, Region } from '../../../base/ids.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
@@ -45,7 +50,7 @@ export interface SignedV2 {
  */
 export interface FormAuthenticator {
   authenticateForm(head: HttpHead, form: SignedForm, service: string): Promise<Authenticated>;
-  /** The service MUST check the expiry, which is part of the message. */
+  /** Verifies Signature Version 2. The service MUST check the expiry, which is part of the signed message. */
   authenticateV2(head: HttpHead, signed: SignedV2, region: Region): Promise<Caller>;
 }
 
@@ -55,7 +60,7 @@ export interface FormAuthenticator {
  * it is the declared value, which the reader of the body MUST verify.
  *
  * `signedAt` MUST be set only to check a request again that was accepted before. The age of its signature is
- * then judged at that time, but its credential must still be valid now.
+ * then evaluated at that time, but its credential must still be valid now.
  */
 export interface Authenticator {
   authenticate(

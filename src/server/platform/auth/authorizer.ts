@@ -1,6 +1,7 @@
 /**
- * Decides whether a call may act on its targets. `ownerAuthorizer` is the fixed rule for operator commands
- * and for Lockholm's own calls. All other calls are decided by policy-authorizer.ts.
+ * Defines the interface that decides whether a call may perform an action on a resource. `ownerAuthorizer` is
+ * the fixed rule for operator commands and for Lockholm's own calls. policy-authorizer.ts decides all other
+ * calls.
  */
 import type { Call, Target } from '../../../base/aws/call.ts';
 import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';

@@ -1,6 +1,10 @@
 /**
- * Sets of callers for policy/bounds.ts. The fixed condition keys MUST have the values that request-context.ts
- * gives them.
+ * Describes sets of callers, such as "all sessions of a role" or "every principal outside an account".
+ * policy/bounds.ts uses them to determine what a policy allows in all possible requests, for example for the
+ * custody report.
+ *
+ * Each set lists the condition keys that have the same value for all its callers. Those values MUST match the
+ * ones that request-context.ts gives to real requests.
  */
 import type { ConditionValues } from '../../../base/aws/call.ts';
 import { type AccountId, accountInArn, rootArn } from '../../../base/ids.ts';
@@ -11,7 +15,10 @@ import { entityArn, type OidcProvider, type Role, type User } from './directory/
 import type { CallerPermissions, Permissions } from './permissions.ts';
 import { principalOf, XKS_PRINCIPAL } from './principal-of.ts';
 
-/** This server has neither organizations nor VPC endpoints. */
+/**
+ * The condition keys that are absent from every request, because this server has neither organizations nor
+ * VPC endpoints.
+ */
 export const NEVER_SET: ReadonlySet<string> = new Set([
   'aws:principalorgid',
   'aws:principalorgpaths',

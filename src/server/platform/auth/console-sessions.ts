@@ -1,8 +1,11 @@
 /**
- * Sign-in links of the console, and the sessions that they open (docs/internals/decisions/console.md). Each
- * stands in for the credential that asked for it: its caller is that credential's caller, looked up again for
- * every request. A row has only a hash of the key's id, from which an engine derives the secret. Backups
- * leave the rows out.
+ * Manages the web console's sign-in links and the sessions that they open
+ * (docs/internals/decisions/console.md).
+ *
+ * Each link or session is a temporary access key that acts for the credential that requested it. That
+ * credential is looked up again for every request, so revoking it also ends the session. A row stores only a
+ * hash of the key's id; the engine process derives the secret from the id itself. The rows are excluded from
+ * backups.
  */
 
 import { hash } from 'node:crypto';
@@ -22,11 +25,11 @@ import { findKeySigner, findSessionSigner } from './signer.ts';
 type Kind = 'link' | 'session';
 
 const LIFETIME_MS: Readonly<Record<Kind, number>> = { link: 5 * 60_000, session: 12 * 3_600_000 };
-/** Beyond this, a credential's oldest link or session ends. */
+/** The limit on links and sessions per credential. Beyond it, the credential's oldest one ends. */
 const MAX_PER_CREDENTIAL = 16;
 /**
- * Beyond this, the user or role that has the most loses its oldest. A refusal would let one of them keep out
- * the rest.
+ * The limit per account. Beyond it, the user or role with the most keys loses its oldest. Refusing new keys
+ * instead would let one user or role lock out the others.
  */
 const MAX_PER_ACCOUNT = 1000;
 /** The id of a key: its account, then random bytes. */
@@ -39,7 +42,10 @@ interface KeyRow {
   /** Milliseconds since the epoch. */
   readonly expires: number;
   readonly caller: Caller;
-  /** The key is revoked together with the STS sessions that were issued at the same time. */
+  /**
+   * The id of the session key from which the secret is derived. Revoking that key ends the console key,
+   * together with the STS sessions of the same period.
+   */
   readonly sessionKey: number;
 }
 
@@ -73,13 +79,14 @@ export interface ConsoleSessionParts {
   readonly isShared: boolean;
 }
 
+/** Creates, looks up and ends the console's sign-in links and sessions. */
 export class ConsoleSessions {
   /** The console's address. It is undefined while the console is not served. */
   url: string | undefined;
   readonly #parts: ConsoleSessionParts;
   /**
-   * A single server's rows cannot be found after a restart, so a copy of its data folder revives no used
-   * link.
+   * Salts the row ids. A single server picks a new salt at each start, so that a copy of its data folder
+   * cannot revive a used link.
    */
   readonly #salt: string;
 
@@ -88,7 +95,7 @@ export class ConsoleSessions {
     this.#salt = parts.isShared ? '' : randomUUID();
   }
 
-  /** The caller MUST have been authorised. */
+  /** Creates a link or session for a caller, who MUST have been authorised. */
   create(kind: Kind, { consoleKey: _key, consoleKeyRow: _row, ...caller }: Caller): Promise<ConsoleKey> {
     const { rows, clock, sessionKeys } = this.#parts;
     const id = `ASIA${caller.account}${randomBytes(16).toString('hex').toUpperCase()}`;
@@ -139,7 +146,10 @@ export class ConsoleSessions {
     return `${KEY_ID.exec(id)?.[1]}/${hash('sha256', this.#salt + id, 'hex')}`;
   }
 
-  /** The token of an STS session never begins with `console/`, so no session has this secret. */
+  /**
+   * Derives a key's secret. An STS session token never begins with `console/`, so no STS session has the same
+   * secret.
+   */
   async #secretOf(id: string, { sessionKey: keyId }: KeyRow): Promise<string> {
     const claims = Buffer.from(`console/${id}`);
     const { secret } = await this.#parts.engine.call('sessionSecret', { keyId, claims });

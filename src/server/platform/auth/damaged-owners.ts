@@ -1,7 +1,8 @@
 /**
- * The ids of users, roles and access keys do not name their account, and a damaged row's content proves
- * nothing. These functions ask intact rows whose it is, so that the damage of one account does not stop the
- * others.
+ * Determines which account a damaged row belongs to, so that damage in one account does not block the others.
+ *
+ * The ids of users, roles and access keys do not contain their account, and the content of a damaged row
+ * cannot be trusted. These functions therefore find the owner from intact rows that refer to the id.
  */
 import type { Rows, Stored } from '../database/rows-contract.ts';
 import { scanAll, scanConcerning, scanSkippingDamage } from '../database/scan-all.ts';
@@ -9,7 +10,10 @@ import { type AccessKey, accessKeyTable } from './access-keys.ts';
 import { nameTable } from './directory/directory.ts';
 import { entityTable, idPrefixes } from './directory/entity.ts';
 
-/** Whether the account has a name for this entity. Rejects with RowError if one of its names is damaged. */
+/**
+ * Returns whether the account's name index refers to this entity. Rejects with RowError if an entry of that
+ * index is damaged.
+ */
 export async function ownsEntity(rows: Rows, account: string, id: string): Promise<boolean> {
   for await (const { value } of scanAll(rows, nameTable, `${account}/`)) if (value.id === id) return true;
   return false;

@@ -1,6 +1,7 @@
 /**
- * The input and output of `lockholm policy decide`: a JSON document with a request and its policies, and the
- * decision. The input's JSON schema is published as schemas/policy-decision-case.json.
+ * Implements `lockholm policy decide`, which evaluates policies offline. The input (a "case") is a JSON
+ * document with a request and its policies, and the output is the decision. The input's JSON schema is
+ * published as schemas/policy-decision-case.json.
  */
 import Type, { type Static } from 'typebox';
 import { type AccountId, accountInArn, parseAccountId } from '../../../base/ids.ts';

@@ -1,10 +1,13 @@
 /**
- * The people who have signed in: docs/internals/decisions/sign-in.md.
+ * Records the people who have signed in through SSO, and ends their sessions when they are removed
+ * (offboarded). See docs/internals/decisions/sign-in.md.
  *
- * Sessions are not stored, so a person's row ends them by counting. Each session carries the row's
- * `generation` as it was when its chain began, at a token or at a lasting key. A removal raises the number,
- * and refuses all lower ones. A time would not do: a session that renews itself while the removal waits for
- * the disk would be issued after that time, and survive.
+ * Sessions are not stored, so they are revoked with a counter. Each session carries the `generation` that the
+ * person's row had when the first session of its chain was issued, for an identity token or a long-term
+ * access key. A removal increments the counter, and sessions with a lower generation are refused.
+ *
+ * A timestamp would not work. A session that renews itself while the removal is being written to disk would
+ * be issued after that timestamp, and would survive.
  */
 
 import { hash } from 'node:crypto';
@@ -15,22 +18,25 @@ import { toAccountOfRow } from '../database/charges.ts';
 import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
 import { defineTable } from '../database/table.ts';
 
-/** Times are milliseconds since the epoch. */
+/** The record of one SSO user. Times are in milliseconds since the epoch. */
 export interface PersonRow extends SignedInPerson {
   /** The account of the first session, which pays for the row. */
   readonly account: AccountId;
   /** The most recent earlier names, oldest first. Version 0.5.0 recorded none. */
   readonly formerNames?: readonly string[];
   readonly firstSignIn: number;
-  /** It is rewritten at most daily. */
+  /** The time of the last sign-in, which is updated at most once a day. */
   readonly lastSignIn: number;
-  /** Present while the person's tokens are refused. */
+  /** The time of the removal. While it is present, the person's identity tokens are refused. */
   readonly removed?: number;
   /** The generation that new sessions get. */
   readonly generation: number;
   /** The lowest generation that is valid in all accounts. */
   readonly validFrom: number;
-  /** A higher limit for each account that has since ended the person's sessions in it. */
+  /**
+   * The lowest valid generation in each account that has since ended the person's sessions. It overrides
+   * `validFrom`.
+   */
   readonly validFromIn: Readonly<Record<string, number>>;
 }
 
@@ -49,9 +55,10 @@ export const personTable = defineTable<PersonRow>({
 });
 
 /**
- * The lost row may have had a removal, so its stand-in has one, which an administrator can undo. No count of
- * removals reaches the seconds since the epoch, so that generation ends all earlier sessions. The next
- * sign-in writes the issuer, the subject and the name again.
+ * Returns the placeholder for a lost row. The lost row may have recorded a removal, so the placeholder is
+ * marked as removed, which an administrator can undo. Its generation is the current time in seconds. That
+ * exceeds any real count of removals, and so ends all earlier sessions. The next sign-in restores the issuer,
+ * subject and name.
  */
 function lostPerson(id: string, now: number): PersonRow {
   const generation = Math.floor(now / 1000);
@@ -63,7 +70,10 @@ function lostPerson(id: string, now: number): PersonRow {
 export const personId = ({ issuer, subject }: Pick<SignedInPerson, 'issuer' | 'subject'>): string =>
   hash('sha256', JSON.stringify([issuer, subject]), 'hex');
 
-/** The members that every credential inherits from its creator, and gives to its own callers. */
+/**
+ * The origin of a credential. Every credential inherits these members from the caller that created it, and
+ * passes them to the callers that it authenticates.
+ */
 export type Lineage = Pick<Caller, 'operatorCredential' | 'person'>;
 
 export const lineageOf = ({ operatorCredential, person }: Lineage): Lineage => ({
@@ -71,7 +81,7 @@ export const lineageOf = ({ operatorCredential, person }: Lineage): Lineage => (
   ...(person && { person }),
 });
 
-/** Resolves with undefined for a credential that derives from no person. */
+/** Returns the row of the person from whom a credential derives, or undefined if there is no such person. */
 export const findPersonRow = async (
   rows: Rows,
   { person }: Lineage,
@@ -93,9 +103,9 @@ export function withSessionsEnded(row: PersonRow, account?: AccountId): PersonRo
 }
 
 /**
- * Returns the condition that a commit MUST include if it creates or activates a lasting key. Rejects with
- * AccessDeniedException if the caller derives from a removed person, who could otherwise replace keys faster
- * than a removal finds them.
+ * Returns the condition that a commit MUST include if it creates or activates a long-term access key. Rejects
+ * with AccessDeniedException if the caller derives from a removed person, who could otherwise replace keys
+ * faster than a removal finds them.
  */
 export async function checkKeyCreator(rows: Rows, caller: Caller): Promise<RowsChange> {
   const row = await findPersonRow(rows, caller);

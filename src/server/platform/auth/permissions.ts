@@ -1,6 +1,6 @@
 /**
  * Collects and compiles the policies that apply to a caller. Once the caller's rows are cached, a decision
- * reads nothing from the store. Compiled policies are keyed by row object, so an updated row is recompiled
+ * reads nothing from the database. Compiled policies are keyed by row object, so an updated row is recompiled
  * automatically.
  */
 
@@ -51,8 +51,8 @@ export class CallerPermissions {
   readonly #rows: Rows;
   readonly #compiled = new LruCache({ bytes: 128 * MIB, sizeOf });
   /**
-   * Finds evicted policies until they are collected, so that a caller with too many does not compile each
-   * time.
+   * Keeps evicted policies reachable until they are garbage collected, so that a caller whose policies exceed
+   * the cache does not recompile them for every call.
    */
   readonly #uncollected = new WeakMap<Entity | ManagedPolicy, WeakRef<readonly CompiledPolicy[]>>();
   readonly #tags = new WeakMap<Entity, ReadonlyMap<string, string>>();
@@ -71,14 +71,18 @@ export class CallerPermissions {
     return this.#collect(caller, this.#peekCompiled) ?? retryConflicts(() => this.#load(caller));
   }
 
-  /** Leaves compilation to `#load`, because a caller can have over a hundred policies. */
+  /**
+   * Looks up a row only if it is cached and already compiled. Compilation is left to `#load`, because a
+   * caller can have over a hundred policies.
+   */
   readonly #peekCompiled: Lookup = (table, id) => {
     const row = this.#rows.peek(table, id)?.value;
     return row && this.#compiledOf(row) && row;
   };
 
   /**
-   * Returns undefined if a required row is missing. It does not yield, so it sees the cache at one moment.
+   * Assembles the caller's permissions, or returns undefined if a required row is missing. It is synchronous,
+   * so it sees a consistent state of the cache.
    */
   #collect(caller: Caller, lookup: Lookup): Permissions | undefined {
     const { session } = caller;
@@ -105,9 +109,9 @@ export class CallerPermissions {
   }
 
   /**
-   * Loads and compiles all rows that the caller's permissions depend on. It keeps them itself, because a row
-   * that is being changed can stay out of the cache. Rejects with StoreError `conflict` if the caller needs
-   * other rows by then.
+   * Loads and compiles all rows that the caller's permissions depend on. It keeps its own copies, because a
+   * row that is being changed may not be cached. Rejects with StoreError `conflict` if the set of required
+   * rows changed meanwhile.
    */
   async #load(caller: Caller): Promise<Permissions> {
     const loaded = new Map<string, Entity | ManagedPolicy | null>();

@@ -1,5 +1,5 @@
 /**
- * Finds the events of an SSO user by name.
+ * Finds the audit events of an SSO user by name.
  *
  * An event has the name from the sign-in that its credentials derive from, and an access key keeps that name
  * after its creator is renamed. A search therefore first resolves the name to the people who have or had it,

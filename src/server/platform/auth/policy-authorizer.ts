@@ -32,7 +32,8 @@ import { principalOf } from './principal-of.ts';
 import { requestContext, ValueIsPending } from './request-context.ts';
 
 /**
- * Limits the allowing statements that are journalled for one call. DeleteObjects has one decision per object.
+ * Limits the allowing statements that one call's audit event records. DeleteObjects has one decision per
+ * object.
  */
 const MAX_ALLOWANCES = 16;
 const NOTHING_READ: ReadonlyMap<string, ConditionValues> = new Map();
@@ -44,14 +45,15 @@ type ResourceAttachment = 'key' | 'trust' | 'resource';
 const policyCache = () => new LruCache<CompiledPolicy>({ bytes: 64 * MIB, sizeOf: compiledSize });
 
 /**
- * Evaluates policies, and records the deciding statements for the journal. Grants are looked up only after an
- * implicit deny, so they never override an explicit one.
+ * Evaluates policies, and records the deciding statements for the audit log. Grants are looked up only after
+ * an implicit deny, so they never override an explicit one.
  */
 export class PolicyAuthorizer implements Authorizer {
   readonly #permissions: CallerPermissions;
   /**
-   * Keyed by text, since most keys of an account have the same policy. Each type has its own cache: a
-   * statement without a Resource applies in a trust policy, but not in a key policy.
+   * Compiled resource policies, keyed by their text, since most keys of an account have the same policy. Each
+   * type has its own cache: a statement without a Resource applies in a trust policy, but not in a key
+   * policy.
    */
   readonly #resourcePolicies = { key: policyCache(), trust: policyCache(), resource: policyCache() };
   readonly #principals = new WeakMap<Caller, PolicyPrincipal>();
@@ -155,7 +157,10 @@ const attachments: ReadonlyMap<string, ResourceAttachment> = new Map([
   ['kms:', 'key'],
 ]);
 
-/** Uses AWS's wording (IAM user guide, "Troubleshoot access denied error messages"; observed responses). */
+/**
+ * Builds the AccessDeniedException, in AWS's wording (IAM user guide, "Troubleshoot access denied error
+ * messages"; observed responses).
+ */
 function accessDeniedError(
   { arn, type }: Caller,
   { action, resource, unnamed }: Target,

@@ -1,3 +1,5 @@
+/** Converts an authenticated caller to the principal that policy statements are matched against. */
+
 import type { Caller } from '../../../base/aws/call.ts';
 import { anonymousCaller } from '../../../policy/caller.ts';
 import { type PolicyPrincipal, principalName } from '../../../policy/principal.ts';

@@ -1,9 +1,10 @@
 /**
- * The attempts of a person who has been removed.
+ * Records requests from SSO users who have been removed (offboarded).
  *
- * A request that fails authentication has no event, because anybody can send it under any name. A leaver's
- * token or signature is different: it is refused, but it still proves who sent it. So the refusal carries its
- * sender, and the pipeline writes an event for it. The request itself is never decoded or run.
+ * A request that fails authentication normally has no audit event, because any client can send it under any
+ * name. A removed user's token or signature is different: it is refused, but it still proves who sent it. The
+ * error therefore carries the sender, and the request pipeline writes an event for it. The request itself is
+ * never decoded or run.
  */
 import type { Caller } from '../../../base/aws/call.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -18,7 +19,10 @@ interface Sender {
   readonly region: Region;
 }
 
-/** Clients see it as `refusal`. The token or signature of `sender` MUST have been verified. */
+/**
+ * The error for a removed user's request. Clients see the code and message of `refusal`. The token or
+ * signature of `sender` MUST have been verified.
+ */
 export class RemovedPersonRefusal extends ServiceError {
   readonly sender: Sender;
 
@@ -29,8 +33,11 @@ export class RemovedPersonRefusal extends ServiceError {
 }
 
 /**
- * Returns the error for credentials that are not valid. `loading` resolves with their key if a removal has
- * ended them, and `verify` throws unless that key has signed the request.
+ * Returns the error for invalid credentials. It is a RemovedPersonRefusal only if a removed user signed the
+ * request.
+ * @param loading Resolves with the signing key if a removal has ended the credentials, and otherwise with
+ *   undefined.
+ * @param verify Returns the sender, or throws if that key did not sign the request.
  */
 export async function refusalOf<Key>(
   loading: Promise<Key | undefined>,
@@ -47,7 +54,10 @@ export async function refusalOf<Key>(
 
 const EVENTS = { burst: 20, perSecond: 1 / 60 } as const;
 
-/** Limits the events of each leaver in each account, so that a leaver cannot spend colleagues' budget. */
+/**
+ * Rate-limits the audit events of each removed user in each account, so that such a user cannot use up the
+ * account's audit budget.
+ */
 export class RemovedAttempts {
   readonly #buckets = new LruCache<TokenBucket>({ bytes: MIB, sizeOf: smallValue });
 

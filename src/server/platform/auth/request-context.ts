@@ -1,6 +1,7 @@
 /**
- * The global condition keys, by lower-case name. Each value is computed only if a policy uses it. Source: IAM
- * user guide, "AWS global condition context keys".
+ * Supplies the values of condition keys when a policy is evaluated for a request. The global keys are defined
+ * here, by lower-case name, and each value is computed only if a policy uses it. Source: IAM user guide, "AWS
+ * global condition context keys".
  */
 import type { Call, ConditionValues, Target } from '../../../base/aws/call.ts';
 import { accountInArn } from '../../../base/ids.ts';
@@ -99,7 +100,7 @@ const isUnsigned = ({ type }: Call['caller']): boolean => type === 'WebIdentityU
 const PRINCIPAL_TAG = 'aws:principaltag/';
 
 /**
- * Interrupts an evaluation that needs a value from the store. The authorizer awaits `value` and evaluates
+ * Interrupts an evaluation that needs a value from the database. The authorizer awaits `value` and evaluates
  * again.
  */
 export class ValueIsPending extends Error {

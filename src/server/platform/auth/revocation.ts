@@ -1,10 +1,11 @@
 /**
- * Stops a change at its commit, if its credential has ended since the call was authenticated.
+ * Refuses a change at commit time if the caller's credential was revoked after the call was authenticated.
  *
- * A client can stretch that time at will, for example by holding back the body of an upload. So each commit
- * reads the rows that the credential depends on again, and requires that they are unchanged. The store checks
- * that in the commit's transaction. A revocation therefore stops every later commit, even one that waits for
- * the disk, or whose node has a stale cache: the commit conflicts, and its next attempt is refused here.
+ * A client can make that interval as long as it likes, for example by delaying the body of an upload. Each
+ * commit therefore rereads the rows that the credential depends on, and requires them to be unchanged. The
+ * database checks that condition in the commit's transaction. A revocation thus stops every later commit,
+ * even one that is waiting for the disk or whose node has a stale cache: the commit conflicts, and its retry
+ * is refused here.
  *
  * Expiry is not checked again, so that a long upload can outlast its session or its presigned URL.
  */
@@ -93,8 +94,9 @@ async function checkConsoleKey(rows: Rows, rowId: string): Promise<RowsChange> {
 }
 
 /**
- * Whether the owner is checking the rights after a theft, and the caller does not descend from its recovery
- * key. A thief whom a role still admits could otherwise hide that right while the owner lists the rights
+ * Returns whether the caller is locked out while the owner secures the account after a server theft. During
+ * that time, only credentials that derive from the owner's recovery key may make changes. Otherwise an
+ * attacker who can still assume a role could hide that permission while the owner reviews the account
  * (docs/internals/decisions/theft.md).
  */
 async function isReservedForOwner(rows: Rows, { operatorCredential }: Caller, account: Account) {

@@ -1,9 +1,13 @@
 /**
- * The commands with which an owner gets a new root access key from the operator. The list after a theft, an
- * error and `create-access-key` all print them, and must agree on the names.
+ * Builds the commands with which an account owner obtains a new root access key from the operator, and then
+ * secures the account. The steps after a server theft, an error message and `create-access-key` all print
+ * these commands, and must use the same file and profile names.
  */
 
-/** The owner usually has the profiles of its first join file, which `login` never replaces. */
+/**
+ * Returns the profile name for the new key. It must be new, because the owner usually has the profiles from
+ * the first join file, and `login` never replaces a profile.
+ */
 export const newRootProfile = (account: string): string => `new-root-${account}`;
 
 export const issueRootKeyCommand = (account: string): string =>

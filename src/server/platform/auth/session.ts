@@ -1,7 +1,9 @@
 /**
- * Temporary credentials. Sessions are not stored: the token contains the claims, and the engine derives the
- * secret from them (docs/internals/formats/session-token.md). The permissions of the role or user are looked
- * up on every call.
+ * Issues and decodes temporary credentials (STS sessions).
+ *
+ * Sessions are not stored. The session token contains the claims, and the engine process derives the secret
+ * from the token (docs/internals/formats/session-token.md). The permissions of the role or user are looked up
+ * on every call.
  */
 
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
@@ -115,7 +117,7 @@ export function isSessionLive(
 export interface NewSession {
   readonly claims: SessionClaims;
   readonly token: string;
-  /** To be shown once, and never stored or logged. */
+  /** The secret access key. It must be shown only once, and never stored or logged. */
   readonly secret: string;
 }
 

@@ -1,4 +1,4 @@
-/** The errors of authentication that all signature versions share. */
+/** The authentication errors that all signature versions share. */
 import { ServiceError } from '../../../base/errors.ts';
 
 /** Returns the error for expired temporary credentials. */
@@ -48,14 +48,15 @@ const SECRET_HEADER = /^(x-amz-(?:security-token|(?:copy-source-)?server-side-en
 const SECRET_PARAMETER =
   /([\n&](?:x-amz-(?:security-token|(?:copy-source-)?server-side-encryption-customer-key)|WebIdentityToken)=)[^&\n]*/gi;
 
-/** Clients log errors, so the values of keys and tokens are left out. AWS returns them. */
+/** Redacts keys and tokens, because clients log errors. AWS does not redact them. */
 const withoutSecrets = (text: string): string =>
   text.replace(SECRET_HEADER, '$1...').replace(SECRET_PARAMETER, '$1...');
 
 /**
- * Thrown for a wrong signature, with what the server has signed. A client that compares this with its own
- * text sees what a proxy has changed. As on AWS, S3 returns the texts as elements after `summary`, and the
- * other services in the message. Only version 4 in a header or a URL has a canonical request.
+ * Thrown for a wrong signature. It includes the texts that the server signed, so that a client can compare
+ * them with its own and see what a proxy has changed. As on AWS, S3 returns the texts as XML elements after
+ * `summary`, and other services include them in the message. Only Signature Version 4 in a header or a URL
+ * has a canonical request.
  */
 export class SignatureMismatch extends InvalidSignature {
   readonly summary = MISMATCH;

@@ -1,6 +1,6 @@
 /**
- * Finds the owner of credentials, before their signature is verified. All signature versions MUST use these
- * checks.
+ * Finds the owner of an access key or session, and checks that the credential is still valid, before its
+ * signature is verified. All signature versions MUST use these checks.
  */
 
 import type { Caller, SessionClaims } from '../../../base/aws/call.ts';
@@ -13,6 +13,10 @@ import { userOrRoleTable, userTable } from './directory/entity.ts';
 import { findPersonRow, isEndedByRemoval } from './people.ts';
 import { type SessionKeys, sessionCaller } from './session.ts';
 
+/**
+ * The owner of a credential. The MACs identify the versions of the rows that were read, so that a cache can
+ * detect changes.
+ */
 export interface Signer {
   readonly caller: Caller;
   /** The MAC of the row of the user or role; absent for a root user. */
@@ -23,11 +27,14 @@ export interface Signer {
   readonly personRow?: Pick<Stored<object>, 'id' | 'mac'> | undefined;
 }
 
-/** Resolves with undefined if the key is inactive or its user was deleted. */
+/** Returns the owner of an access key, or undefined if the key is inactive or its user was deleted. */
 export const findKeySigner = async (key: Stored<AccessKey>, rows: Rows): Promise<Signer | undefined> =>
   key.value.status === 'Active' ? findOwner(key, rows) : undefined;
 
-/** Finds the owner only of an inactive key that derives from a removed person. It MUST be refused. */
+/**
+ * Returns the owner of an inactive key that derives from a removed SSO user, and undefined for any other key.
+ * The request MUST still be refused.
+ */
 export async function findRemovedKeySigner(key: Stored<AccessKey>, rows: Rows): Promise<Signer | undefined> {
   const person = key.value.status === 'Active' ? undefined : await findPersonRow(rows, key.value);
   return person?.value.removed === undefined ? undefined : findOwner(key, rows);
@@ -40,9 +47,11 @@ async function findOwner({ id, value }: Stored<AccessKey>, rows: Rows): Promise<
 }
 
 /**
- * Resolves with undefined if the claims belong to another access key, if their role or user was deleted, if
- * their account has ended its sessions, or if their person was removed. With `wanted` as `removed`, it finds
- * only sessions that a removal has ended, which MUST be refused.
+ * Returns the owner of a session. Returns undefined if the claims belong to another access key, their role or
+ * user was deleted, their account has ended its sessions, or their SSO user was removed.
+ *
+ * If `wanted` is `removed`, it finds only the sessions of removed SSO users. Their requests MUST still be
+ * refused.
  */
 export async function findSessionSigner(
   accessKeyId: string,

@@ -1,4 +1,7 @@
-/** Verifies Signature Version 2. Its HMAC key is the secret itself, so an engine checks every signature. */
+/**
+ * Verifies AWS Signature Version 2, which only S3 accepts. Its HMAC key is the secret access key itself,
+ * which stays in the engine process, so the engine checks every signature.
+ */
 
 import type { Caller } from '../../../base/aws/call.ts';
 import { encodeBinding } from '../../../keys/engine/protocol/binding.ts';

@@ -1,4 +1,7 @@
-/** The row with a copy of the local certificate authority. operator/tls/stored-authority.ts writes it. */
+/**
+ * Defines the database row that holds a copy of the server's local certificate authority (`--tls auto`).
+ * operator/tls/stored-authority.ts writes it.
+ */
 
 import { hash } from 'node:crypto';
 import { spkiOfPem } from '../../../base/crypto/public-key.ts';

@@ -1,5 +1,6 @@
 /**
- * The condition keys for tags, which all services share (IAM user guide, "Controlling access using tags").
+ * Computes the values of the condition keys for tags, which all services share (IAM user guide, "Controlling
+ * access using tags").
  */
 import type { ConditionValues } from '../../../base/aws/call.ts';
 
@@ -9,7 +10,10 @@ export type AnyTags =
   | readonly { readonly TagKey: string; readonly TagValue: string }[]
   | Readonly<Record<string, string>>;
 
-/** No member is optional, so that a service cannot omit a condition key by accident. */
+/**
+ * The tags that a request involves. No member is optional, so that a service cannot omit a condition key by
+ * accident.
+ */
 export interface TagFacts {
   /** The tags that the resource has. */
   readonly resource: AnyTags | undefined;

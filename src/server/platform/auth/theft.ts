@@ -1,9 +1,11 @@
 /**
- * The record that the seal and the data were stolen: docs/internals/decisions/theft.md.
+ * Records that the server's data and seal were stolen, and determines which credentials are compromised
+ * (docs/internals/decisions/theft.md).
  *
- * The time at which a copy was taken is rarely known, so the thief counts as having every secret from before
- * the rotation that follows the report. Those include all access keys, with which it can add credentials and
- * rights later. So each account has a second, later time: the one at which its owner has secured it.
+ * The time of the theft is rarely known. The attacker is therefore assumed to have every secret from before
+ * the seal rotation that follows the report. That includes all access keys, with which the attacker can add
+ * credentials and permissions even after the rotation. So each account has a second, later time: when its
+ * owner secured it.
  */
 
 import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
@@ -13,20 +15,26 @@ import { type AccessKey, accessKeyTable } from './access-keys.ts';
 import { type Account, accountTable } from './accounts.ts';
 import { findUserKeyAccount } from './damaged-owners.ts';
 
-/** Times are milliseconds since the epoch. */
+/** The record of the latest theft. Times are in milliseconds since the epoch. */
 export interface Theft {
   readonly reported: number;
-  /** When the stolen seal went out of use. It is absent until then. */
+  /** When the stolen seal was replaced. Absent until then. */
   readonly rotated?: number;
   /** The `rotated` of the theft before this one. */
   readonly formerRotated?: number;
-  /** The ids of the HSM clusters that the thieves of earlier thefts may have created. */
+  /** The ids of the HSM clusters that attackers may have created after earlier thefts. */
   readonly suspectClusters?: readonly string[];
-  /** The HSM families of that time. The stolen seal opens each of them in unattended mode. */
+  /**
+   * The HSM families that existed at the rotation. The stolen seal unlocks any of them that uses automatic
+   * unlock.
+   */
   readonly families?: readonly string[];
-  /** Those that have been unattended, so that the thief has their storage key whatever their mode is now. */
+  /**
+   * The families that have used automatic unlock. The attacker has their storage key, whatever their mode is
+   * now.
+   */
   readonly openedFamilies?: readonly string[];
-  /** The `getAuthorityKeyHash` of the local certificate authority of that time. */
+  /** The `getAuthorityKeyHash` of the local certificate authority at the rotation. */
   readonly authority?: string;
 }
 
@@ -54,8 +62,8 @@ export async function reportTheft(rows: Rows, reported: number): Promise<RowsCha
 }
 
 /**
- * Completes the record of a theft that awaits its rotation. Call it while nothing is served, and while the
- * stolen seal is still in force: after a crash it then runs again.
+ * Records the seal rotation that follows a reported theft. Call it while no requests are served, and before
+ * the stolen seal is replaced, so that it runs again after a crash.
  */
 export async function recordStolenSealEnded(
   rows: Rows,
@@ -71,14 +79,20 @@ export async function recordStolenSealEnded(
 /** Returns the time before which every stored secret is stolen. It is infinite until the rotation. */
 export const stolenBefore = ({ rotated = Infinity }: Theft): number => rotated;
 
-/** Returns the time until which the thief can act in the account. It is infinite until that is secured. */
+/**
+ * Returns the time until which the attacker can act in the account. It is infinite until the account is
+ * secured.
+ */
 export function accessEnded(theft: Theft, { created, secured = 0 }: AccountTimes): number {
   const rotated = stolenBefore(theft);
   if (created >= rotated) return rotated;
   return secured >= rotated ? secured : Infinity;
 }
 
-/** Returns when the last of these accounts was secured, of those that are. It is 0 without a theft. */
+/**
+ * Returns the latest time at which one of these accounts was secured. Unsecured accounts are ignored. Returns
+ * 0 if there was no theft.
+ */
 export async function findLatestSecuring(rows: Rows, accounts: readonly string[]): Promise<number> {
   const theft = await getTheft(rows);
   if (theft === undefined) return 0;
@@ -88,9 +102,9 @@ export async function findLatestSecuring(rows: Rows, accounts: readonly string[]
 }
 
 /**
- * Returns the ids of the HSM clusters that were created between a rotation and the securing of their account.
- * The creator of a cluster has its passwords and its unlock code. The next theft moves both times, so its
- * rotation stores the result in `suspectClusters`.
+ * Returns the ids of the HSM clusters that an attacker may have created: those created between a seal
+ * rotation and the securing of their account. The creator of a cluster has its passwords and its unlock code.
+ * The next theft overwrites both times, so its rotation saves this result in `suspectClusters`.
  */
 export function findSuspectClusters(
   theft: Theft,
@@ -108,14 +122,15 @@ export function findSuspectClusters(
 }
 
 /**
- * Whether this is a root access key that the thief has never seen: one that the operator or
- * `CreateRecoveryKey` has issued since the rotation. Only such keys name themselves as their origin.
+ * Returns whether this is a root access key that the attacker has never seen: one that the operator or
+ * `CreateRecoveryKey` has issued since the rotation. Only such keys have their own id as
+ * `operatorCredential`.
  */
 export const isRecoveryKey = (theft: Theft, { id, value }: Stored<AccessKey>): boolean =>
   value.type === 'Root' && value.operatorCredential === id && value.created >= stolenBefore(theft);
 
 /**
- * Returns the active access keys of the accounts that are stolen, or that the thief may have created. Rejects
+ * Returns the accounts' active access keys that were stolen, or that the attacker may have created. Rejects
  * with RowError if a damaged key may belong to one of the accounts.
  */
 export async function findStolenAccessKeys(
@@ -135,15 +150,16 @@ export async function findStolenAccessKeys(
     if (key.value.status === 'Active' && key.value.created < (ends.get(key.value.account) ?? 0))
       suspects.push(key);
   }
-  // A role's session passes on the origin of its caller, who may be the thief in an account of its own.
+  // Trust only a recovery key of the same account. A role session inherits the origin of its caller, who may
+  // be an attacker with a recovery key for another account.
   return suspects.filter(({ value }) => recoveryKeys.get(value.operatorCredential) !== value.account);
 }
 
 /**
- * Returns the ids of the accounts in which the thief can act, or could if they were not suspended: those that
- * are not secured, and those in which a stolen access key was activated again. A commit that relies on the
- * result MUST include `unchanged`, so that it conflicts with the report of a new theft. Rejects with RowError
- * if a damaged row may hide a stolen key.
+ * Returns the ids of the accounts in which the attacker can act, or could if they were not suspended: those
+ * that are not secured, and those in which a stolen access key was activated again. A commit that relies on
+ * the result MUST include `unchanged`, so that it conflicts with the report of a new theft. Rejects with
+ * RowError if a damaged row may hide a stolen key.
  */
 export async function findUnsecuredAccounts(
   rows: Rows,

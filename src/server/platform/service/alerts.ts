@@ -1,6 +1,7 @@
 /**
- * The alerts that have several causes. Problems share an alert if they have one remedy. Each cause keeps its
- * own level, delay and advice, and is a label of the alert, so that one cause cannot mask another.
+ * Defines the alerts that several problems share (problems.ts). Problems share an alert if they have the same
+ * remediation. Each problem keeps its own level, delay and advice, and appears as a label of the alert, so
+ * that one cause cannot mask another.
  */
 
 /** The sentence that introduces each such alert in docs/reference/alerts.md. */

@@ -1,4 +1,7 @@
-/** Builds what the request pipeline runs from a service's definition. */
+/**
+ * Builds the operations that the request pipeline runs from a service's definition (definition.ts), and
+ * checks them against the service's AWS model.
+ */
 import type { Operation, Service } from '../../../base/aws/call.ts';
 import { requestParameters } from '../../../base/aws/request-parameters.ts';
 import { isSensitive, type Shape, type StructureShape } from '../../../base/aws/shape.ts';
@@ -15,8 +18,9 @@ type Buildable<Deps> = Pick<
   Partial<Pick<ServiceDefinition, 'atLimit'>>;
 
 /**
- * Builds every operation of the model. Throws if a row contradicts the model, so that the server does not
- * start. With `refusedWhere`, such as "Without a bucket", every operation is unsupported.
+ * Builds every operation of the model. Throws if an operation's declaration contradicts the model, so that
+ * the server does not start. If `refusedWhere` is set, such as "Without a bucket", every operation fails as
+ * unsupported, with a message that begins with that text.
  */
 export function buildService<Deps>(
   definition: Buildable<Deps>,

@@ -1,4 +1,7 @@
-/** Data keys from KMS, with which services encrypt what they store. */
+/**
+ * Provides envelope encryption for services. A service obtains data keys from KMS, with its caller's
+ * permissions, and encrypts what it stores with them.
+ */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
@@ -49,7 +52,7 @@ export interface EncryptedValue extends Pick<KmsDataKey, 'keyArn' | 'materialId'
   readonly ciphertext: string;
 }
 
-/** Besides names that begin with `aws:`, AWS's services use these. */
+/** The encryption context keys that AWS services use, besides those that begin with `aws:`. */
 const SERVICE_NAMES = ['SecretARN', 'PARAMETER_ARN'];
 
 /**

@@ -1,7 +1,7 @@
 /**
- * What a service declares about itself. No member is optional, so an omission is a type error. A definition
- * is static, because the generators and the commands read it without a server. See
- * docs/internals/adding-a-service.md.
+ * Defines what a service, such as KMS or S3, must declare to run on the server. No member is optional, so an
+ * omission is a type error. A definition is static, because the documentation generators and CLI commands
+ * read it without a running server. See docs/internals/adding-a-service.md.
  */
 
 import type { AtLimit, FaultNames, Service } from '../../../base/aws/call.ts';
@@ -21,32 +21,44 @@ import type { Platform } from './platform.ts';
 import type { ResourceType } from './resource.ts';
 import type { Subsystem } from './subsystem.ts';
 
-/** Operations receive `Deps`. `start` may return more, for the other members. */
+/**
+ * The declaration of a service. Its operations receive `Deps`. `start` returns `Started`, which may add
+ * members for the service's jobs, alerts and protocols.
+ */
 export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> extends Subsystem<Started> {
-  /** As in the credential scope: `kms`. The event source and service principal is `<name>.amazonaws.com`. */
+  /**
+   * The name in a signature's credential scope, such as `kms`. The event source and service principal is
+   * `<name>.amazonaws.com`.
+   */
   readonly name: string;
-  /** As in policies: `kms`. An operation needs the action `<prefix>:<operation>`. */
+  /**
+   * The prefix of actions in policies, such as `kms`. An operation needs the action `<prefix>:<operation>`.
+   */
   readonly actionPrefix: string;
   readonly model: Model;
   /** Creates what the service needs at run time. It is called once, before clients can connect. */
   start(platform: Platform): MaybePromise<Started>;
   readonly protocols: readonly ProtocolChoice<Started>[];
-  /** `standard` is a signature in the header, over the normalised path. */
+  /** The signing rules. `standard` means a signature in the header, over the normalised path. */
   readonly signatures: SigV4Policy | 'standard';
-  /** `what` is the name of an operation, or "The parameter X". */
+  /**
+   * The service's error codes. For `unsupported`, `what` is the name of an operation, or "The parameter X".
+   */
   readonly errors: FaultNames & { unsupported(what: string): ServiceError };
   readonly resources: readonly ResourceType<object>[];
-  /** The other operations of the model fail as unsupported. */
+  /** The implemented operations. The other operations of the model fail as unsupported. */
   readonly operations: readonly OperationRow<Deps>[];
   /**
    * What each action gives its caller. The custody report counts an omitted action as control of the account.
    */
   readonly effects: Effects;
   /**
-   * The operations that may add to an account at its limit, because it needs them to use, revoke or delete
-   * what it has. Those whose names begin with a verb of removal, such as `Delete`, are `allowed` by default,
-   * and all others `refused`. Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows
-   * only the calls of other services.
+   * How each operation is treated if it adds data to an account that is at its storage limit. An account
+   * needs some operations to use, revoke or delete what it has.
+   *
+   * Operations whose names begin with a verb of removal, such as `Delete`, default to `allowed`, and all
+   * others to `refused`. Repeating an `allowed` operation MUST NOT keep adding rows. `internal` allows only
+   * calls from other services.
    */
   readonly atLimit: Readonly<Record<string, AtLimit | 'internal'>>;
   /**
@@ -54,7 +66,7 @@ export interface ServiceDefinition<Deps = unknown, Started extends Deps = Deps> 
    * docs/internals/decisions/console.md.
    */
   readonly inConsole: 'all' | readonly string[];
-  /** Required if a table has `files`. */
+  /** Manages the files that the service's rows refer to. Required if a table has `files`. */
   readonly content: ServiceContent<Started> | 'none';
   /**
    * Loads the service's sections of init files. Import them dynamically, because their schemas are slow to
@@ -69,12 +81,14 @@ export type ProtocolChoice<Started> =
   | 'query'
   /** The query protocol, with operations that are authenticated by their input. */
   | { unsignedQuery(started: Started): NonNullable<QueryService['unsigned']> }
-  /** A protocol of the service's own. It sees the requests that the shared protocols leave. */
+  /**
+   * A protocol that the service implements itself. It gets the requests that no shared protocol recognises.
+   */
   | { own(service: Service, signatures: Authenticator & FormAuthenticator, started: Started): Protocol };
 
-/** The work on files that needs a running service. */
+/** The operations on content files that need the running service. */
 export interface ServiceContent<Started> {
-  /** Reads the row's file that `isList`, and returns the files that it names. */
+  /** Reads the row's list file (the one marked `isList`), and returns the files that it names. */
   listedFiles(table: Table<object>, row: Stored<object>, started: Started): Promise<readonly FileRef[]>;
   /** Frees the files of rows that a reset has deleted. */
   free(table: Table<object>, deleted: readonly Stored<object>[], started: Started): void;

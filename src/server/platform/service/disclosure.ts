@@ -1,12 +1,13 @@
-/** How a resource type produces its content under a legal order (docs/audit/legal-orders.md). */
+/**
+ * The interface through which a resource type produces its content under a legal order
+ * (docs/audit/legal-orders.md).
+ */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type { Stored } from '../database/rows-contract.ts';
 import type { DataKeys } from './data-keys.ts';
 
-/**
- * The key without which an item cannot be read. The order decides from it whether the item can be produced.
- */
+/** The key that protects an item. It determines whether an order can produce the item. */
 export type Protection =
   | { readonly by: 'kms'; readonly keyArn: string; readonly materialId: string }
   /** A key of the service's own, as under SSE-S3, or no key at all. */
@@ -26,14 +27,16 @@ export interface DisclosureItem {
 }
 
 export interface OrderAccess {
-  /** Unwraps data keys as the order, whatever the policies say. Pass it `call`. */
+  /** Unwraps data keys with the order's authority, regardless of policies. Pass `call` to its methods. */
   readonly dataKeys: DataKeys;
   readonly call: Pick<Call, 'caller' | 'region'>;
-  /** Lets `read` leave out the parts that were never written. A drill sets it. */
+  /** Lets `read` leave out the parts that were never written. A restore drill sets it. */
   readonly skipsHoles?: boolean;
 }
 
 /**
+ * Lists and reads a resource's content for a legal order.
+ *
  * `Started` is the result of the service's `start`. Notice of an order may be delayed, so neither method may
  * leave a trace that the tenant can see: no row, no event and no call through the service's own `dataKeys`.
  */
@@ -58,12 +61,15 @@ export interface Disclosure<Row, Started = unknown> {
 }
 
 /**
- * The statement that an authority gets instead of content. A changed program could produce what is only
- * `refused`.
+ * The statement that an authority gets instead of content. `refused` means that a modified Lockholm could
+ * produce the content; `impossible` means that it could not.
  */
 export type Withholding = { readonly kind: 'refused' | 'impossible'; readonly reason: string };
 
-/** The item yields a statement. Any other error fails the order's job, which then runs again. */
+/**
+ * Thrown if an item cannot be produced, so that the authority gets `statement` instead. Any other error fails
+ * the order's job, which is then retried.
+ */
 export class ItemWithheld extends Error {
   readonly statement: Withholding;
   constructor(statement: Withholding) {
@@ -72,12 +78,14 @@ export class ItemWithheld extends Error {
   }
 }
 
+/** Thrown if an item was deleted or replaced after the order was opened. */
 export class ItemGone extends ItemWithheld {
   constructor() {
     super({ kind: 'impossible', reason: 'It was deleted or replaced after the order was opened.' });
   }
 }
 
+/** Thrown if an item's stored content is missing or damaged. */
 export class ItemDamaged extends ItemWithheld {
   constructor() {
     super({ kind: 'impossible', reason: 'Its stored content is missing or damaged.' });

@@ -1,22 +1,25 @@
 /**
- * Defines what each action gives its caller, for the custody report
- * (docs/internals/decisions/custody-reach.md).
+ * Classifies API actions by the access that they give their caller. The custody report uses these effects to
+ * find the principals that can read data (docs/internals/decisions/custody-reach.md).
  */
 import type { OperationRow } from './operation.ts';
 
 export type Effect =
-  /** No way to read what is stored now. `readOnly` is no guide: Decrypt and AssumeRole have it. */
+  /**
+   * Gives no way to read data that is stored now. This differs from `readOnly`, which Decrypt and AssumeRole
+   * have too.
+   */
   | 'none'
-  /** The data, or the use of the key's secret. */
+  /** Reads the data, or uses the key's secret. */
   | 'reads'
-  /** The permissions of the role or user that it names. */
+  /** Gives the permissions of the role or user that the action names. */
   | 'becomes'
-  /** Control of the resource that it names. */
+  /** Gives control of the resource that the action names. */
   | 'resource'
-  /** Control of the caller's whole account. Choose this when in doubt. */
+  /** Gives control of the caller's whole account. Choose this when in doubt. */
   | 'account';
 
-/** By action, without the service's prefix. */
+/** Effects by action name, without the service's prefix. */
 export type Effects = Readonly<Record<string, Effect>>;
 
 interface Declared {

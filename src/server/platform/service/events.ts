@@ -1,6 +1,6 @@
 /**
- * Changes that services make without a request (create, rotate, destroy keys), journalled as service
- * events of CloudTrail.
+ * Writes the audit events for changes that a service makes on its own, such as rotating or destroying a key.
+ * They have the form of CloudTrail's service events.
  */
 
 import type { Caller } from '../../../base/aws/call.ts';
@@ -39,19 +39,22 @@ export interface ServiceEvent<Name extends string> extends EventStart, AccountRe
   readonly name: Name;
   readonly resources: readonly string[];
   readonly additionalEventData: JsonObject;
-  /** Set it if a tenant's call has caused the change. It is then refused if the account is at its limit. */
+  /**
+   * Set this if a tenant's call caused the change. The change is then refused if the account is at its
+   * storage limit.
+   */
   readonly isRequested?: true;
 }
 
 export interface EventsOf<Name extends string> {
   begin(): EventStart;
-  /** Makes the change and its journal entry durable together, as a call's `commit` does. */
+  /** Makes the change and its audit event durable together, as a call's `commit` does. */
   commit(change: RowsChange, event: ServiceEvent<Name>): Promise<void>;
 }
 
 /**
- * Returns a service's event recorder. `commit` stores a change and its event atomically, then journals the
- * event.
+ * Returns a service's event recorder. `commit` stores a change and its event atomically, then appends the
+ * event to the audit log.
  */
 export function serviceEvents(
   source: string,

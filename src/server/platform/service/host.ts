@@ -31,6 +31,7 @@ export interface ServiceHostParts {
   readonly refused?: ReadonlyMap<string, string>;
 }
 
+/** Starts each service once, gives it its `Platform`, and routes internal calls between services. */
 export class ServiceHost {
   readonly #parts: ServiceHostParts;
   readonly #starting = new Map<ServiceDefinition, Promise<unknown>>();
@@ -43,7 +44,7 @@ export class ServiceHost {
     this.#parts = parts;
   }
 
-  /** In the order in which they started. */
+  /** The running services, in the order in which they started. */
   get running(): readonly RunningService[] {
     return [...this.#running.values()];
   }
@@ -98,7 +99,7 @@ export class ServiceHost {
   #platformOf(definition: ServiceDefinition): Platform {
     const { services, shared, events, pipeline } = this.#parts;
     const invokedBy = principalOf(definition);
-    // The journal caches callers by object identity, so each is marked once.
+    // Audit events cache callers by object identity, so each caller is marked with `invokedBy` only once.
     const callers = new WeakMap<Caller, Caller>();
     const mark = (caller: Caller): Caller => Object.freeze({ ...caller, invokedBy });
     const requestOf = (

@@ -1,4 +1,7 @@
-/** How the server reaches OpenID Connect issuers. `init` and `doctor` test them on the same route. */
+/**
+ * Determines how the server connects to OpenID Connect issuers: the URLs, the proxy and the trusted CAs. The
+ * commands `init` and `doctor` use the same functions to test an issuer.
+ */
 import { X509Certificate } from 'node:crypto';
 import type { Route } from '../../../base/net/outgoing.ts';
 import { type Proxies, proxiesIn } from '../../../base/net/proxy.ts';
@@ -11,7 +14,7 @@ export const ISSUER_LIMITS = { timeoutMs: 5_000, maxBytes: 256 * 1024 };
 
 export const withoutSlash = (url: string): string => url.replace(/\/$/, '');
 
-/** OpenID Connect Discovery 1.0, section 4. */
+/** Returns the URL of an issuer's discovery document (OpenID Connect Discovery 1.0, section 4). */
 export const discoveryUrlOf = (issuer: string): string =>
   `${withoutSlash(issuer)}/.well-known/openid-configuration`;
 
@@ -27,7 +30,7 @@ export function keysUrlIn(document: unknown, issuer: string): URL | undefined {
     : undefined;
 }
 
-/** Whether people sign in at this issuer. */
+/** Returns whether this is the issuer that is configured for SSO. */
 export const isSignInIssuer = ({ signIn }: SignInSettings, issuer: string): boolean =>
   signIn !== null && withoutSlash(signIn) === withoutSlash(issuer);
 

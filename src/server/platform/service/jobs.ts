@@ -1,4 +1,7 @@
-/** Typed durable jobs. `Jobs` maps each kind to its payload; both are stored, so neither may be renamed. */
+/**
+ * Type-safe helpers to schedule and handle durable background jobs. The type parameter `Jobs` maps each kind
+ * of job to its payload. Kinds and payloads are stored, so neither may be renamed.
+ */
 
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { RowsChange } from '../database/rows-contract.ts';

@@ -8,31 +8,38 @@ import type { RowsChange } from '../database/rows-contract.ts';
 export type ServiceCall = Call<RowsChange>;
 
 /**
- * An operation whose types have been checked and erased, so that all operations of a service fit one list.
+ * The declaration of an operation, with its types checked and erased so that all operations of a service fit
+ * in one list.
  */
 export interface OperationRow<Deps, Member extends string = string> {
   readonly name: string;
   readonly readOnly: boolean;
   /** The input members that the operation handles. A request with another member fails as unsupported. */
   readonly accepts: readonly Member[] | 'all';
-  /** The input members that the journal shows. A sensitive one stops the server from starting. */
+  /** The input members that the audit log shows. A sensitive one stops the server from starting. */
   readonly audit: readonly Member[];
-  /** The actions that it needs, if they are not named after it. */
+  /** The IAM actions that the operation needs, if they are not named after it. */
   readonly actions?: readonly string[];
   bind(deps: Deps, action: string): Behaviour;
 }
 
-/** `audit` is only for a service that decodes its own requests, whose inputs have no shapes. */
+/**
+ * The functions that implement an operation. `audit` is only for a service that decodes its own requests,
+ * whose inputs have no shapes.
+ */
 export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, 'resolve' | 'run'> &
   Partial<Pick<Operation, 'audit' | 'modelled' | 'runsOnce'>>;
 
-/** An operation by name, or the row of one that clients cannot call, with its input. */
+/**
+ * An internal call: an operation and its input. The operation is a name, or the declaration of one that
+ * clients cannot call.
+ */
 export type OperationRequest = readonly [operation: string | OperationRow<unknown>, input: Fields];
 
 /**
- * Returns what a call must be authorised for; resolvers.ts has the usual ones. `resolved` is called only
- * after authorisation, so it may reveal that a resource is missing. The event names the resources of
- * `journalled`, by default those of all targets.
+ * Returns the targets that a call must be authorised for; resolvers.ts has the common resolvers. `resolved`
+ * is called only after authorisation, so it may reveal that a resource is missing. The audit event names the
+ * resources in `journalled`, by default those of all targets.
  */
 export type Resolver<Input, Found, Deps> = (
   input: Input,

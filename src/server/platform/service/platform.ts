@@ -1,4 +1,7 @@
-/** What a server gives to each service when it starts. */
+/**
+ * Defines `Platform`, the facilities that the server gives to each service when it starts: the database, the
+ * engine process, the audit log, the backup, settings, and calls to other services.
+ */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type { IssuerFile } from '../../../base/aws/issuers.ts';
@@ -31,13 +34,16 @@ import type { ResourceType } from './resource.ts';
 /** The part that all services share. */
 export interface SharedPlatform {
   readonly rows: Rows;
-  /** `call.commit` applies the limits of accounts. Use this for anything else that a tenant can add. */
+  /**
+   * Enforces the storage limits of accounts. `call.commit` already applies them; use this for anything else
+   * that a tenant can add.
+   */
   readonly ledger: Pick<
     Ledger,
     'commit' | 'reserve' | 'describe' | 'sumOf' | 'heldOfShare' | 'storageLimit' | 'blocks'
   >;
   readonly feed: ChangeFeed;
-  /** Undefined if the database has only one server. */
+  /** Undefined unless the server is a node of a high-availability cluster. */
   readonly peers?: Peers | undefined;
   readonly clock: Clock;
   /** Decides whether the clock can be trusted for deletions. */
@@ -50,16 +56,19 @@ export interface SharedPlatform {
   readonly volumeHost: VolumeClient;
   readonly authorizer: Authorizer;
   readonly backup: BackupView;
-  /** Reads the journal and the views that are derived from it. */
+  /** Reads the audit log and the views that are derived from it. */
   readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
     readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
   readonly tree: LogTree;
-  /** Whether this node refuses rows of an account, because they contradict the journal. */
+  /** Whether this node refuses rows of an account, because they contradict the audit log. */
   readonly hasRefusedRows: (account: string) => Promise<boolean>;
-  /** A reload of the settings replaces `current`. */
+  /** The settings. A reload of the configuration replaces `current`. */
   readonly live: { readonly current: ServiceSettings };
-  /** Closes what it was given, in reverse order, when the server stops or fails to start. */
+  /**
+   * Closes the resources that are registered with it, in reverse order, when the server stops or fails to
+   * start.
+   */
   readonly closing: AsyncDisposableStack;
   sessionKeys(): SessionKeys;
   /** The roots of attestation documents in PEM. Undefined means AWS's, and null that none is trusted. */
@@ -71,7 +80,8 @@ export interface SharedPlatform {
   /** Runs `work` on every node, once all services have started and a restored server is promoted. */
   onReady(work: () => void): void;
   /**
-   * Runs background work on the leader, from the same moment until the server stops. Jobs run there already.
+   * Runs background work on the leader node, from the time of `onReady` until the server stops. Jobs already
+   * run on the leader, and do not need this.
    */
   whileLeading(work: LeaderWork): void;
 }
@@ -86,19 +96,25 @@ export interface Peers {
   readonly databaseSpace: () => FreeSpace;
 }
 
-/** The space of the repository that one call of bulk work holds. Dispose of it after the call's commit. */
+/**
+ * Space in the backup repository that one bulk operation has reserved. Dispose of it after the call's commit.
+ */
 export interface BulkClaim extends Disposable {
   /**
-   * Holds `bytes` more if `planned` bytes fit, by default as many. Otherwise it returns the reason, and the
-   * caller MUST NOT write them.
+   * Reserves `bytes` more if `planned` bytes fit; `planned` defaults to `bytes`. Otherwise returns the
+   * reason, and the caller MUST NOT write the bytes.
    */
   add(bytes: number, planned?: number): 'full' | 'unmeasured' | undefined;
 }
 
-/** The repository's space for content: docs/internals/decisions/bulk-work.md. */
+/**
+ * Accounts for the space that content takes in the backup repository (docs/internals/decisions/bulk-work.md).
+ */
 export interface BackupSpace {
   readonly hasRepository: boolean;
-  /** It MUST be called after each commit of new content, whether or not that is bulk work. */
+  /**
+   * Counts new content. It MUST be called after each commit of new content, whether or not that is bulk work.
+   */
   count(bytes: number): void;
   claim(): BulkClaim;
 }
@@ -107,23 +123,30 @@ export interface BackupSpace {
 export interface BackupView {
   readonly space: BackupSpace;
   /**
-   * Call it when no row names some content any more. It resolves when backups no longer need that content, or
-   * with false if the server is stopping or may be behind its repository; the content MUST then stay.
+   * Waits until backups no longer need some content. Call it once no row refers to the content. Resolves with
+   * false if the server is stopping or may be behind its repository; the content MUST then be kept.
    */
   readonly mayRemove: () => Promise<boolean>;
   /**
-   * Resolves with false if there is a repository, and it has not answered since this server began to lead. It
-   * may then have a later state, in which a deletion was cancelled, so timers MUST NOT destroy anything.
+   * Resolves with false if the server has a backup repository that has not responded since this server became
+   * leader. The repository may then hold a later state, in which a deletion was cancelled, so timers MUST NOT
+   * destroy anything.
    */
   readonly isCompared: () => Promise<boolean>;
-  /** Returns the row ids of the key material that no response may use yet, or undefined if there is none. */
+  /**
+   * Returns the row ids of key material that no response may use until it is backed up, or undefined if there
+   * is none.
+   */
   readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
   /**
-   * Timers MUST NOT delete anything of a suspended account. The job runner holds back jobs by
-   * `payload.account`.
+   * Returns whether an account is suspended. Timers MUST NOT delete anything of a suspended account. The job
+   * runner holds back jobs by `payload.account`.
    */
   readonly isSuspended: (account: string) => boolean;
-  /** A restored server MUST NOT change anything outside its data folder until it is promoted. */
+  /**
+   * Returns whether this is a restored server that has not been promoted. Such a server MUST NOT change
+   * anything outside its data folder.
+   */
   readonly isDrill: () => boolean;
   /**
    * Returns the period that each backup of the server covers, unless it is known to be gone. The times are in
@@ -132,13 +155,14 @@ export interface BackupView {
   readonly keptPeriods: () => Promise<readonly { readonly created: number; readonly completed?: number }[]>;
 }
 
+/** The facilities of one service: the shared ones, and those that act in this service's name. */
 export interface Platform extends SharedPlatform {
   /** All services of the server. */
   readonly services: readonly {
     readonly name: string;
     readonly resources: readonly ResourceType<object>[];
   }[];
-  /** Journals what this service does without a request. */
+  /** Records in the audit log what this service does without a request. */
   readonly events: EventsOf<string>;
   /** Calls KMS with the caller's permissions, via this service. */
   readonly dataKeys: DataKeys;
@@ -174,7 +198,7 @@ export interface AllowedProxy {
   readonly timeoutMs: number | undefined;
 }
 
-/** The provider at which people sign in: docs/internals/decisions/sign-in.md. */
+/** The settings of the SSO identity provider (docs/internals/decisions/sign-in.md). */
 export interface SignInSettings {
   /** The issuer's URL. Null: sign-in is not set up. */
   readonly signIn: string | null;
@@ -191,10 +215,10 @@ export interface SignInSettings {
 
 /** The settings that services read. server/settings/table.ts defines them. */
 export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
-  /** Absolute, or `:memory:`. */
+  /** The data folder: an absolute path, or `:memory:`. */
   readonly data: string;
   readonly hsmFiles: string | null;
-  /** The URL of PostgreSQL, on a node. */
+  /** The URL of PostgreSQL, on a node of a high-availability cluster. */
   readonly store: string | null;
   /** With `http`, SSE-C keys are also accepted over plain HTTP. */
   readonly s3CustomerKeys: 'tls' | 'http';
@@ -223,7 +247,7 @@ export interface ServiceSettings extends NameSettings, SignInSettings, Proxies {
   readonly anonymousRequests: number;
   /** Customer managed KMS keys that an account may have in a Region. */
   readonly keyQuota: number;
-  /** The devices of this machine. */
+  /** The hardware HSMs (PKCS#11 tokens) of this machine. */
   readonly devices: readonly Device[];
   /** Whether AWS's per-second request quotas are enforced. */
   readonly requestQuotas: 'off' | 'aws';

@@ -1,21 +1,24 @@
 /**
- * A problem is a condition that needs the operator. Health checks, `lockholm status`, the metric
- * `lockholm_problem`, the alert rules and docs/reference/alerts.md all derive from the problems that
- * subsystems declare.
+ * Defines how subsystems declare problems: conditions that need the operator's attention. Health checks,
+ * `lockholm status`, the metric `lockholm_problem`, the alert rules and docs/reference/alerts.md all derive
+ * from these declarations.
  */
 
 import type { SharedAlert } from './alerts.ts';
 
 /**
- * The most urgent comes first. `unready` and `degraded` appear in health checks, and their alerts are
- * critical.
+ * The severity levels, most urgent first. `unready` and `degraded` appear in health checks, and their alerts
+ * are critical.
  */
 export const problemLevels = ['unready', 'degraded', 'critical', 'warning'] as const;
 
 export interface ProblemText {
   /** The alert of which this is one cause. By default, a problem has an alert of its own name. */
   readonly alert?: SharedAlert;
-  /** Its name in 0.4.0. The metric has that too, or rules that were copied then would fall silent. */
+  /**
+   * The problem's name in 0.4.0. The metric also reports this name, so that alert rules copied from that
+   * version still fire.
+   */
   readonly formerKind?: string;
   readonly level: (typeof problemLevels)[number];
   /** How long the problem must last before its alert fires. */
@@ -26,9 +29,9 @@ export interface ProblemText {
 }
 
 /**
- * `detect` returns what it observed, or undefined if the problem is absent. That may name tenants and paths,
- * except at level `unready`, where health checks show it. Any client can request a health check, so the
- * detectors of the first two levels get no stored state, and MUST only read memory.
+ * Detects a problem. `detect` returns what it observed, or undefined if the problem is absent. The text may
+ * name tenants and paths, except at level `unready`, where health checks show it. Any client can request a
+ * health check, so the detectors for `unready` and `degraded` get no stored state, and MUST only read memory.
  */
 type Detector<Started, State> =
   | { readonly level: 'unready' | 'degraded'; detect(started: Started): string | undefined }
@@ -43,7 +46,7 @@ export interface Problems<Started = unknown, State = unknown> {
    * undefined.
    */
   read(started: Started): Promise<State>;
-  /** Within a level, the most urgent comes first. */
+  /** The problems by name. Within a level, the most urgent comes first. */
   readonly kinds: Readonly<Record<string, ProblemText & Detector<Started, State>>>;
 }
 

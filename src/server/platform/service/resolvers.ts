@@ -1,4 +1,7 @@
-/** The values for an operation's `on`. They supply the tag conditions and the resource's policy. */
+/**
+ * The common resolvers, which an operation names in its `on` member. A resolver finds the resource that a
+ * request names, and returns the targets to authorise, with their tag conditions and resource policy.
+ */
 // Without `NoInfer` in the return types, TypeScript would infer the parameters of `run` too early.
 
 import type { Target } from '../../../base/aws/call.ts';
@@ -31,7 +34,10 @@ function tagConditions(input: unknown, resource?: AnyTags) {
   return (key: string) => tagCondition(key, tags);
 }
 
-/** `newTags` count as the tags of a resource that does not exist yet. */
+/**
+ * Builds the authorisation target for a resource. `newTags` count as the tags of a resource that does not
+ * exist yet.
+ */
 function targetOf<Row>(
   { arn, tags, policy }: ResourceType<Row>,
   at: ResourceName,
@@ -86,8 +92,8 @@ export const existing =
 
 interface NewResource<Row> extends Readonly<Record<'id' | 'name' | 'arn', string>> {
   /**
-   * The row that already has the name. The call was then authorised with its tags and policy, so it may
-   * replace it.
+   * The existing row with this name, if any. The call was then authorised with that row's tags and policy, so
+   * it may replace the row.
    */
   readonly found: Stored<Row> | undefined;
 }

@@ -1,6 +1,6 @@
 /**
- * Resource types. Authorisation, the tagging API and the custody report find a service's resources through
- * them.
+ * Defines how a service describes its resource types. Authorisation, the tagging API and the custody report
+ * find resources through these descriptions.
  */
 
 import type { AccountRegion } from '../../../base/ids.ts';
@@ -18,10 +18,10 @@ export interface ResourceName extends AccountRegion {
 }
 
 export interface ResourceType<Row> {
-  /** As in the tagging API: `kms:key`. */
+  /** The type's name in the tagging API, such as `kms:key`. */
   readonly type: string;
   readonly table: Table<Row>;
-  /** The ARN MUST end with the name. */
+  /** Returns a resource's ARN, which MUST end with `name`. */
   arn(scope: AccountRegion, name: string): string;
   nameOf(row: Stored<Row>): ResourceName;
   find(rows: Rows, name: ResourceName): Promise<Stored<Row> | undefined>;

@@ -1,6 +1,6 @@
 /**
- * Journal entries of Lockholm's own acts, such as timers, and their commit together with the rows that
- * changed.
+ * Writes the audit events for the server's own actions, such as those of timers, and commits each event
+ * together with the rows that it changed.
  */
 import type { Caller } from '../../../base/aws/call.ts';
 import type { Clock } from '../../../base/clock.ts';
@@ -59,7 +59,7 @@ export function encodeServerEvent(
 }
 
 /**
- * Calls `commit`, which must write the rows and the event in one transaction, and resolves when the journal
+ * Calls `commit`, which must write the rows and the event in one transaction, and resolves when the audit log
  * has it.
  */
 export async function commitWithEvent(

@@ -1,8 +1,9 @@
 /**
- * A subsystem is a part of the front that owns its tables and its work: each service, the log, the seal,
- * backup, the scrub and legal orders. The server derives its tables, its job handlers, the operator's API and
- * its alerts from these definitions, so adding one of those touches only the folder that it belongs to. No
- * member is optional, so an omission is a type error.
+ * Defines the interface of a subsystem: a part of the API process that owns its tables and its background
+ * work. Each service is a subsystem, as are the audit log, the seal, the backup, the scrub and legal orders.
+ *
+ * The server derives its tables, job handlers, operator API and alerts from these definitions, so adding one
+ * of those changes only the subsystem's own directory. No member is optional, so an omission is a type error.
  */
 
 import type { ListedTable } from '../database/table.ts';
@@ -11,8 +12,8 @@ import type { OperatorOperation } from './operator/operation.ts';
 import type { Problems } from './problems.ts';
 
 /**
- * A definition is static, because the generators read it without a server. `Started` is its state in a
- * running front.
+ * The declaration of a subsystem. It is static, because the documentation generators read it without a
+ * server. `Started` is the subsystem's state at run time.
  */
 export interface Subsystem<Started = unknown> {
   /** The server refuses to write to a table that is not listed. */

@@ -1,6 +1,9 @@
 /**
- * Aliases are rows of table `alias`, `<account>/<region>/<alias name>`. Each has an index row in table
- * `alias-by-key`, `<account>/<region>/<key id>/<alias name>`, so that one scan finds the aliases of a key.
+ * Stores and reads KMS aliases.
+ *
+ * An alias is a row of the table `alias`, with the id `<account>/<region>/<alias name>`. Each alias also has
+ * an index row in the table `alias-by-key`, `<account>/<region>/<key id>/<alias name>`, so that one scan
+ * finds the aliases of a key.
  */
 
 import type { AccountRegion, AliasName, KeyId } from '../../../base/ids.ts';
@@ -130,7 +133,10 @@ export const putNewAlias = (accountRegion: AccountRegion, value: AliasRecord): R
     aliasesByKey.insert(aliasByKeyRowId(accountRegion, value.target, value.name), { name: value.name }),
   );
 
-/** Returns the change that deletes an alias. Its index row is never updated, so that version is always 1. */
+/**
+ * Returns the change that deletes an alias and its index row. Index rows are never updated, so their version
+ * is always 1.
+ */
 export function dropAlias(accountRegion: AccountRegion, alias: StoredAlias): RowsChange {
   const { target, name } = alias.value;
   return aliasesByKey.deleteWith(aliasTable.delete(alias), aliasByKeyRowId(accountRegion, target, name));

@@ -1,8 +1,14 @@
 /**
- * A backend holds and uses key material: the engine for origins AWS_KMS and EXTERNAL, an HSM cluster for
- * AWS_CLOUDHSM, and the engine together with an XKS proxy for EXTERNAL_KEY_STORE.
- * `server/` composes them. Ciphertexts are whole blobs, including the unencrypted header. Engine backends
- * reject with EngineError; key store backends can also reject with ServiceError.
+ * The interfaces through which KMS operations use key material, wherever it is stored.
+ *
+ * A key's origin selects its backend:
+ * - AWS_KMS and EXTERNAL: the engine, a separate process that performs the cryptography. The database stores
+ *   the material as a token, an encrypted blob that only the engine can decrypt.
+ * - AWS_CLOUDHSM: an HSM cluster.
+ * - EXTERNAL_KEY_STORE: the engine together with an external key store (XKS) proxy.
+ *
+ * start.ts connects the backends. Ciphertexts are whole blobs, including the unencrypted header. The engine
+ * backend rejects with EngineError; key store backends can also reject with ServiceError.
  */
 import type { Call, KeyUse } from '../../../base/aws/call.ts';
 import type { FamilyWith, KindOf } from '../../../base/aws/key-specs.ts';
@@ -15,7 +21,7 @@ interface MaterialIds {
   readonly keyArn: string;
   readonly materialId: string;
 }
-/** Material that only the engine opens. */
+/** Material that is stored as a token, which only the engine can decrypt. */
 export interface TokenMaterial extends MaterialIds {
   readonly backend: 'engine';
   readonly binding: Uint8Array;
@@ -30,10 +36,13 @@ export interface HsmMaterial extends MaterialIds {
   /** The bytes at the beginning of its ciphertexts. */
   readonly name: Uint8Array;
 }
-/** Material in the engine whose ciphertexts an external key encrypts again. */
+/** Material for two layers of encryption: first by the engine, and then by an external key. */
 export interface ExternalMaterial extends MaterialIds {
   readonly backend: 'external';
-  /** Only the external backend may use it: a ciphertext under it alone would not need the external key. */
+  /**
+   * The engine's material. Only the external backend may use it, because a ciphertext under this material
+   * alone could be decrypted without the external key.
+   */
   readonly inner: TokenMaterial;
   readonly store: AccountRegion & { readonly id: string };
   readonly xksKeyId: string;
@@ -43,14 +52,17 @@ export interface ExternalMaterial extends MaterialIds {
 /** The material of one key, ready for use. */
 export type MaterialHandle = TokenMaterial | HsmMaterial | ExternalMaterial;
 /**
- * Choose by a `Record` over these names, so that a new backend is a type error wherever it is not handled.
+ * The name of a backend. Dispatch through a `Record` over these names, so that a new backend is a type error
+ * wherever it is not handled.
  */
 export type BackendName = MaterialHandle['backend'];
 
 export interface NewMaterial {
   readonly materialId: string;
   readonly token: Uint8Array;
-  /** HMAC under a key of the account: equal for equal material, and reveals nothing else. */
+  /**
+   * An HMAC of the material under a per-account key. It identifies equal material, and reveals nothing else.
+   */
   readonly fingerprint: string;
 }
 
@@ -58,7 +70,7 @@ export interface Used {
   readonly use: KeyUse;
 }
 
-/** The messages of the engine that use one key. */
+/** The names of the engine requests that use one key. */
 export type UseName = keyof FamilyOf;
 
 /**
@@ -101,8 +113,8 @@ export type EncryptionRequest = Unsealed<UseRequest<'encrypt' | 'rsaEncrypt'>>;
 
 export interface MaterialGenerator {
   /**
-   * `chosen` replaces the random material, under `--dev`. Rejects with `incorrect-material` if it does not
-   * fit.
+   * Generates key material. Under `--dev`, `chosen` replaces the random material. Rejects with
+   * `incorrect-material` if `chosen` does not fit the key spec.
    */
   create(
     key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,
@@ -117,12 +129,15 @@ export interface MaterialGenerator {
 }
 
 /**
- * The call of KMS that uses a key. An XKS proxy is told about it, so keys in external key stores need one.
+ * The KMS call for which a key is used. Keys in external key stores need it, because it is reported to the
+ * XKS proxy.
  */
 export type UseCause = Pick<Call, 'requestId' | 'operation' | 'caller' | 'region' | 'record'>;
 
 export interface KeyBackend<Handle = MaterialHandle> {
-  /** Contexts are canonical encryption contexts. */
+  /**
+   * Performs one cryptographic operation. An encryption context in `request` must be in canonical encoding.
+   */
   use<N extends UseName>(material: Handle, request: UseRequest<N>, call?: UseCause): Promise<UseReply<N>>;
   /**
    * Decrypts under one key and encrypts under another. If one engine or cluster has both, the plaintext stays
@@ -147,7 +162,7 @@ export interface KeyBackend<Handle = MaterialHandle> {
 export interface ErasureReceipt {
   /** Base64 (keys/hsm/protocol/receipts.ts, DeletionStatement). */
   readonly receipt: string;
-  /** No member of the cluster holds it any more. */
+  /** True if no member of the cluster holds the key any more. */
   readonly everywhere: boolean;
 }
 
@@ -160,8 +175,8 @@ export interface NewHsmMaterial {
 /** A custom key store on a cluster of HSMs. Rejects with ServiceError. */
 export interface StoreBackend extends KeyBackend<HsmMaterial> {
   /**
-   * Generates a key that never leaves the HSMs. If a reply is lost, a retry generates another. It first
-   * deletes the earlier one, unless the caller chose the id.
+   * Generates a key that never leaves the HSMs. If an HSM's reply is lost, the retry generates another key.
+   * The retry first deletes the earlier key, unless the caller chose the key id.
    */
   create(
     store: KeyStoreRecord,
@@ -170,7 +185,7 @@ export interface StoreBackend extends KeyBackend<HsmMaterial> {
   ): Promise<NewHsmMaterial>;
   /** Returns `length` random bytes, 1 to 1,024, from an HSM. */
   random(store: KeyStoreRecord, length: number): Promise<Uint8Array>;
-  /** Seals the password with which the store will log in. */
+  /** Encrypts the password with which the store will log in, and returns the value of its row. */
   sealPassword(store: AccountRegion & { readonly id: string }, password: string): Promise<CredentialRow>;
   /** Returns whether `password` equals the store's current password. */
   hasPassword(store: KeyStoreRecord, password: string): Promise<boolean>;
@@ -195,9 +210,9 @@ export interface ImportKey extends Wrapping {
 export interface ImportBackend {
   createKey(key: KeyRecord, wrapping: Wrapping): Promise<ImportKey & { readonly publicKey: Uint8Array }>;
   /**
-   * Unwraps material, which MUST be among `known` if `existing` is set, and MUST NOT be otherwise. Rejects
-   * with `incorrect-material` if it breaks that rule or does not fit the key spec, and with
-   * `invalid-ciphertext` if it does not unwrap.
+   * Unwraps imported material. If `existing` is set, the material's id MUST be in `known`; otherwise it MUST
+   * NOT be. Rejects with `incorrect-material` if the material breaks that rule or does not fit the key spec,
+   * and with `invalid-ciphertext` if it cannot be unwrapped.
    */
   importMaterial(
     key: KeyRecord,

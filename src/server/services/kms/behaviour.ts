@@ -1,4 +1,11 @@
-/** Resolves and checks what the row of a KMS operation declares. With a cached key, no step waits. */
+/**
+ * Turns the declaration of a KMS operation (its "row", see row.ts) into the `resolve` and `run` functions
+ * that the request pipeline calls.
+ *
+ * `resolve` finds the key and lists the permissions that the caller needs. After authorisation, `run` checks
+ * the key's usage and state, and calls the operation's own function. If the key is cached, none of these
+ * steps waits.
+ */
 import type { Operation, Resolution } from '../../../base/aws/call.ts';
 import type { Json } from '../../../base/text/json.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
@@ -66,7 +73,7 @@ function withFurtherTargets({ alsoNeeds }: KmsRow, operation: Behaviour, kms: Km
 
 function keyOperation(row: KeyRow<Input, unknown>, kms: Kms): Behaviour<FoundKey> {
   const resolution = (found: FoundKey, input: Input, call: KmsCall): Resolution<FoundKey> => {
-    // The journal names the key by ARN, however the caller named it.
+    // The audit log names the key by ARN, whichever form the caller used.
     if (found.key !== undefined) call.record.resources.push(arnOf(found.key.value));
     const target = keyTarget(found, row.action, call);
     const conditions = conditionValues(row.conditions, input, target.subject, call, kms);

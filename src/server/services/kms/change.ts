@@ -1,4 +1,7 @@
-/** Builds the row changes that are joined into a call's single commit. */
+/**
+ * Builds the database changes that insert and update KMS keys. An operation joins them into its single
+ * commit.
+ */
 
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { type KeyFacts, type KeyRecord, keyRowId, keyTable } from './key.ts';

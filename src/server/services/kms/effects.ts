@@ -1,7 +1,13 @@
+/**
+ * Declares what access each KMS action gives its caller. The custody report uses this table to find the
+ * principals that can read data. platform/service/effects.ts defines the values.
+ */
+
 import type { Effects } from '../../platform/service/effects.ts';
 
 /**
- * A disabled key counts as usable, so enabling it adds nothing. ReEncrypt is authorised as its two halves.
+ * The report treats a disabled key as usable, so enabling it gives no further access. ReEncrypt is authorised
+ * as ReEncryptFrom and ReEncryptTo.
  */
 export const effects = {
   Decapsulate: 'reads',

@@ -2,7 +2,7 @@
 import { ServiceError, validationError } from '../../../base/errors.ts';
 
 const error = (code: string) => (message: string) => new ServiceError(code, message);
-/** AWS sends these without a message. */
+/** Defines an error that AWS sends without a message. */
 const silent = (code: string) => () => new ServiceError(code);
 
 export const notFound = error('NotFoundException');

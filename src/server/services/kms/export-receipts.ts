@@ -1,15 +1,19 @@
 /**
- * Records keys that were exported from HSMs or brought into them.
+ * Records keys that were exported from HSMs or unwrapped into them, so that the custody report can trace
+ * imported KMS key material to its source.
  *
- * Table `export-receipt`, `<account>/<SHA-256 of the wrapped bytes>`, holds verified receipts for keys that
- * an HSM wrapped under an import key. An import of the same bytes finds the receipt, and thus the origin of
- * the material.
+ * The table `export-receipt` holds the verified receipts for keys that an HSM wrapped under a KMS import key.
+ * Its ids are `<account>/<SHA-256 of the wrapped bytes>`. An import of the same bytes finds the receipt, and
+ * thus the origin of the material.
  *
- * In table `lineage`, `<account>/hsm/<lineage>/<time>-<SHA-256 of the wrapped bytes>` lists the exports of
- * each material, whether or not a client submitted the receipt (server/services/cloudhsm/cluster/exports.ts).
- * `export/<SHA-256 of the wrapped bytes>` indexes the same records by hash. `<account>/unwrapped/<lineage>`
- * records a key that was brought into HSMs. These ids cannot collide with others, because their fixed words
- * are not valid Regions or accounts.
+ * The table `lineage` holds three more kinds of record. In their ids, `<lineage>` is the identifier that all
+ * copies of an HSM key share.
+ * - `<account>/hsm/<lineage>/<time>-<SHA-256 of the wrapped bytes>`: one export, whether or not a client
+ *   submitted its receipt (server/services/cloudhsm/cluster/exports.ts).
+ * - `export/<SHA-256 of the wrapped bytes>`: the same record, indexed by hash.
+ * - `<account>/unwrapped/<lineage>`: a key that was brought into HSMs.
+ *
+ * These ids cannot collide with others, because their fixed words are not valid Regions or accounts.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
@@ -59,16 +63,17 @@ export interface Export extends ExportedKey {
   /** SHA-256 of the wrapped bytes, hexadecimal. */
   readonly wrappedHash: string;
   /**
-   * Absent if it was wrapped under an HSM key, whose users can unwrap it again as a key of unknown origin.
+   * The hash of the wrapping public key. It is absent if the material was wrapped under an HSM key, whose
+   * users can unwrap it again as a key of unknown origin.
    */
   readonly publicKeyHash?: string;
-  /** Set if its owner read it instead of wrapping it. */
+  /** Set if the key's owner read it in plaintext instead of wrapping it. */
   readonly isInClear?: true;
-  /** The key has only ever left under trusted keys. */
+  /** Set if the key has only ever been exported under trusted wrapping keys. */
   readonly isTrustedWrap?: true;
   /**
-   * Set if a machine of this account reported it. It can invent exports, so they prove nothing to other
-   * accounts.
+   * Set if a machine of this account reported the export. Such a machine can invent exports, so its reports
+   * prove nothing to other accounts.
    */
   readonly claimedBy?: AccountId;
 }
@@ -127,7 +132,10 @@ export async function findExport(rows: Rows, wrappedHash: string): Promise<Expor
 export const exportsOf = (rows: Rows, account: AccountId, lineage: string): Promise<readonly Export[]> =>
   Array.fromAsync(scanAll(rows, exportTable, exportsPrefix(account, lineage)), ({ value }) => value);
 
-/** Returns the change that records a key of HSMs whose origin is not `generated`, unless it is recorded. */
+/**
+ * Returns the change that records an HSM key that was not generated in the HSMs, or an empty change if it is
+ * already recorded.
+ */
 export async function recordUnwrapped(rows: Rows, account: AccountId, key: ExportedKey): Promise<RowsChange> {
   const id = `${account}/unwrapped/${key.lineage}`;
   if ((await rows.get(exportedKeyTable, id)) !== undefined) return {};

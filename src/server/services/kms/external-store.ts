@@ -1,4 +1,7 @@
-/** The rows of external key stores: custom key stores whose keys also need a key behind an XKS proxy. */
+/**
+ * Defines the database rows of external key stores. An external key store is a custom key store whose KMS
+ * keys also need an external key, which the server reaches through an XKS proxy.
+ */
 
 import type { ConnectionErrorCodeType } from '../../../base/aws/shapes/kms.ts';
 import { type AccountRegion, accountRegionPrefix, PARTITION } from '../../../base/ids.ts';
@@ -19,7 +22,7 @@ export interface ExternalStoreRecord extends AccountRegion {
   /** Ends in `/kms/xks/v1`. */
   readonly path: string;
   readonly accessKeyId: string;
-  /** The token of the secret access key, base64. A disconnect keeps it, as in AWS. */
+  /** The encrypted secret access key, in base64. It is kept when the store is disconnected, as on AWS. */
   readonly token: string;
   /** Connecting and disconnecting each take one commit, so no store is ever between two states. */
   readonly state: 'CONNECTED' | 'DISCONNECTED' | 'FAILED';

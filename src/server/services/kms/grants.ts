@@ -1,7 +1,10 @@
 /**
- * Grants are rows of table `grant`, `<account>/<region>/<key id>/<grant id>`, with two indexes. A row of
- * `grant-by-grantee` holds the ids of one principal's grants on one key, so that authorisation reads the
- * cache and never scans. Rows of `grant-by-retirer` list the grants that a principal can retire.
+ * Stores and reads KMS grants.
+ *
+ * A grant is a row of the table `grant`, with the id `<account>/<region>/<key id>/<grant id>`. There are two
+ * indexes. A row of `grant-by-grantee` holds the ids of one principal's grants on one key, so that
+ * authorisation can use the cache and never scans. Rows of `grant-by-retirer` list the grants that a
+ * principal can retire.
  */
 
 import type { GrantConstraints, GrantOperation } from '../../../base/aws/shapes/kms.ts';
@@ -29,7 +32,7 @@ export interface GrantRecord {
   readonly account: AccountId;
   readonly region: Region;
   readonly keyId: KeyId;
-  /** Empty if it has none. */
+  /** The grant's name, or an empty string. */
   readonly name: string;
   /** Milliseconds since the epoch. */
   readonly created: number;
@@ -49,7 +52,8 @@ export interface GrantRecord {
   /** The account that created the grant. */
   readonly issuer: AccountId;
   /**
-   * A revoked grant with a name keeps its row, because the same grant can be created again under the same id.
+   * Set on a named grant that was revoked or retired. Its row is kept, because the same grant can be created
+   * again under the same id.
    */
   readonly revoked?: true;
 }
@@ -127,8 +131,8 @@ const retirerRowId = ({ account, region, keyId, id }: GrantRecord, retirer: stri
 export class Grants {
   readonly #rows: Rows;
   /**
-   * Keyed by key record and principal. Every change of a grant replaces that record, which invalidates the
-   * entry.
+   * Caches the principals that have no grant on a key, by key record and principal. Every change to a grant
+   * replaces the key record, which invalidates the entry.
    */
   readonly #principalsWithoutGrants = new LruCache<true>({ bytes: 16 * MIB, sizeOf: smallValue });
 

@@ -1,4 +1,7 @@
-/** Defines the operations of KMS from their rows, which row.ts describes. */
+/**
+ * The helpers with which the files in operations/ define KMS operations. Each helper takes the operation's
+ * declaration (its "row", see row.ts) and returns a definition for the request pipeline.
+ */
 
 import type * as model from '../../../base/aws/shapes/kms.ts';
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
@@ -13,7 +16,7 @@ import type { KeyRule } from './rules/key-rule.ts';
 type Name = NameIn<typeof model>;
 type In<N extends Name> = InputOf<typeof model, N>;
 type Out<N extends Name> = OutputOf<typeof model, N>;
-/** The action is `kms:<name>` unless the row has another. */
+/** A row as an operation writes it. `action` defaults to `kms:<name>`. */
 type Given<Row> = Omit<Row, 'kind' | 'action'> & Partial<Pick<KeyRule, 'action'>>;
 
 function define<N extends Name>(

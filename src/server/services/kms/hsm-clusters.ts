@@ -1,4 +1,4 @@
-/** The view of HSM clusters that custom key stores need. CloudHSM provides it. */
+/** The interface through which custom key stores look up HSM clusters. The CloudHSM service implements it. */
 import type { AccountRegion } from '../../../base/ids.ts';
 import type { HsmAddress } from '../../../keys/hsm/client/connection.ts';
 import type { Certification } from '../../../keys/hsm/protocol/chain.ts';
@@ -9,15 +9,17 @@ export interface HsmMember {
   /** Its availability zone. */
   readonly zone: string;
   readonly address: HsmAddress;
-  /** Why the server must not connect to that address, if so. */
+  /** If set, the reason why the server must not connect to `address`. */
   readonly refusal?: string;
   /** Whether its CloudHSM state is ACTIVE and it currently responds. */
   readonly serves: boolean;
   /** The state that the HSM reports, or undefined if unknown. */
   readonly state?: HsmState | undefined;
-  /** The fingerprint of the cluster key that its certificate must be under, or undefined if unknown. */
+  /** The fingerprint of the cluster key that the HSM's certificate must chain to, or undefined if unknown. */
   readonly clusterKey?: string | undefined;
-  /** The certificates that it must have now. If they are unknown, those in the row of the key store apply. */
+  /**
+   * The certificates that the HSM must currently present. If undefined, those in the key store's row apply.
+   */
   readonly certification?: Certification | undefined;
   /** Whether the certificate of its cluster, or of the CA, has expired. */
   readonly isExpired?: boolean;
@@ -35,7 +37,7 @@ export interface HsmCluster {
    */
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hsms: readonly HsmMember[];
-  /** Whether its keys are in a device, which may be slow. */
+  /** Whether the cluster's keys are in a hardware HSM, which may be slow. */
   readonly hasDevice?: boolean;
   /**
    * The ids of HSMs that were deleted while their machine could not be reached. They still have their keys.
@@ -47,9 +49,9 @@ export interface HsmClusters {
   /** Returns undefined if the cluster does not exist in this account and Region, or was deleted. */
   find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
   /**
-   * Resolves when the keys that HSMs on other machines have now are backed up, if they send backups. Rejects
-   * with KMSInternalException. The HSMs of the server's own machine are backed up with the commit of a key's
-   * row.
+   * Waits until the current keys of HSMs on other machines are backed up, if those machines send backups.
+   * Rejects with KMSInternalException. HSMs on the server's own machine are backed up with the commit of a
+   * key's row.
    */
   awaitBackup(accountRegion: AccountRegion, id: string): Promise<void>;
 }

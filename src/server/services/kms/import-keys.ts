@@ -1,7 +1,9 @@
 /**
- * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. They
- * are rows of table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are excluded
- * from backups.
+ * Issues and looks up the wrapping keys for importing key material (BYOK).
+ *
+ * An import key is an RSA private key that can unwrap material for one KMS key, once and within a day. Import
+ * keys are rows of the table `import-key`, `<account>/<region>/<key id>/<hash of the public key>`, and are
+ * excluded from backups.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -18,7 +20,7 @@ import { type KeyRecord, keyRowId, keyTable } from './key.ts';
 import type { StoredKey } from './keys.ts';
 import { timers } from './timers.ts';
 
-/** KMS API reference, "GetParametersForImport". */
+/** How long an import key is valid (KMS API reference, "GetParametersForImport"). */
 const VALID_MS = DAY_MS;
 /** The limit of pending key generations per account. Each can occupy a processor for seconds. */
 const MAX_PENDING = 4;
@@ -66,7 +68,7 @@ const importKeyRowId = (key: Pick<KeyRecord, 'account' | 'region' | 'id'>, publi
 export class ImportKeys {
   readonly #rows: Rows;
   readonly #backend: ImportBackend;
-  /** The engine's client limits how many run. */
+  /** Limits the pending key generations of each account. The engine's client limits how many run at once. */
   readonly #generating = new FairQueue(Number.POSITIVE_INFINITY, { open: { max: MAX_PENDING, refusal } });
 
   constructor(rows: Rows, backend: ImportBackend) {
@@ -113,8 +115,8 @@ export class ImportKeys {
         'The import token was used already, or was issued before a backup was restored.',
       );
     const { keySpec, algorithm, validTo } = stored.value;
-    // The key of the MAC is in every old copy of the domain state, so the MAC alone does not prove the
-    // expiry.
+    // Every old copy of the domain state contains the MAC key, so the MAC alone does not prove the expiry
+    // time.
     if (facts.validTo !== validTo) throw foreignImportToken();
     return {
       importKey: {

@@ -1,4 +1,7 @@
-/** AWS KMS. */
+/**
+ * Defines the KMS service: its tables, operations and background jobs. Also exports the parts of KMS that
+ * other directories use.
+ */
 
 import * as model from '../../../base/aws/shapes/kms.ts';
 import { defineService } from '../../platform/service/definition.ts';
@@ -81,7 +84,8 @@ export const kmsService = defineService({
     GetParametersForImport: 'overdraft',
     CreateGrant: 'internal',
   },
-  // The console manages keys. It never uses one, and never carries the password of a key store.
+  // The console only manages keys. It never uses a key for cryptography, and never sends a key store's
+  // password.
   inConsole: [
     ...Object.keys(model.operations).filter((name) => /^(?:Describe|Get|List|Enable|Disable)/.test(name)),
     ...[
@@ -103,7 +107,7 @@ export const kmsService = defineService({
   operatorOperations,
 });
 
-// What other folders may use.
+// The public interface of this directory.
 
 export { aliasesByKey, aliasTable } from './aliases.ts';
 export type { BackendName } from './backend.ts';

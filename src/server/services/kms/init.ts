@@ -1,4 +1,7 @@
-/** KMS keys of an init file, with their aliases and imported key material. */
+/**
+ * Applies the `keys` section of an init file, which declares resources that the server creates at startup.
+ * Creates or updates each KMS key, with its aliases and imported key material.
+ */
 
 import Type, { type Static } from 'typebox';
 import { wrapMaterial } from '../../../base/crypto/import-wrapping.ts';
@@ -163,7 +166,7 @@ async function changeKey(
     Tags: readonly { readonly TagKey: string; readonly TagValue: string }[];
   }>('kms.ListResourceTags', { KeyId });
   const shown = Tags.map(({ TagKey, TagValue }) => ({ Key: TagKey, Value: TagValue }));
-  // Only CreateKey keeps that tag out of the key's tags and the audit log.
+  // Skip the tag that carries key material: only CreateKey keeps it out of the key's tags and the audit log.
   const missing = newTags(tags, shown)
     .filter(({ Key }) => Key !== MATERIAL_TAG)
     .map(({ Key, Value }) => ({ TagKey: Key, TagValue: Value }));

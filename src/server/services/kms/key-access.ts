@@ -1,6 +1,6 @@
 /**
- * What a key's policy is certain to allow. The operator's commands ask this before they change who has
- * access.
+ * Finds a principal who can always change a key's policy. Operator commands check this before they change who
+ * has access to a key.
  */
 import { rootArn } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
@@ -13,7 +13,8 @@ import { arnOf, type KeyRecord } from './key.ts';
 import { fixedKeyValues } from './rules/condition-values.ts';
 
 /**
- * Returns a test for whether callers, by default the root user, may perform an action whatever their request.
+ * Returns a function that tests whether an action on the key is allowed in every possible request of a set of
+ * callers. The callers default to the account's root user.
  */
 function alwaysAllows(key: KeyRecord) {
   const resource = compileStored(key.policy, 'key');
@@ -23,7 +24,10 @@ function alwaysAllows(key: KeyRecord) {
     bounds({ callers, action, ...target }, subject, { ...own, resource }).allowed === 'always';
 }
 
-/** Returns the ARN of a principal that can always change the key's policy. Other accounts never can. */
+/**
+ * Returns the ARN of a principal that can always change the key's policy, or undefined if there is none.
+ * Principals of other accounts can never change it.
+ */
 export async function findKeyManager(key: KeyRecord, rows: Rows): Promise<string | undefined> {
   const allows = alwaysAllows(key);
   if (allows('kms:PutKeyPolicy')) return rootArn(key.account);

@@ -1,7 +1,9 @@
 /**
- * A CloudHSM key store is stored as one row of table `key-store`, `<account>/<region>/<store id>`. The
- * password of `kmsuser` is stored separately, in rows of table `store-credential`, as tokens that only the
- * engine opens.
+ * Defines the database rows of CloudHSM key stores.
+ *
+ * A store is one row of the table `key-store`, `<account>/<region>/<store id>`. The password of `kmsuser`,
+ * with which the store logs in to its cluster, is in the table `store-credential`. It is stored as a token:
+ * an encrypted blob that only the engine process can decrypt.
  */
 
 import { createHash } from 'node:crypto';
@@ -63,8 +65,8 @@ export interface KeyStoreRecord extends AccountRegion {
    */
   readonly clusterCertificate: string;
   /**
-   * The customer's CA certificate in PEM, as the store was created with it. A renewal of the cluster
-   * supersedes it.
+   * The customer's CA certificate in PEM, as given when the store was created. If the cluster's certificate
+   * is renewed, the cluster's current CA applies instead.
    */
   readonly trustAnchor: string;
   readonly state: ConnectionStateType;
@@ -92,7 +94,7 @@ export const keyStoreTable = defineTable<KeyStoreRecord>({
 });
 export type StoredKeyStore = Stored<KeyStoreRecord>;
 
-/** Returns the table and id of a key store's row. */
+/** Returns the id of a key store's row. */
 export const keyStoreRowId = (accountRegion: AccountRegion, id: string): string =>
   accountRegionPrefix(accountRegion) + id;
 
@@ -108,7 +110,7 @@ export const replaceKeyStore = (stored: StoredKeyStore, value: KeyStoreRecord): 
 export const newKeyStoreId = (): string =>
   `cks-${createHash('sha256').update(randomUUID()).digest('hex').slice(0, 17)}`;
 
-/** `next`: the password that a connect is about to set, or has set. */
+/** Names a stored password. `next` is the one that a connection attempt is about to set, or has just set. */
 export type CredentialName = 'current' | 'next';
 export interface CredentialRow {
   /** Base64. */
@@ -141,7 +143,7 @@ export const credentialTable = defineTable<CredentialRow>({
   charges: toAccountOfId,
 });
 
-/** Returns the table and id of the row that holds one of a store's passwords. */
+/** Returns the id of the row that holds one of a store's passwords. */
 export const credentialRowId = (
   store: AccountRegion & { readonly id: string },
   name: CredentialName,

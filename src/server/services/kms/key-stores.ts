@@ -1,4 +1,7 @@
-/** Finds custom key stores. An account has only a few per Region, so they are listed without paging. */
+/**
+ * Reads custom key stores from the database. An account has only a few per Region, so they are listed without
+ * paging.
+ */
 
 import type { AccountRegion } from '../../../base/ids.ts';
 import { accountRegionPrefix } from '../../../base/ids.ts';
@@ -18,7 +21,10 @@ import {
   type StoredKeyStore,
 } from './key-store.ts';
 
-/** Written with every change of the set of custom key stores in `<account>/<region>`. */
+/**
+ * One guard row per `<account>/<region>`. It is written whenever the set of custom key stores changes, so
+ * that concurrent changes conflict.
+ */
 export const storeLimitTable = defineTable<Record<string, never>>({
   name: 'key-store-limit',
   sinceSchema: 9,
@@ -32,8 +38,8 @@ export const storeLimitTable = defineTable<Record<string, never>>({
 });
 
 /**
- * Reads key stores from their rows: CloudHSM key stores, unless a method names the other type. `require`
- * rejects with CustomKeyStoreNotFoundException for a missing one.
+ * Reads key stores. Methods return CloudHSM key stores unless their name or comment mentions external ones.
+ * `require` rejects with CustomKeyStoreNotFoundException if the store does not exist.
  */
 export class KeyStores {
   readonly #rows: Rows;
@@ -52,7 +58,8 @@ export class KeyStores {
   }
 
   /**
-   * Returns the external key stores of an account and Region, or else the intact ones of the whole server.
+   * Returns the external key stores of an account and Region. Without an argument, returns those of the whole
+   * server, and skips damaged rows.
    */
   allExternal(accountRegion?: AccountRegion): Promise<readonly ExternalStoreRecord[]> {
     const found =
@@ -73,7 +80,7 @@ export class KeyStores {
     return Array.fromAsync(scanAll(this.#rows, keyStoreTable, accountRegionPrefix(accountRegion)));
   }
 
-  /** Returns the intact stores of all accounts and Regions, to connect or to show them. */
+  /** Yields the stores of all accounts and Regions, and skips damaged rows. */
   everywhere(): AsyncIterable<StoredKeyStore> {
     return scanSkippingDamage(this.#rows, keyStoreTable, '');
   }

@@ -1,6 +1,7 @@
 /**
- * A KMS key is stored as one authenticated row of table `key`, `<account>/<region>/<key id>`. A key is a
- * keyset: versions of material with id and state, one of them current. Rotation adds a version.
+ * Defines the stored form of a KMS key: one authenticated row of the table `key`,
+ * `<account>/<region>/<key id>`. A key has one or more versions of key material, each with an id and a state.
+ * One version is current, and rotation adds a version.
  */
 
 import type { KeyKind } from '../../../base/aws/key-specs.ts';
@@ -24,7 +25,7 @@ export interface Material {
   readonly state: 'CURRENT' | 'NON_CURRENT' | 'PENDING_ROTATION';
   /** Absent on the first material, and on one that is pending rotation. */
   readonly rotation?: { readonly type: 'AUTOMATIC' | 'ON_DEMAND'; readonly date: number };
-  /** Present if a rotation of the seal created it: the generation that the rotation began. */
+  /** Present if the material was created because the server's seal was rotated: the seal's new generation. */
   readonly sealGeneration?: number;
   /** Present if and only if the key's origin is EXTERNAL. */
   readonly imported?: ImportedMaterial;
@@ -57,7 +58,10 @@ export type StoredKeyState =
   | 'PendingDeletion'
   | 'PendingReplicaDeletion'
   | 'PendingImport';
-/** A key is Unavailable while its custom key store is not connected: that is never stored with the key. */
+/**
+ * The effective state. `Unavailable` is never stored: it applies while the key's custom key store is not
+ * connected.
+ */
 export type KeyState = StoredKeyState | 'Unavailable';
 export type KeyOrigin = 'AWS_KMS' | 'EXTERNAL' | 'AWS_CLOUDHSM' | 'EXTERNAL_KEY_STORE';
 
@@ -97,7 +101,7 @@ export interface KeyFacts {
   /** The ids of store and external key. Present if and only if the key's origin is EXTERNAL_KEY_STORE. */
   readonly inExternalStore?: { readonly id: string; readonly xksKeyId: string };
   readonly multiRegion: boolean;
-  /** Present for a multi-Region key that was replicated: related-keys.ts, `regionsOf`. */
+  /** Present for a multi-Region key that was replicated. Read it with `regionsOf` in related-keys.ts. */
   readonly regions?: RelatedRegions;
   /** The stored state. For the effective state, use `stateOf` in rules/key-states.ts. */
   readonly state: StoredKeyState;
@@ -116,7 +120,7 @@ export interface KeyFacts {
   readonly onDemandRotations: number;
   readonly policy: string;
   readonly tags: readonly Tag[];
-  /** How many grants it has. Absent: none. */
+  /** The number of grants on the key. Absent means none. */
   readonly grants?: number;
 }
 
@@ -142,7 +146,7 @@ export const isToBeDeleted = ({ state }: Pick<KeyRecord, 'state'>): boolean =>
 /** Returns the id of the key's custom key store, of either type, or undefined if it has none. */
 export const storeIdOf = (key: KeyRecord): string | undefined => (key.inStore ?? key.inExternalStore)?.id;
 
-/** Returns the table and id of a key's row. */
+/** Returns the id of a key's row. */
 export const keyRowId = (accountRegion: AccountRegion, id: KeyId): string =>
   accountRegionPrefix(accountRegion) + id;
 

@@ -1,4 +1,7 @@
-/** Finds the key that a request names, in any of the four forms of a KeyId. */
+/**
+ * Parses the KeyId of a request (a key id, key ARN, alias name or alias ARN), and reads keys from the
+ * database.
+ */
 
 import type { Call } from '../../../base/aws/call.ts';
 import { deniedOrMissing } from '../../../base/errors.ts';
@@ -23,7 +26,7 @@ import { type KeyRecord, keyRowId, keyTable, storeIdOf } from './key.ts';
 import type { AnyKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
 
-/** `any` = key id, key ARN, alias name, alias ARN. */
+/** The forms of KeyId that an operation accepts. `any` includes alias names and alias ARNs. */
 export type KeyForms = 'any' | 'id-or-arn';
 
 /** A parsed KeyId. The key or alias may not exist. */
@@ -60,7 +63,7 @@ export function parseKeyName(
   return parseResource(id, { account: owner, region }, forms, id);
 }
 
-/** `shown` is the text that the error quotes if the resource is malformed. */
+/** Parses a key id or an alias name. `shown` is the text that the error quotes if it is malformed. */
 function parseResource(
   resource: string,
   accountRegion: AccountRegion,

@@ -1,4 +1,4 @@
-/** The dependencies of KMS operations. */
+/** Defines `Kms`, the dependencies that every KMS operation and job receives. start.ts creates them. */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type { Region } from '../../../base/ids.ts';
@@ -24,7 +24,7 @@ import type { Timers } from './timers.ts';
 export type KmsCall = Call<RowsChange>;
 
 /**
- * Users and roles in key policies: stored by unique id, shown by ARN
+ * Converts the users and roles in key policies, which are stored by unique id and shown by ARN
  * (server/platform/auth/directory/principal-ids.ts).
  */
 export interface Principals {
@@ -44,7 +44,7 @@ export interface Kms {
   readonly rows: Rows;
   readonly keys: Keys;
   readonly keyQuota: KeyQuota;
-  /** Decides the lockout safety check. */
+  /** Evaluates policies for the lockout safety check of a new key policy. */
   readonly authorizer: Authorizer;
   readonly principals: Principals;
   /** Whether callers may choose the ids and the material of their keys. */
@@ -74,7 +74,7 @@ export interface Kms {
   random(length: number, recipient?: Uint8Array): Promise<Uint8Array>;
   /** Returns CMS EnvelopedData that only the recipient can open, and erases the plaintext. */
   envelope(plaintext: Uint8Array, recipient: Uint8Array): Promise<Uint8Array>;
-  /** Makes deleted secrets unrecoverable from the store. */
+  /** Makes deleted secrets unrecoverable from the database. */
   erase(): Promise<void>;
   /** Logs a failure that does not fail the call. */
   readonly warn: Log;

@@ -1,14 +1,17 @@
 /**
- * Lineage of key material: append-only records of where a material was generated, moved and destroyed, which
- * the custody report reads. Rows of table `lineage`, `<account>/<region>/<key id>/<material
- * id>/<time>-<event>`, written once and never deleted. Events that can repeat end in
- * `<time>-<version>-<event>`, with the version of the key's row after the event, so that events within one
- * millisecond stay in order.
+ * Records the lineage of key material: where each material was generated, copied, imported and destroyed. The
+ * custody report reads these records to determine who may have a copy.
  *
- * The table also holds two indexes. `<account>/fingerprint/<fingerprint>/<region>/<key id>/<material
- * id>` finds equal material within an account; `fingerprint` cannot collide with a Region.
- * `arrival/<SHA-256 of the wrapped bytes>/<account>/<region>/<key id>/<material id>` finds the keys that
- * imported an HSM's export (see export-receipts.ts).
+ * Records are rows of the table `lineage`, which are written once and never deleted. Their ids are
+ * `<account>/<region>/<key id>/<material
+ * id>/<time>-<event>`. For events that can repeat, the id ends in `<time>-<version>-<event>`. The version is
+ * that of the key's row after the event, so that events within one millisecond stay in order.
+ *
+ * The table also holds two indexes:
+ * - `<account>/fingerprint/<fingerprint>/<region>/<key id>/<material
+ *   id>` finds equal material within an account. The word `fingerprint` cannot collide with a Region.
+ * - `arrival/<SHA-256 of the wrapped bytes>/<account>/<region>/<key id>/<material id>` finds the keys that
+ *   imported an HSM's export (see export-receipts.ts).
  */
 
 import { type AccountId, accountRegionPrefix } from '../../../base/ids.ts';
@@ -21,8 +24,8 @@ import type { KeyRecord } from './key.ts';
 import type { StoredKey } from './keys.ts';
 
 /**
- * A place that holds the material, and the key that protects it there (`clear` for none). `outside` stands
- * for the unknown parties that supplied imported material or had it before.
+ * A place that holds the material, and the key that protects it there (`clear` for none). `store` is the
+ * database. `outside` represents the unknown parties that supplied imported material or had it before.
  */
 export interface Holder {
   readonly place: 'engine' | 'store' | 'outside' | `hsm:${string}`;
@@ -62,7 +65,7 @@ export interface LineageRecord {
   readonly event: 'made' | 'replicated' | 'imported' | 'deleted' | 'expired' | 'destroyed';
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** The id of the corresponding event in the journal. */
+  /** The id of the corresponding event in the audit log. */
   readonly eventId: string;
   /** The holders of the material from this event on. */
   readonly holders: readonly Holder[];
@@ -225,8 +228,8 @@ export async function* allImports(rows: Rows): AsyncGenerator<{ account: string;
 }
 
 /**
- * Returns the change that records the removal of material from engine and store. Other holders stay on
- * record, except HSMs if `erasure` confirms that all of them erased it.
+ * Returns the change that records the removal of material from the engine and the database. Other holders
+ * stay on record, except HSMs if `erasure` confirms that all of them erased it.
  */
 export async function recordDestroyed(
   rows: Rows,
@@ -245,7 +248,9 @@ export async function recordDestroyed(
 
 const isElsewhere = ({ place }: Holder): boolean => place !== 'engine' && place !== 'store';
 
-/** Returns every holder ever recorded besides engine and store, since Lockholm cannot revoke their copies. */
+/**
+ * Returns every recorded holder other than the engine and the database. Lockholm cannot revoke their copies.
+ */
 async function holdersElsewhere(rows: Rows, key: KeyName, materialId: string): Promise<readonly Holder[]> {
   const found = new Map<string, Holder>();
   for await (const { value } of scanAll(rows, lineageTable, lineagePrefix(key, materialId)))

@@ -1,4 +1,8 @@
-/** Handles the timers of keys. Each handler rereads its rows, so a cancelled action is not carried out. */
+/**
+ * The background jobs of KMS keys: automatic rotation, scheduled deletion, and the expiry of imported
+ * material and import keys. Each job rereads its rows, so an action that was cancelled meanwhile is not
+ * carried out.
+ */
 
 import { assertDefined, parseKeyId } from '../../../base/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
@@ -44,8 +48,8 @@ export async function rotateWhenDue(timer: KeyTimer, kms: Kms): Promise<void> {
 }
 
 /**
- * Leaves the erasure to a job of its own. An erasure waits for a running snapshot, and a few timers that
- * waited with it would take all slots of the job runner.
+ * Schedules a separate job to erase deleted rows. An erasure waits for any running snapshot. If these jobs
+ * waited for it themselves, a few of them could occupy all slots of the job runner.
  */
 const eraseSoon = (now: number, { rows, timers }: Kms): Promise<void> => rows.commit(timers.eraseAt(now));
 
@@ -90,8 +94,8 @@ export async function destroyWhenDue(timer: KeyTimer, now: number, kms: Kms): Pr
 }
 
 /**
- * HSMs erase material at once, even if the commit that deletes the key then fails. So this earlier commit
- * rules out CancelKeyDeletion, or conflicts with it.
+ * Marks the deletion as final before the HSMs erase the material. HSMs erase at once, even if the commit that
+ * deletes the key then fails. A concurrent or later CancelKeyDeletion must therefore fail or conflict.
  */
 function makeDeletionFinal(stored: StoredKey, kms: Kms): Promise<void> {
   const key = stored.value;

@@ -1,7 +1,10 @@
 /**
- * Key material as stored: one row of table `material` per version,
- * `<account>/<region>/<key id>/<material id>`, holding the token that only the engine opens. For a key in a
- * CloudHSM key store only the location is stored, in the key's own row.
+ * Stores key material, and resolves it to the handles that backends use.
+ *
+ * Each version of a key's material is a row of the table `material`,
+ * `<account>/<region>/<key id>/<material id>`. The row holds a token: the material encrypted so that only the
+ * engine process can decrypt it. A key in a CloudHSM key store has no such row; its own row records where the
+ * material is.
  */
 
 import { accountRegionPrefix, assertDefined } from '../../../base/ids.ts';
@@ -26,7 +29,7 @@ export interface MaterialRow {
 export const materialTable = defineRenewedTable<MaterialRow>({
   name: 'material',
   sinceSchema: 9,
-  // This applies to AWS managed keys. An account rotates its other keys itself.
+  // The server renews only AWS managed keys. Each account rotates its other keys itself.
   secret: { kind: 'key-material', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
@@ -42,13 +45,17 @@ export const materialTable = defineRenewedTable<MaterialRow>({
   charges: toAccountOfId,
 });
 
-/** Returns the table and id of the row that holds a material's token. */
+/** Returns the id of the row that holds a material's token. */
 export const materialRowId = (
   key: Pick<KeyRecord, 'account' | 'region' | 'id'>,
   materialId: string,
 ): string => `${accountRegionPrefix(key)}${key.id}/${materialId}`;
 
-/** Returns the id of the material for new ciphertexts. `withheld` has the row ids that the backup lacks. */
+/**
+ * Returns the id of the material for new ciphertexts. `withheld` has the row ids of material that is not
+ * backed up yet. If the current material is among them, the newest earlier material that is backed up is
+ * used, if any.
+ */
 export function usableMaterialId(
   key: KeyRecord,
   withheld: ReturnType<BackupView['withheldMaterial']>,
@@ -61,7 +68,7 @@ export function usableMaterialId(
   return previous?.id ?? id;
 }
 
-/** A small Buffer keeps its whole pool of 64 KiB alive, so a cached handle has copies. */
+/** Copies bytes for a cached handle, because a small Buffer would keep its whole 64 KiB pool alive. */
 const unpooled = (bytes: Buffer): Buffer => Buffer.alloc(bytes.length, bytes);
 
 /** Resolves key material to the handles that backends accept, synchronously if its row is cached. */

@@ -1,6 +1,6 @@
 /**
- * Builds the rows of a new key: its own and, unless its material will be imported, its first material and
- * lineage.
+ * Builds the database changes that create a KMS key of each origin. They insert the key's row and, unless the
+ * material will be imported, record its first material and the lineage (history) of that material.
  */
 
 import type { KeyKind } from '../../../base/aws/key-specs.ts';

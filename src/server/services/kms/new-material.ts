@@ -1,4 +1,6 @@
-/** Stores key material that a backend has created, with the start of its lineage. */
+/**
+ * Builds the database changes that store newly generated key material and its first lineage (history) record.
+ */
 
 import { assertDefined, parseMaterialId } from '../../../base/ids.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';

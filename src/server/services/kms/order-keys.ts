@@ -1,7 +1,9 @@
 /**
- * Decrypts for a legal order. Policies, grants, quotas and the key's state do not apply, so only the job of
- * an approved order may call `decrypt`, and a drill or a retrieval on its own copy. It never reaches an HSM,
- * an XKS proxy or a key of another account.
+ * Decrypts KMS ciphertexts to comply with a legal order (docs/audit/legal-orders.md).
+ *
+ * Policies, grants, quotas and the key's state do not apply here. `decrypt` may therefore be called only by
+ * the job of an approved order, or by a restore drill or retrieval on its own copy of the data. This module
+ * never uses an HSM, an XKS proxy or a key of another account.
  */
 
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
@@ -15,7 +17,10 @@ import type { Kms } from './kms.ts';
 import { decryptionRequest } from './rules/encryption.ts';
 import { isUsableMaterial } from './rules/imported-material.ts';
 
-/** The members are those of a Decrypt request. `KeyId` is a key's ARN, and the blob is in base64. */
+/**
+ * A ciphertext to decrypt, with the members of a Decrypt request. `KeyId` is a key ARN, and the blob is in
+ * base64.
+ */
 export interface GivenCiphertext {
   readonly KeyId: string;
   readonly CiphertextBlob: string;
@@ -51,7 +56,7 @@ const statements = {
   },
 } as const satisfies Record<string, Withholding>;
 
-/** Whether an obstacle is that the key material no longer exists. */
+/** Returns whether the reason for withholding an item is that its key material no longer exists. */
 export const isDestroyedMaterial = (obstacle: Withholding): boolean => obstacle === statements.destroyed;
 
 /**
@@ -66,6 +71,7 @@ export function materialIdOf(given: GivenCiphertext): string | undefined {
   return header && KeyId.endsWith(`:${header.account}:key/${header.keyId}`) ? header.materialId : undefined;
 }
 
+/** Decrypts with an account's KMS keys for a legal order, or explains why that is refused or impossible. */
 export class OrderKeys {
   readonly #kms: Kms;
   readonly #clock: Clock;
@@ -76,15 +82,18 @@ export class OrderKeys {
   }
 
   /**
-   * Returns why an order on `account` cannot use the material, or undefined. An empty id means the current
-   * one.
+   * Returns why an order on `account` cannot use the material, or undefined if it can. An empty `materialId`
+   * selects the current material.
    */
   async obstacle(account: AccountId, keyArn: string, materialId: string): Promise<Withholding | undefined> {
     const found = await this.#find(account, keyArn, materialId);
     return 'reason' in found ? found : undefined;
   }
 
-  /** The caller MUST journal the use before it uses the plaintext. Rejects with ItemWithheld. */
+  /**
+   * Decrypts a ciphertext. The caller MUST record the use in the audit log before it uses the plaintext.
+   * Rejects with ItemWithheld.
+   */
   async decrypt(
     account: AccountId,
     given: GivenCiphertext,

@@ -1,4 +1,4 @@
-/** The problems of custom key stores. */
+/** Declares the alerts for custom key stores, and the conditions that raise them. */
 
 import type { Problems } from '../../platform/service/problems.ts';
 import { idsWhere } from '../../platform/service/problems.ts';
@@ -25,7 +25,8 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
     },
     ExternalKeyStoreFailing: {
       level: 'warning',
-      // A single failure is reported for 15 minutes, and needs no operator.
+      // One failed call is reported for 15 minutes. The delay is longer, so that a single failure raises no
+      // alert.
       minutes: 20,
       summary: 'The latest call to the proxy of a connected external key store has failed.',
       advice:

@@ -1,7 +1,10 @@
 /**
- * Multi-Region keys (KMS developer guide, "Multi-Region keys in AWS KMS"). The primary key and its replicas
- * each have a row of their own, which repeats the shared properties: Regions, key material and rotation. A
- * change to any of these commits the rows of all related keys together, so that they never differ.
+ * Keeps the related keys of a multi-Region key consistent (KMS developer guide, "Multi-Region keys in AWS
+ * KMS").
+ *
+ * The primary key and each replica have their own row, which repeats the shared properties: Regions, key
+ * material and rotation. A change to any of these commits the rows of all related keys together, so that they
+ * never differ.
  */
 
 import { keyArn, type Region } from '../../../base/ids.ts';

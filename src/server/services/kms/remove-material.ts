@@ -1,6 +1,6 @@
 /**
- * Removes key material from the engines and the store. Afterwards, `kms.erase` makes deleted rows
- * unrecoverable.
+ * Removes key material from its backend and from the database. The caller must then run or schedule
+ * `kms.erase`, which makes the deleted rows unrecoverable.
  */
 
 import type { MaterialId } from '../../../base/ids.ts';
@@ -33,7 +33,7 @@ export async function dropMaterial(
   const erasure = handle && (await kms.backend.destroy(handle));
   const stored = await kms.rows.get(materialTable, materialRowId(key.value, id));
   const deletion = stored === undefined ? {} : materialTable.delete(stored);
-  // If no HSM or device could erase the key, a job does so later.
+  // If no HSM could erase the key, a job retries later.
   const isLeft = handle?.backend === 'hsm' && erasure === undefined;
   const retry = isLeft ? kms.timers.dropOrphanAt(handle.store, key.value.id, when.time + RETRY_MS) : {};
   const expiry = await kms.timers.cancelExpiry(kms.rows, key.value, id, when.time);

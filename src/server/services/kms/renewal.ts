@@ -1,4 +1,7 @@
-/** Rotates the AWS managed keys after a rotation of the seal, because no tenant can rotate them. */
+/**
+ * Rotates the AWS managed keys after the server's seal has been rotated. The server must do this itself,
+ * because tenants cannot rotate AWS managed keys.
+ */
 
 import type { Renewer } from '../../platform/database/table.ts';
 import { arnOf, currentMaterial, keyTable } from './key.ts';

@@ -18,7 +18,7 @@ interface Quota {
 /** Enforces the request quotas with token buckets, while `isOn` returns true. */
 export class RequestQuotas {
   readonly #isOn: () => boolean;
-  /** An evicted count starts again with its full quota. */
+  /** The token buckets, by account, Region and quota. An evicted bucket starts again with its full quota. */
   readonly #allowances = new LruCache<TokenBucket>({ bytes: 12 * MIB, sizeOf: smallValue });
   /** A call that is retried after a conflict counts only once. */
   readonly #counted = new WeakSet<ServiceCall>();

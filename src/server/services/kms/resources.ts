@@ -1,4 +1,7 @@
-/** Keys as a resource type. Operations find them through rules/find-key.ts, which also resolves aliases. */
+/**
+ * Registers KMS keys as a resource type, for the tagging API and other code that works across services. KMS
+ * operations find keys through rules/find-key.ts instead, which also resolves aliases.
+ */
 
 import type { KeyId } from '../../../base/ids.ts';
 import { keyArn } from '../../../base/ids.ts';

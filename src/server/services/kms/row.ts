@@ -1,7 +1,10 @@
 /**
- * The rows of the operation table. A row declares what the pipeline and the wrapper in behaviour.ts do before
- * an operation's own function runs: which member names the key and in which forms, in which states and with
- * which action it may be used, and which request parameters the journal shows.
+ * The types with which KMS operations are declared. A declaration is called a row, because it is one entry in
+ * the table of operations; it is not a database row.
+ *
+ * A row states what the request pipeline and behaviour.ts check before the operation's own function runs:
+ * which input member names the key and in which forms, which key states are allowed, and which permission is
+ * needed. It also lists the request parameters that the audit log shows.
  */
 
 import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';

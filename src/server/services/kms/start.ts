@@ -1,4 +1,7 @@
-/** Connects KMS with engine, database, journal and timers. */
+/**
+ * Starts the KMS service. It builds the dependencies of KMS operations (kms.ts) from the server's database,
+ * engine process and audit log, and defines the handlers of KMS's background jobs.
+ */
 
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
@@ -111,7 +114,7 @@ export async function startKms(platform: Platform) {
   const { dev, regions } = live.current;
   const warn = log.warn.bind(log);
   let directory: HsmClusters | undefined;
-  // In a drill, the addresses of the clusters belong to the HSMs of the real server.
+  // A restore drill finds no clusters, because their addresses belong to the HSMs of the production server.
   const clusters: HsmClusters = {
     find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
     awaitBackup: async (...name) => directory?.awaitBackup(...name),
@@ -128,7 +131,8 @@ export async function startKms(platform: Platform) {
   platform.onReady(() => void stores.connections.warm());
   platform.feed.watch(keyStoreTable, () => stores.connections.closeEnded());
   platform.feed.watch(materialTable, (changes) => {
-    // No call can use a deleted token, so none waits. An engine that fails is restarted with an empty cache.
+    // Clear the engines' caches in the background: no call can use a deleted token, so none has to wait. An
+    // engine that fails is restarted with an empty cache.
     if (hasDeletion(changes)) engine.call('forgetAll', {}).catch(() => undefined);
   });
   const kms = bindKms({

@@ -1,6 +1,7 @@
 /**
- * Durable timers for keys, material and key stores. Each method returns row writes, to be committed with the
- * change that needs the timer. `due` is in milliseconds since the epoch.
+ * Schedules and cancels the durable background jobs of keys, key material and key stores. Each method returns
+ * a database change, to be committed with the change that needs the job. `due` is in milliseconds since the
+ * epoch.
  */
 import type { AccountId, AccountRegion } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -103,6 +104,6 @@ export const timers = {
     schedule('connect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
   disconnectAt: (store: KeyStoreRecord, due: number) =>
     schedule('disconnect-key-store', store.id, { ...ofStore(store), attempt: store.attempt }, due),
-  /** Schedules the erasure of deleted rows from the store. */
+  /** Schedules the erasure of deleted rows from the database. */
   eraseAt: (due: number) => schedule(ERASE, 'store', {}, due),
 };

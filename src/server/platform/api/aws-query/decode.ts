@@ -1,6 +1,6 @@
 /**
- * Decodes a form into the input of an operation, with decoders compiled from its shape. Unknown parameters
- * are ignored.
+ * Decodes a request of the AWS query protocol (a parsed form) into the input of an operation, with decoders
+ * compiled from its shape. Unknown parameters are ignored.
  */
 
 import type { ListShape, MapShape, Shape, StructureShape } from '../../../../base/aws/shape.ts';
@@ -69,7 +69,7 @@ const timestamp: Decode = (node) => {
   return value;
 };
 
-/** `<name>.1`, `<name>.2`, ..., in the order of their numbers. */
+/** Returns the children `<name>.1`, `<name>.2`, ..., in the order of their numbers. */
 const numbered = (node: FormNode | undefined): readonly FormNode[] =>
   [...(node?.below ?? [])]
     .map(([index, each]) => {

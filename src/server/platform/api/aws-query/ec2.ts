@@ -1,6 +1,6 @@
 /**
- * EC2's variant of the query protocol (Smithy, "AWS EC2 query protocol"). Members have names of their own on
- * the wire, lists are flat in requests, and responses and errors have other envelopes.
+ * Implements EC2's variant of the query protocol (Smithy, "AWS EC2 query protocol"). Members have names of
+ * their own on the wire, lists are flat in requests, and responses and errors have other envelopes.
  */
 
 import type { Service } from '../../../../base/aws/call.ts';
@@ -18,9 +18,14 @@ import { describeError } from './error.ts';
 import { actionOf, parseForm } from './form.ts';
 import { formOf, missingAction } from './protocol.ts';
 
-/** In bytes. EC2's model bounds few members, so it cannot supply a limit. */
+/**
+ * The size limit of a request body, in bytes. It cannot be derived from EC2's model, which bounds few
+ * members.
+ */
 const BODY_LIMIT = 256 * 1024;
-/** A stream that is not read holds its first page, the present one, and two that are buffered. */
+/**
+ * The number of pages in memory while a client does not read: the first, the current, and two buffered ones.
+ */
 const PAGES_HELD = 4;
 
 /** The statuses and codes that differ from those of IAM (EC2 API reference, "Error codes"). */
@@ -101,9 +106,9 @@ function routeOf(bound: BoundOperation, namespace: string): BufferedRoute {
 type WritePage = (page: Fields) => Readonly<Record<string, XmlElement>>;
 
 /**
- * Yields one document with the items of all pages. Without MaxResults, EC2 returns everything and clients do
- * not look for a token. Each page is read when the client has taken those before it. A page has a token and
- * one list.
+ * Yields one XML document with the items of all pages. Without MaxResults, EC2 returns everything, and
+ * clients do not look for a token. Each page is loaded when the client has read the earlier ones. A page must
+ * consist of a token and one list.
  */
 async function* allPages(root: string, namespace: string, write: WritePage, first: Fields, listing: Listing) {
   const { requestId, input, nextPage } = listing;

@@ -1,6 +1,6 @@
 /**
- * Encodes an operation's output as XML or JSON, with encoders compiled from its shape. Absent members are
- * left out.
+ * Encodes the responses of the AWS query protocol as XML or JSON, with encoders compiled from the operation's
+ * output shape. Absent members are left out.
  */
 import type { Shape, StructureShape } from '../../../../base/aws/shape.ts';
 import { compileEncoder, type Encode as EncodeJson } from '../json/encode.ts';

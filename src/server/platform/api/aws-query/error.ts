@@ -1,6 +1,6 @@
 /**
- * Errors of the query protocol (IAM API reference, "Common Errors"): codes without `Exception`, and a status
- * for each.
+ * Formats the errors of the AWS query protocol (IAM API reference, "Common Errors"). Its codes have no
+ * `Exception` suffix, and each has its own HTTP status.
  */
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
@@ -35,7 +35,10 @@ const common: ReadonlyMap<string, readonly [number, string]> = new Map([
  */
 const NOT_IN_XML = /[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}]/gu;
 
-/** An unlisted code gets status 400 for a client fault and 500 for a server fault. */
+/**
+ * Returns the status, code and message of an error. An unlisted code gets status 400 for a client fault and
+ * 500 for a server fault.
+ */
 export function describeError(error: ServiceError) {
   const [status, code] = common.get(error.code) ?? [error.fault === 'client' ? 400 : 500, error.code];
   return { status, code, message: errorText(error.wireMessage ?? code).replace(NOT_IN_XML, '\ufffd') };

@@ -142,7 +142,7 @@ function find(
   const found = action === undefined ? undefined : operations.get(action);
   const known = found && head.get('accept') === JSON_TYPE ? { ...found, encode: found.encodeJson } : found;
   const identify = unsigned?.get(action ?? '');
-  // A forged signature must not buy an unsigned operation the larger limit of its service.
+  // A forged signature must not give an unsigned operation the larger body limit of its service.
   if (known !== undefined && identify !== undefined && form.length > known.bodyLimit) return bodyTooLarge();
   if (known !== undefined && identify !== undefined)
     return { ...known, authenticator: { authenticate: async () => identify(parseForm(form, 'unsigned')) } };

@@ -15,7 +15,7 @@ export type AdmissionLimits = Pick<
 
 /** Half of all connections is reserved for clients that have authenticated. */
 const UNAUTHENTICATED_SHARE = 0.5;
-/** Further connections of one account are closed after each response. */
+/** The share of connections that one account may keep open. Further ones are closed after each response. */
 const PARTY_SHARE = 0.75;
 
 /**

@@ -1,4 +1,7 @@
-/** Builds response headers and bodies, for both node:http and raw connections. */
+/**
+ * Builds the headers and bodies of HTTP responses, both for node:http and for the fast path
+ * (raw-connection.ts).
+ */
 
 import type { Reply } from '../protocol.ts';
 import type { PlainReply } from './http-replies.ts';

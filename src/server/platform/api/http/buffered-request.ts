@@ -1,4 +1,4 @@
-/** A request whose body is read before its signature can be checked. */
+/** Builds the pipeline request for a body that is read into memory before its signature is checked. */
 import { hash } from 'node:crypto';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { Request } from '../pipeline.ts';

@@ -1,12 +1,12 @@
-/** Cross-origin requests from browsers (Fetch standard, "CORS protocol"). */
+/** Handles cross-origin requests from browsers (Fetch standard, "CORS protocol"). */
 
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { commonFaults, toServiceError } from '../errors.ts';
 import type { Protocol, Reply } from '../protocol.ts';
 
 /**
- * Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and not
- * journalled.
+ * Answers a preflight, or returns undefined if no protocol handles it. Preflights are unsigned and have no
+ * audit event.
  */
 export function answerPreflight(
   protocols: readonly Protocol[],

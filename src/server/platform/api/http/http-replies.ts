@@ -1,4 +1,7 @@
-/** HTTP responses that do not belong to any AWS protocol. */
+/**
+ * Builds the HTTP responses that belong to no AWS protocol: health checks, pages, unknown paths and malformed
+ * requests.
+ */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { newUuid } from '../../../../base/crypto/random-uuid.ts';
@@ -89,13 +92,15 @@ export function answerConnect(socket: Duplex): void {
   answerBare('405 Method Not Allowed\r\nAllow: POST', socket);
 }
 
-/** `status` may have header lines after it. */
+/**
+ * Writes an empty response directly to the socket, and closes it. `status` may be followed by header lines.
+ */
 function answerBare(status: string, socket: Duplex): void {
   const headers = `x-amzn-RequestId: ${newUuid()}\r\nContent-Length: 0\r\nConnection: close`;
   socket.end(`HTTP/1.1 ${status}\r\n${headers}\r\n\r\n`);
 }
 
-/** RFC 9112, section 3.2. */
+/** The response to an HTTP/1.1 request without a Host header (RFC 9112, section 3.2). */
 export const withoutHost: Reply = {
   status: 400,
   contentType: JSON_TYPE,

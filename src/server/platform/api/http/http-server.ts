@@ -5,11 +5,11 @@ import type { ListenOptions, Socket, Server as SocketServer } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { ListenerLimits } from './listener-limits.ts';
 
-/** PEM. */
+/** A TLS certificate and its private key, in PEM. */
 export interface ListenerCertificate {
   readonly cert: string;
   readonly key: string;
-  /** In a renewal: the authorities that replace those of `ClientCertificate`. */
+  /** When the certificate is renewed, these CAs replace `ClientCertificate.ca`. */
   readonly ca?: string;
 }
 
@@ -58,7 +58,7 @@ export function createHttpServer(
     ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true }),
   } as const;
   const server = createTlsServer({ ...options, ...tls, ...certificate, handshakeTimeout: headersMs });
-  // Without a handshake, an answer would wait for ever and keep the connection open.
+  // After a failed handshake, a response could never be sent and would keep the connection open.
   server.on('tlsClientError', (_error, socket) => socket.destroy());
   const renew = (next: ListenerCertificate) => server.setSecureContext({ ...tls, ...next });
   return { server, opened: 'secureConnection', renew };

@@ -1,7 +1,7 @@
-/** A listener's limits on memory, time and connections. */
+/** Defines an HTTP listener's limits on memory, time and connections, and their defaults. */
 import type { Socket } from 'node:net';
 
-/** Bytes and milliseconds. */
+/** Sizes are in bytes, and times in milliseconds. */
 export interface ListenerLimits {
   readonly headerBytes: number;
   readonly headersMs: number;
@@ -52,9 +52,9 @@ export const standardLimits: ListenerLimits = {
   databaseMs: Number.POSITIVE_INFINITY,
 };
 
-/** A client that has left looks like one that has only closed its half, which is served for this long. */
+/** How long a half-closed connection is still served. A client that has disconnected looks the same. */
 const HALF_CLOSED_MS = 2000;
 
-/** Whether a request that has waited so long for the database should still run. */
+/** Returns whether a request should still run after it has waited `waitedMs` for the database. */
 export const isAnswerWanted = (socket: Socket, waitedMs: number, { databaseMs }: ListenerLimits): boolean =>
   !socket.destroyed && waitedMs < (socket.readableEnded ? HALF_CLOSED_MS : databaseMs);

@@ -5,6 +5,7 @@ import type { Protocol, Reply } from '../protocol.ts';
 import type { ClientCertificate, ListenerCertificate } from './http-server.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
+/** The configuration of an HTTP listener (listener.ts). */
 export interface ListenerOptions {
   readonly pipeline: Pipeline;
   /** In order of preference: the first protocol that recognises a request handles it. */
@@ -24,7 +25,8 @@ export interface ListenerOptions {
   /** With TLS, other clients are disconnected before a request is read. */
   readonly client?: ClientCertificate | undefined;
   /**
-   * Answers a GET or HEAD that has no Authorization header, before any protocol. Undefined leaves it to them.
+   * Handles a GET or HEAD without an Authorization header, before any protocol. Returns undefined to leave
+   * the request to the protocols.
    */
   readonly page?: (head: HttpHead) => Promise<Reply> | undefined;
   /** Returns the headers that are added to every response. */

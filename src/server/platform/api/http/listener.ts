@@ -124,7 +124,9 @@ export class HttpListener {
     });
   }
 
-  /** Connections start on the raw fast path, and move to node:http at the first request that needs it. */
+  /**
+   * Sets up the fast path. Connections start there, and move to node:http at the first request that needs it.
+   */
   #openRawConnections(toNode: (socket: Socket) => void): RawConnections {
     return new RawConnections({
       ...this.#limits,
@@ -194,7 +196,10 @@ export class HttpListener {
     clearTimeout(timer);
   }
 
-  /** Returns false for a request that needs node:http: one with a streamed body, and one that is refused. */
+  /**
+   * Serves a request on the fast path. Returns false if it needs node:http, for example because its body is
+   * streamed or it is refused.
+   */
   #serveRaw({ head, body }: RawRequest, connection: RawConnection): boolean {
     const found = this.#find(head);
     if (found === undefined || found.route instanceof ServiceError || found.route.streamed) return false;

@@ -1,4 +1,7 @@
-/** Serialises a whole response to one string, including the headers that node:http would add. */
+/**
+ * Serialises a whole HTTP response to one string, for the fast path that bypasses node:http
+ * (raw-connection.ts). It includes the headers that node:http would add.
+ */
 import { STATUS_CODES } from 'node:http';
 import type { AnsweredRequest, Reply } from '../protocol.ts';
 import { answerBody, answerHeaders } from './answer-head.ts';

@@ -1,7 +1,7 @@
 /**
- * A fast path that bypasses the streams of node:http. It works as long as each request arrives in a single
- * chunk (raw-request.ts). At the first request that does not, node:http takes over the connection
- * permanently.
+ * Serves an HTTP connection on a fast path that bypasses the streams of node:http. The fast path works as
+ * long as each request arrives in a single chunk (raw-request.ts). At the first request that does not,
+ * node:http takes over the connection permanently.
  */
 import type { Socket } from 'node:net';
 import { tlsVersionOf } from './http-server.ts';

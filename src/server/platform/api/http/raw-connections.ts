@@ -1,4 +1,4 @@
-/** The connections on the raw fast path (raw-connection.ts). */
+/** Tracks the HTTP connections that are on the fast path (raw-connection.ts). */
 import type { Socket } from 'node:net';
 import { RawConnection, type RawConnectionOptions } from './raw-connection.ts';
 

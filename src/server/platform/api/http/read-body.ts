@@ -1,17 +1,23 @@
+/**
+ * Reads HTTP request bodies, either whole or as a stream, and limits the memory that incomplete bodies use.
+ */
+
 import type { IncomingMessage } from 'node:http';
 import type { ListenerLimits } from './listener-limits.ts';
 
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Limits the memory for incomplete bodies of all connections together, because their senders are not
- * authenticated yet. If new bodies were refused, stalled ones could keep everybody out. So the body that has
- * not grown for the longest time is evicted instead. A buffer grows by doubling, so sending single bytes does
- * not keep it.
+ * Limits the total memory for the incomplete bodies of all connections, whose senders are not authenticated
+ * yet.
+ *
+ * If new bodies were refused at the limit, stalled clients could lock out all others. Instead, the body whose
+ * buffer has not grown for the longest time is evicted. A buffer grows by doubling, so a client cannot avoid
+ * eviction by sending single bytes.
  */
 export class BodyMemory {
   readonly #limit: number;
-  /** The bytes of each body, by the function that evicts it. The one that has grown last comes last. */
+  /** The size of each body, keyed by the function that evicts it. The most recently grown body is last. */
   readonly #held = new Map<() => void, number>();
   #used = 0;
 

@@ -29,8 +29,8 @@ export async function sendStream(
 }
 
 /**
- * Returns the reply, which the caller MUST write at once. Its `release` is called when it has left this
- * process.
+ * Arranges for the reply's `release` to be called once the reply has left this process. The caller MUST write
+ * the returned reply at once.
  */
 export function releaseWhenSent(reply: Reply, socket: Socket): Reply {
   const { stream, release } = reply;

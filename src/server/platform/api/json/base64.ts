@@ -1,4 +1,4 @@
-/** Strict standard base64 with padding (RFC 4648, section 4). Only the canonical encoding is accepted. */
+/** Decodes standard base64 with padding (RFC 4648, section 4). Only the canonical encoding is accepted. */
 
 const LAST_BEFORE_TWO_PADS = /[AQgw]==$/;
 const LAST_BEFORE_ONE_PAD = /[AEIMQUYcgkosw048]=$/;

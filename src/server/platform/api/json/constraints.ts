@@ -1,6 +1,7 @@
 /**
- * The constraints of the service model, each with a test and AWS's message. Constraints on the members of a
- * list or map are reported on the container ("Member must satisfy constraint: [...]").
+ * Compiles the constraints of an AWS service model (length, range, pattern, enum), each to a test and AWS's
+ * error message. Constraints on the members of a list or map are reported on the container ("Member must
+ * satisfy constraint: [...]").
  */
 import type { Shape } from '../../../../base/aws/shape.ts';
 

@@ -1,4 +1,4 @@
-/** Formats values for validation errors as AWS does. */
+/** Formats values for validation errors as AWS does, which is in the style of Java's `toString`. */
 import type { Shape } from '../../../../base/aws/shape.ts';
 
 /**

@@ -1,8 +1,8 @@
 /**
- * The content coding aws-chunked: `<hex size>[;chunk-signature=<hex>]\r\n<data>\r\n`, ended by a chunk of
- * size 0, then trailing headers and an empty line ("Signature calculations ... transferring payload in
- * multiple chunks"). Data is passed on as it arrives, so a reader MUST read to the end before it acts on the
- * data.
+ * Decodes S3 uploads in the content coding aws-chunked: `<hex size>[;chunk-signature=<hex>]\r\n<data>\r\n`,
+ * ended by a chunk of size 0, then trailing headers and an empty line ("Signature calculations ...
+ * transferring payload in multiple chunks"). Data is passed on as it arrives, so a reader MUST read to the
+ * end before it acts on the data.
  */
 import { createHash, type Hash, hash } from 'node:crypto';
 import type { ChunkVerifier } from '../../auth/sigv4/chunk-signatures.ts';

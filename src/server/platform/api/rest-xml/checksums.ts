@@ -1,4 +1,4 @@
-/** The algorithms of `x-amz-checksum-*`, which S3 and its clients both compute. */
+/** Computes the checksums of S3's `x-amz-checksum-*` headers incrementally. */
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { createCRC32, createCRC64, type IHasher } from 'hash-wasm';
@@ -14,13 +14,13 @@ export type Algorithm = (typeof algorithms)[number];
 
 export interface CrcParameters {
   readonly bits: 32 | 64;
-  /** Reflected: the highest bit is x^0. */
+  /** The polynomial in reflected form: the highest bit is x^0. */
   readonly polynomial: bigint;
 }
 
 /**
- * IEEE 802.3, section 3.2.9; RFC 3720, section 12.1; NVM Command Set specification, "64b CRC". In each, the
- * initial value and the final XOR are all ones.
+ * The CRC parameters. Sources: IEEE 802.3, section 3.2.9; RFC 3720, section 12.1; NVM Command Set
+ * specification, "64b CRC". In each, the initial value and the final XOR are all ones.
  */
 export const crcs = {
   crc32: { bits: 32, polynomial: 0xedb88320n },

@@ -1,6 +1,7 @@
 /**
- * Encoded words (RFC 2047), the form in which S3 returns non-ASCII metadata (S3 user guide, "Working with
- * object metadata"). The choice of encoding and of escaped characters follows recorded S3 responses.
+ * Encodes and decodes "encoded words" (RFC 2047), the form in which S3 returns non-ASCII metadata (S3 user
+ * guide, "Working with object metadata"). The choice of encoding and of escaped characters follows recorded
+ * S3 responses.
  *
  * Strings are header values, with one character per byte. Bytes that are not valid UTF-8 are read as
  * ISO-8859-1.

@@ -1,4 +1,4 @@
-/** S3's XML error responses. */
+/** Converts errors to S3's XML error responses, with S3's status codes and error codes. */
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import {

@@ -1,4 +1,4 @@
-/** Errors of the REST-XML protocol. */
+/** Defines the error type of S3's REST-XML protocol. */
 import { ServiceError } from '../../../../base/errors.ts';
 
 export interface ErrorFacts {

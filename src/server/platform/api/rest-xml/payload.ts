@@ -1,4 +1,7 @@
-/** The body encodings that S3 accepts, selected by `x-amz-content-sha256` ("Authenticating requests"). */
+/**
+ * Decodes and verifies the body of an S3 upload. The header `x-amz-content-sha256` selects its form: hashed,
+ * unsigned or chunked (S3 API reference, "Authenticating requests").
+ */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { Authenticated } from '../../auth/authenticator.ts';

@@ -87,7 +87,10 @@ const referenceBytes = Array.from({ length: 256 }, (_, code) => {
 });
 const LONGEST_REFERENCE = 6;
 
-/** A listing can hold a million characters to escape, for which `replaceAll` with a function is too slow. */
+/**
+ * Escapes ASCII characters byte by byte. A listing can hold a million characters to escape, for which
+ * `replaceAll` with a function is too slow.
+ */
 function escapeAscii(text: string): string {
   const bytes = Buffer.from(text);
   const escaped = Buffer.allocUnsafe(bytes.length * LONGEST_REFERENCE);
@@ -173,7 +176,9 @@ export class XmlNode {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const DEPTH = 32;
-/** Bytes. Operations that accept longer documents MUST use `parseLongXml`. */
+/**
+ * The size limit for `parseXml`, in bytes. Operations that accept longer documents MUST use `parseLongXml`.
+ */
 export const MAX_SHORT_XML = 64 * 1024;
 /** The maximum number of elements. A list of 10,000 parts with checksums has 40,001. */
 const MAX_ELEMENTS = { short: 4096, long: 80_000 } as const;
@@ -194,7 +199,7 @@ export function parseXml(body: Buffer, root: string): XmlNode {
   }
 }
 
-/** Each party parses one long document at a time, because a tree takes many times the memory of its text. */
+/** Each tenant parses one long document at a time, because a tree takes many times the memory of its text. */
 const longDocuments = new FairQueue(2, { slots: 1 });
 
 /** Like `parseXml`, but yields to the event loop. */

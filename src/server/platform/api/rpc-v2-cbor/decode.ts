@@ -1,4 +1,7 @@
-/** CBOR as Smithy RPC v2 uses it: maps with text keys, byte strings for blobs, tag 1 for timestamps. */
+/**
+ * Decodes requests of the Smithy RPC v2 CBOR protocol. It uses maps with text keys, byte strings for blobs,
+ * and tag 1 for timestamps.
+ */
 import { decode, Tokenizer } from 'cborg';
 import type { StructureShape } from '../../../../base/aws/shape.ts';
 import { ServiceError } from '../../../../base/errors.ts';

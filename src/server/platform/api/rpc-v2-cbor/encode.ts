@@ -1,4 +1,7 @@
-/** Writes outputs as CBOR, with functions compiled from their shapes. Absent members are left out. */
+/**
+ * Encodes responses of the Smithy RPC v2 CBOR protocol, with encoders compiled from the operation's output
+ * shape. Absent members are left out.
+ */
 import { encode, Tagged } from 'cborg';
 import type { Shape } from '../../../../base/aws/shape.ts';
 import { EPOCH_TAG } from './decode.ts';

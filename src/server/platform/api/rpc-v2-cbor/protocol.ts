@@ -1,6 +1,7 @@
 /**
- * Smithy RPC v2 CBOR: POST /service/<service>/operation/<operation> with the header `smithy-protocol`, which
- * newer SDKs use for the services whose models list it first (smithy.io, "Smithy RPC v2 CBOR protocol").
+ * Implements the Smithy RPC v2 CBOR protocol, which newer SDKs use for the services whose models list it
+ * first. A request is `POST /service/<service>/operation/<operation>` with the header `smithy-protocol`
+ * (smithy.io, "Smithy RPC v2 CBOR protocol").
  */
 import type { Service } from '../../../../base/aws/call.ts';
 import type { ServiceError } from '../../../../base/errors.ts';

@@ -1,6 +1,7 @@
 /**
- * Authentication for `--dev`: any signature is accepted, and the access key id alone identifies the caller.
- * Policies, the expiry of sessions and presigned URLs, and payload hashes are still enforced.
+ * Authenticates requests on a `--dev` server: any signature is accepted, and the access key id alone
+ * identifies the caller. Policies, the expiry of sessions and presigned URLs, and payload hashes are still
+ * enforced.
  */
 
 import type { Caller, Signature } from '../../../../base/aws/call.ts';
@@ -47,7 +48,7 @@ export interface DevParts {
   readonly domains: readonly string[];
 }
 
-/** Access key ids that can appear in the journal. */
+/** Matches the access key ids that may be written to the audit log. */
 const ACCESS_KEY_ID = /^\w{1,128}$/;
 
 /** Resolves an access key id to a session, a stored access key or an account's root, in that order. */
@@ -126,7 +127,8 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   }
 
   /**
-   * Returns undefined for a token in another format, because clients set up for other emulators send `test`.
+   * Returns the caller of a session. Returns undefined for a token in another format, because clients that
+   * are configured for other emulators send `test`.
    */
   async #sessionOf(accessKeyId: string, token: string): Promise<Caller | undefined> {
     const claims = decodeSession(token);

@@ -1,14 +1,17 @@
 /**
- * A browser on the developer's machine can reach a loopback server, and `--dev` requires no secret, so
- * cross-site requests are refused. A site could also resolve its own name to 127.0.0.1 (DNS rebinding), so
- * the Host header is limited to names that no public site can have.
+ * Protects a `--dev` server from web pages that the developer visits.
+ *
+ * A browser can reach a loopback server, and `--dev` requires no secret, so cross-site requests are refused.
+ * A site could also resolve its own name to 127.0.0.1 (DNS rebinding), so the Host header is limited to names
+ * that no public site can have.
  */
 import { isIP } from 'node:net';
 import { accessDenied } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 
 /**
- * RFC 6761 and RFC 6762, private networks, and the name by which clients of LocalStack reach this machine.
+ * Matches local names: those of RFC 6761 and RFC 6762, of private networks, and LocalStack's name for this
+ * machine.
  */
 const LOCAL = /(?:^|\.)(?:localhost|local|internal|test|home\.arpa|localhost\.localstack\.cloud)$/;
 /**

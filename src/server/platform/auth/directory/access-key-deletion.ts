@@ -1,4 +1,4 @@
-/** An access key of a user is listed in the user's row, so deleting it changes the directory too. */
+/** Deletes access keys. A user's row lists its access keys, so a deletion must update that row too. */
 
 import type { RowsChange, Stored } from '../../database/rows-contract.ts';
 import { joinChanges } from '../../database/table.ts';

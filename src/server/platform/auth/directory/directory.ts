@@ -26,7 +26,7 @@ interface NameRecord {
   readonly id: string | null;
 }
 
-/** Their names: `<account>/<kind>/<name in lower case>`. A deleted name keeps its row. */
+/** The index of entity names: `<account>/<kind>/<name in lower case>`. A deleted name keeps its row. */
 export const nameTable = defineIndex<NameRecord>({
   name: 'iam-name',
   sources: [
@@ -61,7 +61,10 @@ const capitalised = (text: string): string => text.charAt(0).toUpperCase() + tex
 
 const PAGE = 500;
 
-/** The directory never commits: `create`, `change` and `delete` return a change for the caller to commit. */
+/**
+ * Reads IAM entities and builds changes to them. It never commits: `create`, `change` and `delete` return a
+ * change for the caller to commit.
+ */
 export class Directory {
   readonly #rows: Rows;
 

@@ -1,8 +1,8 @@
 /**
- * IAM entities. The table `iam` has one row for each user, group, role, policy, instance profile and OIDC
- * provider, keyed by unique id. A row holds its inline policies and references to its attached ones.
- * Authorising a user therefore reads only the rows of the user, its groups and their policies, and never
- * scans.
+ * Defines the stored form of IAM entities. The table `iam` has one row for each user, group, role, policy,
+ * instance profile and OIDC provider, keyed by unique id. A row holds its inline policies and references to
+ * its attached ones. Authorising a user therefore reads only the rows of the user, its groups and their
+ * policies, and never scans.
  */
 
 import type { Tag } from '../../../../base/aws/shapes/iam.ts';
@@ -51,7 +51,7 @@ export interface Role extends Holder {
   readonly description: string;
   /** The trust policy, which refers to users and roles by unique id (principal-ids.ts). */
   readonly trust: string;
-  /** Seconds. */
+  /** The maximum session duration, in seconds. */
   readonly maxSession: number;
   /** The ids of the instance profiles that contain the role. */
   readonly instanceProfiles: readonly string[];
@@ -102,7 +102,10 @@ export interface Entities {
 }
 export type StoredEntity<Kind extends EntityKind> = Stored<Entities[Kind]>;
 
-/** All kinds share one table. An id determines the kind of its row. */
+/**
+ * Returns the table `iam`, typed for one kind of entity. All kinds share it; the id's prefix determines the
+ * kind.
+ */
 export const entityTable = <Kind extends EntityKind>(_kind: Kind): Table<Entities[Kind]> =>
   iamTable as Table<Entities[Kind]>;
 
@@ -123,7 +126,7 @@ export const groupTable = entityTable('group');
 export const managedPolicyTable = entityTable('policy');
 export const userOrRoleTable = iamTable.as<User | Role>();
 
-/** IAM user guide, "Unique identifiers". */
+/** The prefix of each kind's unique ids (IAM user guide, "Unique identifiers"). */
 export const idPrefixes: Readonly<Record<EntityKind, string>> = {
   user: 'AIDA',
   group: 'AGPA',

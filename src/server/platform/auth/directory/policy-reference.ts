@@ -1,4 +1,6 @@
 /**
+ * Looks up managed policies by ARN or by stored reference.
+ *
  * Rows refer to a customer managed policy by its unique id, and to an AWS managed policy by its ARN, which no
  * tenant can claim. Clients refer to both by ARN.
  */

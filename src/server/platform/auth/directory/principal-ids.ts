@@ -1,4 +1,7 @@
 /**
+ * Converts the principals in resource policies between ARNs and unique ids, so that a new user or role with
+ * an old name does not inherit its permissions.
+ *
  * Resource policies store users, roles and role sessions by unique id. An ARN is converted to the id when the
  * policy is saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide,
  * "Principal").
@@ -87,7 +90,8 @@ export async function principalId(directory: Directory, arn: string): Promise<st
     return first === path ? `${account}:${path}` : undefined;
   if (service === 'sts' && kind === 'assumed-role') {
     const role = session === '' || more.length > 0 ? undefined : await directory.find(account, 'role', first);
-    // Roles are found in any case, but `kms:GranteePrincipal` must see the one spelling that policies use.
+    // Role names are looked up case-insensitively, but `kms:GranteePrincipal` must get the exact spelling
+    // that policies use.
     return role && sessionArn(role.value, session) === arn ? `${role.value.id}:${session}` : undefined;
   }
   if (service !== 'iam' || (kind !== 'user' && kind !== 'role')) return undefined;
@@ -117,8 +121,8 @@ interface Written {
 const statementsOf = ({ Statement }: Written) => [Statement].flat() as Record<string, unknown>[];
 
 /**
- * Parses the policy, because JSON escapes could hide a name. If nothing is replaced, the original text is
- * kept.
+ * Applies `replace` to each AWS principal of a policy. It parses the policy, because JSON escapes could hide
+ * a name. If nothing is replaced, the original text is kept.
  */
 async function replacePrincipals(document: string, replace: Replace): Promise<string> {
   const policy = JSON.parse(document) as Written;

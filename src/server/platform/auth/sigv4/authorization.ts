@@ -97,7 +97,8 @@ function parseFields(header: string, text: string): ReadonlyMap<string, string> 
 }
 
 /**
- * Refuses repeated names, whose values would be canonicalised many times before the client is authenticated.
+ * Parses SignedHeaders. Repeated names are refused, because their values would be canonicalised many times
+ * before the client is authenticated.
  */
 function parseSignedHeaders(text: string): ReadonlySet<string> {
   const names = text.split(';');

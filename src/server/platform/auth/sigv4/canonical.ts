@@ -1,15 +1,15 @@
 /**
- * The canonical request and the string to sign (AWS IAM user guide, "Create a signed AWS API request").
- * Headers and the request target are latin1 strings, as Node provides them: one character per byte on the
- * wire.
+ * Builds the canonical request and the string to sign of Signature Version 4 (AWS IAM user guide, "Create a
+ * signed AWS API request"). Headers and the request target are latin1 strings, as Node provides them: one
+ * character per byte on the wire.
  */
 import { hash } from 'node:crypto';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { ALGORITHM, type SignatureTerms } from './authorization.ts';
 
 /**
- * S3 encodes the decoded path. Other services normalise and encode the path as sent, so escapes are encoded
- * twice.
+ * How a path is canonicalised. S3 encodes the decoded path. Other services normalise and encode the path as
+ * sent, so escapes are encoded twice.
  */
 export type PathStyle = 'normalised' | 'encoded-once';
 

@@ -1,7 +1,7 @@
 /**
- * Chunk signatures of a streamed body ("Signature calculations for the authorization header: transferring
- * payload in multiple chunks"). Each signature covers the previous one, starting with the request's
- * signature.
+ * Verifies the chunk signatures of a streamed S3 upload ("Signature calculations for the authorization
+ * header: transferring payload in multiple chunks"). Each signature covers the previous one, starting with
+ * the request's signature.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 

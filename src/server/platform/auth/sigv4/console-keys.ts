@@ -1,4 +1,4 @@
-/** Signatures with the keys of the console's sign-in links and sessions. */
+/** Derives the Signature Version 4 signing keys for the web console's sign-in links and sessions. */
 import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { ConsoleSessions } from '../console-sessions.ts';
@@ -6,10 +6,13 @@ import { unrecognized } from '../signature-errors.ts';
 import type { Credential } from './authorization.ts';
 import type { SigningKey } from './signing-keys.ts';
 
-/** The session token that marks such a key. It is no secret. */
+/** The fixed session token that marks a console key. It is not a secret. */
 export const CONSOLE_TOKEN = 'console';
 
-/** Rejects with ServiceError if the key has ended. The key of a link signs only the call that redeems it. */
+/**
+ * Returns the signing key of a link or session. Rejects with ServiceError if it has ended. A link's key may
+ * sign only the call that redeems the link.
+ */
 export async function consoleSigningKey(
   sessions: ConsoleSessions,
   { accessKeyId, date, regionText, service }: Credential,

@@ -1,6 +1,6 @@
 /**
- * Presigned URLs ("Authenticating requests: using query parameters"). A URL is valid for X-Amz-Expires
- * seconds from its date, and at most seven days.
+ * Parses the Signature Version 4 parameters of presigned URLs ("Authenticating requests: using query
+ * parameters"). A URL is valid for X-Amz-Expires seconds from its date, and at most seven days.
  */
 import { ServiceError } from '../../../../base/errors.ts';
 import { HttpHead } from '../../../../base/net/http-head.ts';

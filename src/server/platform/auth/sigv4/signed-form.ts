@@ -1,6 +1,6 @@
 /**
- * The signature of a form ("Browser-based uploads using POST"). It has the same fields as an Authorization
- * header.
+ * Parses the Signature Version 4 fields of an S3 POST form ("Browser-based uploads using POST"). They are the
+ * same as those of an Authorization header.
  */
 import { HttpHead } from '../../../../base/net/http-head.ts';
 import type { SignedForm } from '../authenticator.ts';

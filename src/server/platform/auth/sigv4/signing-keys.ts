@@ -1,7 +1,7 @@
 /**
- * Caches the daily signing keys that an engine derives from access key secrets. A key enters the main cache
- * only after it has verified a signature, so unauthenticated clients cannot evict keys in use. It is dropped
- * at the end of the day, or when the access key's row changes.
+ * Caches the daily signing keys of Signature Version 4, which the engine process derives from access key
+ * secrets. A key enters the main cache only after it has verified a signature, so unauthenticated clients
+ * cannot evict keys in use. It is dropped at the end of the day, or when the access key's row changes.
  *
  * An attacker who knows an access key id can invent Regions, and each needs its own key. Derivation is
  * therefore rate-limited for scopes that have not had a valid signature.
@@ -51,13 +51,17 @@ const accessKeys: CredentialKind<AccessKey> = {
 };
 
 /**
- * A caller is also kept as a principal and as the text for events, and the claims of a session can be large.
+ * Estimates the bytes of a cache entry. The caller is also cached as a principal and as text for audit
+ * events, and a session's claims can be large.
  */
 const sizeOf = ({ caller }: SigningKey): number => 1024 + 8 * JSON.stringify(caller).length;
 /** The rate limit for new scopes, per access key. The burst covers every AWS Region for a few services. */
 const NEW_SCOPES = { burst: 100, perSecond: 2 } as const;
 
-/** Callers try `cached`, fall back to `load`, and call `cache` once the key has verified a signature. */
+/**
+ * Loads and caches signing keys. Callers try `cached`, fall back to `load`, and call `cache` once the key has
+ * verified a signature.
+ */
 export class SigningKeys {
   readonly #rows: Rows;
   readonly #engine: Engine;
@@ -130,7 +134,7 @@ export class SigningKeys {
     this.#scopes.set(scopeOf(credential), true);
   }
 
-  /** Resolves with undefined if the key's user was deleted. */
+  /** Derives a signing key. Resolves with undefined if the access key's user was deleted. */
   async #derive(credential: Credential, row: Stored<CredentialRow>): Promise<SigningKey | undefined> {
     const signer = await this.#kind.findSigner(row, this.#rows);
     if (signer === undefined) return undefined;
@@ -139,7 +143,10 @@ export class SigningKeys {
     return made;
   }
 
-  /** Returns the key of a removed person's inactive access key. It is never cached, and MUST be refused. */
+  /**
+   * Returns the signing key for an inactive access key of a removed SSO user. The key is never cached, and
+   * the request MUST be refused.
+   */
   async loadRemoved(credential: Credential, now: number): Promise<SigningKey | undefined> {
     const row = await this.#rows.get(this.#kind.table, credential.accessKeyId);
     const signer = row && (await this.#kind.findRemovedSigner?.(row, this.#rows));
@@ -200,7 +207,8 @@ export class SigningKeys {
   }
 
   /**
-   * Scopes with a valid signature are always served, even if attackers use up the rate limit for new scopes.
+   * Applies the rate limit for new scopes. Scopes that have had a valid signature are always allowed, even if
+   * an attacker has used up the limit.
    */
   #mayDerive(credential: Credential, now: number): boolean {
     if (this.#scopes.get(scopeOf(credential)) !== undefined) return true;

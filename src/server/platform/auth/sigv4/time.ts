@@ -1,4 +1,7 @@
-/** The time of a signature: X-Amz-Date in ISO 8601 basic format, or else the Date header in either format. */
+/**
+ * Parses and checks the time of a Signature Version 4 request. The time is in X-Amz-Date or else in the Date
+ * header, in ISO 8601 basic format or as an HTTP date.
+ */
 
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { InvalidSignature } from '../signature-errors.ts';

@@ -2,8 +2,9 @@
  * Verifies AWS Signature Version 4, which proves who sent a request and that it was not changed on the way.
  *
  * `authenticate` checks the scope, the time and the signed headers, then recomputes the signature and
- * compares it. Each check fails with the same error as on AWS. An engine derives the signing key from the
- * caller's secret, and the front caches only that key, so most requests need no call to the engine.
+ * compares it. Each check fails with the same error as on AWS. The engine, a separate process, derives the
+ * signing key from the caller's secret. The API process caches only that key, so most requests need no call
+ * to the engine.
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
@@ -74,7 +75,10 @@ export const standardPolicy: SigV4Policy = { path: 'normalised' };
 const MAX_FORM_AGE = 7 * DAY_MS;
 const TERMINATOR = 'aws4_request';
 const DATE_LENGTH = 8;
-/** Terms are substrings of a request head, and may keep all of it alive. */
+/**
+ * The assumed size of a cached header. Its parts are substrings of the request head, and may keep all of it
+ * in memory.
+ */
 const TERMS_BYTES = 24 * 1024;
 /** Headers with more characters than this are not cached, so that one client cannot exhaust memory. */
 const MAX_PREFIX = 1024;
@@ -131,7 +135,10 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     return sender;
   }
 
-  /** A form's signature may be seven days old. The caller must check the expiration in the signed policy. */
+  /**
+   * Authenticates an S3 POST form, whose signature may be up to seven days old. The caller must check the
+   * expiration in the signed policy.
+   */
   async authenticateForm(_head: HttpHead, form: SignedForm, service: string): Promise<Authenticated> {
     const now = this.#parts.clock.now();
     const { terms, signature, time } = parseSignedForm(form);
@@ -216,7 +223,10 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     return sender;
   }
 
-  /** Rejects for an unknown access key before anything is canonicalised. */
+  /**
+   * Loads a signing key that is not cached, and verifies the request. An unknown access key is rejected
+   * before anything is canonicalised.
+   */
   async #load(signed: SignedRequest, region: Region, now: number): Promise<Authenticated> {
     const { terms } = signed;
     const key = await this.#keys.load(terms.credential, now);

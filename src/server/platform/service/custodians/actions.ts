@@ -1,4 +1,8 @@
-/** The table of approved actions (verify/approvals/actions.ts). A row also marks its request as spent. */
+/**
+ * Stores the operator actions that custodians have approved (multi-party approval;
+ * verify/approvals/actions.ts defines them). An action's row also prevents its approved request from being
+ * used again.
+ */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -7,7 +11,7 @@ import type { Rows } from '../../database/rows-contract.ts';
 import { scanAll } from '../../database/scan-all.ts';
 import { defineTable } from '../../database/table.ts';
 
-/** The id of a row is that of its statement. Rows are never deleted. */
+/** Approved actions, keyed by the id of their signed statement. Rows are never deleted. */
 export const actionTable = defineTable<ApprovedAction>({
   name: 'approved-action',
   sinceSchema: 9,
@@ -33,7 +37,10 @@ export async function listActions(rows: Rows, account?: AccountId): Promise<read
   return found.sort((a, b) => a.time - b.time);
 }
 
-/** The first rules need no review, because everyone signs them. */
+/**
+ * Returns whether an action still needs a review. Setting the first rules needs none, because all custodians
+ * sign them.
+ */
 export const needsReview = ({ review, statement }: Pick<ApprovedAction, 'review' | 'statement'>): boolean =>
   review === undefined && statement.rules !== '';
 

@@ -6,8 +6,9 @@ import { joinChanges } from '../../database/table.ts';
 import type { OperatorCall } from '../operator/operation.ts';
 
 /**
- * Gives the accounts a copy of the call's event, if the call succeeds. For `all`, it returns conditions that
- * make a commit conflict if an account was created meanwhile, and so would get no copy.
+ * Adds the audit event of an operator's call to the logs of these accounts, if the call succeeds. For `all`,
+ * returns conditions that make the commit conflict if an account was created meanwhile, because that account
+ * would get no copy.
  */
 export async function copyEventTo(
   accounts: ApprovedAction['accounts'],

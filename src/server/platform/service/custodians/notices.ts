@@ -1,6 +1,7 @@
 /**
- * The records of legal orders that tenants and the custody report may read. No row exists before notice is
- * given, so readers of these tables need no filter to respect a delay.
+ * Stores the records of legal orders that tenants and the custody report may read. A tenant's notice of an
+ * order can be delayed. No row exists until notice is given, so readers of these tables need no filter to
+ * respect the delay.
  */
 
 import { hash } from 'node:crypto';
@@ -18,7 +19,7 @@ export type OrderTerms = {
   readonly basis: string;
   /** The hexadecimal SHA-256 of the document that was served. */
   readonly documentHash: string;
-  /** The authority's age recipient. */
+  /** The public key (an age recipient) to which disclosed data is encrypted for the authority. */
   readonly recipient: string;
   /** Each entry is `s3://BUCKET/PREFIX` or an ARN. */
   readonly scope: readonly string[];
@@ -26,10 +27,13 @@ export type OrderTerms = {
   readonly ciphertexts: number;
 };
 
-/** Times are milliseconds since the epoch. */
+/** An order of which the account has been notified. Times are in milliseconds since the epoch. */
 export type Notice = OrderTerms & { readonly approved: number; readonly noticed: number };
 
-/** Orders are evidence, so they survive a reset, and a backup must not lose them. */
+/**
+ * The table options for order records. Orders are evidence, so they survive a reset, and a backup must not
+ * lose them.
+ */
 export const orderRecords = {
   sinceSchema: 9,
   secret: 'none',
@@ -41,7 +45,7 @@ export const orderRecords = {
   charges: 'none',
 } as const;
 
-/** Ids are `<account>/<order>`. */
+/** Notices of orders: `<account>/<order>`. */
 export const noticeTable = defineTable<Notice>({ name: 'order-notice', ...orderRecords });
 
 /** Returns the orders of which the account has had notice, oldest first. */
@@ -52,12 +56,13 @@ export async function noticedOrders(rows: Rows, account: AccountId): Promise<rea
 
 export type Disclosed = Pick<OrderTerms, 'id' | 'account' | 'authority' | 'law'>;
 
-/**
- * An order has a row for each item, resource and key of which it disclosed content: `<hash of name>/<order>`.
- */
+/** One row for each item, resource and key whose content an order disclosed: `<hash of name>/<order>`. */
 export const disclosedTable = defineTable<Disclosed>({ name: 'order-disclosed', ...orderRecords });
 
-/** `name` is an ARN, `<ARN>/<item>`, or a result of `serviceKeyName` or `resourcesName`. */
+/**
+ * Returns the id prefix of the rows in `disclosedTable` for one name. `name` is an ARN, `<ARN>/<item>`, or a
+ * result of `serviceKeyName` or `resourcesName`.
+ */
 export const disclosedPrefix = (name: string): string => `${hash('sha256', name, 'hex')}/`;
 
 /** Names the keys that services hold for an account, such as its S3 root. */

@@ -1,4 +1,7 @@
-/** The age recipients of accounts. On a server with custodians, new root secrets are encrypted to them. */
+/**
+ * Stores each account's recipient: a public key in the age encryption format. On a server with custodians
+ * (multi-party approval), new root secrets are encrypted to this key.
+ */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import { isAgeRecipient } from '../../../../base/crypto/age.ts';
@@ -16,15 +19,18 @@ export const NOTICE_DAYS = 7;
 export interface RootRecipient {
   readonly recipient?: string;
   /**
-   * The latest announced recipient to which the account did not object in time, or else that of the account's
-   * creation. It is absent before the first announcement, and in rows of version 0.3.0.
+   * The latest announced recipient to which the account did not object in time, or else the one that the
+   * account was created with. It is absent before the first announcement, and in rows from version 0.3.0.
    */
   readonly confirmed?: string;
-  /** A quorum's replacement. It applies from `effective`, in milliseconds since the epoch. */
+  /**
+   * A replacement that a quorum of custodians has announced. It applies from `effective`, in milliseconds
+   * since the epoch.
+   */
   readonly announced?: { readonly recipient: string; readonly effective: number };
 }
 
-/** The id of a row is that of its account. */
+/** Recipients, keyed by account id. */
 export const recipientTable = defineTable<RootRecipient>({
   name: 'root-recipient',
   sinceSchema: 9,
@@ -52,8 +58,9 @@ export async function requireRecipient(text: string): Promise<void> {
 }
 
 /**
- * Returns the account's recipient at `time`, if it is the last that custodians gave it. Any access key of the
- * account can set another one, so after a theft only this one is known to be the owner's.
+ * Returns the account's recipient at `time`, but only if it is the last one that custodians confirmed. Any
+ * access key of the account can set another recipient, so after a theft only the confirmed one is known to be
+ * the owner's.
  */
 export async function findConfirmedRecipient(
   rows: Rows,

@@ -1,4 +1,7 @@
-/** The row that stores the rules of the server's custodians. verify/approvals/rules.ts defines them. */
+/**
+ * Stores the rules for multi-party approval, under which the server's custodians approve operator actions.
+ * verify/approvals/rules.ts defines the rules.
+ */
 
 import type { JsonObject } from '../../../../base/text/json.ts';
 import type { Rules } from '../../../../verify/approvals/rules.ts';
@@ -9,9 +12,9 @@ export interface RulesRecord {
   readonly rules: Rules;
   /** The hexadecimal SHA-256 of `rules` as canonical JSON. */
   readonly hash: string;
-  /** The approved values of settings, by their names in the settings file. */
+  /** The approved values of settings, by their names in the configuration file. */
   readonly settings?: JsonObject;
-  /** It is 1 for the first rules, and rises with each change of this record. */
+  /** Starts at 1, and increases with each change to this record. */
   readonly serial: number;
   /** The times of the first rules and of the last change, in milliseconds since the epoch. */
   readonly established: number;

@@ -1,5 +1,6 @@
 /**
- * An init file is applied through ordinary API calls, which enter the request pipeline without a connection.
+ * Makes the API calls that apply an init file, which declares resources for the server to create at startup.
+ * The calls go through the ordinary request pipeline, without a network connection.
  */
 
 import type { Caller } from '../../../../base/aws/call.ts';
@@ -8,7 +9,7 @@ import { type AccountId, type Region, rootArn } from '../../../../base/ids.ts';
 import type { Pipeline } from '../../api/pipeline.ts';
 import type { BoundOperation, Fields } from '../../api/services.ts';
 
-/** The address and user agent that the journal shows for an init file. */
+/** The address and user agent that the audit log shows for an init file. */
 const AGENT = { sourceIp: '127.0.0.1', userAgent: 'lockholm-init' };
 
 export interface InitCallsParts {

@@ -1,4 +1,4 @@
-/** Compares the desired state in an init file with the server's actual state. */
+/** Compares the policies and tags that an init file declares with those on the server. */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import { normalisePolicy } from '../../../../policy/normalise.ts';
 
@@ -20,7 +20,7 @@ export const isDifferentPolicy = (wanted: object, shown: string): boolean =>
 export const listOfTags = (tags: Readonly<Record<string, string>> = {}): readonly ShownTag[] =>
   Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
 
-/** Returns the wanted tags that are missing from `shown` or have another value there. */
+/** Returns the desired tags that are missing from `shown` or have another value there. */
 export const newTags = (
   wanted: Readonly<Record<string, string>> | undefined,
   shown: readonly ShownTag[] = [],

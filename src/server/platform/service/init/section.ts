@@ -1,4 +1,7 @@
-/** A list in an init file, such as `keys`, and the parts of schemas that such lists share. */
+/**
+ * Defines the interface for a section of an init file, such as `keys`, and the schema parts that sections
+ * share. An init file declares resources that the server creates at startup.
+ */
 
 import type { TSchema } from 'typebox';
 import Type from 'typebox';
@@ -12,13 +15,16 @@ import type { InitHistory } from './history.ts';
 export interface InitSection<Item = object> {
   readonly name: string;
   readonly item: TSchema;
-  /** Members that must not influence what the server stores about the file. */
+  /** The members that hold secrets. They must not influence what the server stores about the file. */
   readonly secrets: readonly string[];
-  /** Members that need `--dev`, each with what it chooses. `tags/name` is a member of `tags`. */
+  /**
+   * The members that require `--dev`, each with a description of what it sets. `tags/name` means a member of
+   * `tags`.
+   */
   readonly devOnly: Readonly<Record<string, string>>;
-  /** Returns the paths of the files that `apply` reads, which the front's sandbox must allow. */
+  /** Returns the paths of the files that `apply` reads, which the API process's sandbox must allow. */
   files?(item: Item): readonly string[];
-  /** Finds what is wrong with an item that fits the schema. `path` leads to the item. */
+  /** Finds the errors in an item that matches the schema. `path` is the item's position in the file. */
   problems(item: Item, path: readonly string[], folder: string): Iterable<SchemaProblem>;
   /** Creates what is missing, updates what differs, and deletes nothing. Rejects with ServiceError. */
   apply(item: Item, calls: InitCalls, context: InitContext): Promise<void>;
@@ -39,7 +45,7 @@ export interface InitContext {
   ): Promise<void>;
 }
 
-/** Returns the problem of a policy, if there is one. `check` makes further checks of its text. */
+/** Validates a policy document, and returns its error, if any. `check` makes further checks of its text. */
 export function policyProblems(
   path: readonly string[],
   document: unknown,

@@ -1,6 +1,6 @@
 /**
- * The types of the operator's API, as commands see it. Nothing here exists at run time, so a command is
- * checked against an operation's shapes without loading the operation or its service.
+ * The types of the operator API, for the CLI commands that call it. This file has no run-time code, so a
+ * command is type-checked against an operation without loading the operation or its service.
  */
 import type { OperatorOperation } from './operation.ts';
 

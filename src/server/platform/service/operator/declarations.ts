@@ -1,12 +1,14 @@
 /**
- * Declares what each operation of the operator's socket reveals, and where it writes. An operation compiles
- * only with a row here. Its need for approval and for an entry in a tenant's log follows from that row, and
- * docs/reference/operator-operations.md is generated from it. Declare the most that any input can cause,
- * including through errors, counts and hashes.
+ * Declares, for each operation of the operator API, what it reveals and what it changes.
+ *
+ * An operation compiles only if it has an entry here. The entry determines whether the operation needs the
+ * approval of custodians, and whether it appears in tenants' audit logs.
+ * docs/reference/operator-operations.md is generated from this table. Declare the most that any input can
+ * cause, including through errors, counts and hashes.
  */
 import type { CoveredAction } from '../../../../verify/approvals/rules.ts';
 
-/** One operator may see these alone. */
+/** What an operator may see without approval. */
 export const openlyRevealed = {
   nothing: 'nothing beyond its own outcome',
   server: 'the state of the server, its backups and its orders',
@@ -16,12 +18,13 @@ export const openlyRevealed = {
   released: 'what an approved action has released, and nothing before that approval',
 } as const;
 
+/** What an operator may see only with approval, on a server with custodians. */
 export const guardedRevealed = {
   content: "a tenant's content, or the names and sizes of its objects",
   credential: 'a credential of an account',
 } as const;
 
-/** One operator may change these alone. */
+/** What an operator may change without approval. */
 export const openlyWritten = {
   nothing: 'nothing but its entry in the log',
   server: "the server's own state and files, in places that the caller does not choose",
@@ -31,6 +34,7 @@ export const openlyWritten = {
   development: 'everything, but it exists only with `--dev`, where there are no custodians',
 } as const;
 
+/** What an operator may change only with approval, on a server with custodians. */
 export const guardedWritten = {
   access: 'who has access to one account',
   safeguards: 'what protects all tenants: the seal, rules, settings, backups, log, clock or notices',
@@ -41,7 +45,10 @@ type OpenlyWritten = keyof typeof openlyWritten;
 type GuardedRevealed = keyof typeof guardedRevealed;
 type GuardedWritten = keyof typeof guardedWritten;
 
-/** It has the `action` whose rule approves it exactly if it reveals or writes something guarded. */
+/**
+ * What an operation reveals and changes. `action` names the approval rule, and is present if and only if the
+ * operation reveals or changes something guarded.
+ */
 export type Declaration =
   | { readonly reveals: OpenlyRevealed; readonly writes: OpenlyWritten; readonly action?: never }
   | { readonly reveals: OpenlyRevealed; readonly writes: GuardedWritten; readonly action: CoveredAction }
@@ -52,8 +59,8 @@ export type Declaration =
     };
 
 /**
- * Returns whose logs get a call. With `approved`, they are the accounts in the description of an approved
- * call.
+ * Returns which tenants' audit logs record a call. `approved` means the accounts in the description of an
+ * approved call.
  */
 export function tenantLogOf({ writes, action }: Declaration): 'account' | 'all' | 'approved' | 'none' {
   if (writes === 'account' || writes === 'access') return 'account';

@@ -1,3 +1,5 @@
+/** The errors of operator commands for an unknown account or access key. */
+
 import { ServiceError } from '../../../../base/errors.ts';
 
 const notFound = (message: string): ServiceError => new ServiceError('NotFoundException', message);

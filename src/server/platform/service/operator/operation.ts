@@ -1,4 +1,7 @@
-/** Defines operations of the operator's socket. */
+/**
+ * Defines the operations of the operator API, which is served on a local socket. On a server with custodians,
+ * some operations need multi-party approval; declarations.ts lists which.
+ */
 import type { Call, Operation } from '../../../../base/aws/call.ts';
 import type { ValueOf } from '../../../../base/aws/operator-shapes.ts';
 import type { StructureShape } from '../../../../base/aws/shape.ts';
@@ -14,12 +17,13 @@ import { type Declaration, type DeclaredName, declarations } from './declaration
 
 export interface OperatorCall extends Call<RowsChange> {
   /**
-   * It is set if custodians approved the call. `commit` then also spends the request and journals its
-   * signatures.
+   * Set if custodians approved the call. `commit` then also marks the request as used, and records its
+   * signatures in the audit log.
    */
   readonly approved?: ApprovedAction;
 }
 
+/** Describes an action to the custodians who are asked to approve it. */
 export interface Description {
   /** Full sentences that say what will happen. A request is void once they change. */
   readonly effects: readonly string[];
@@ -31,18 +35,22 @@ export interface Description {
    */
   readonly account?: AccountId;
   /**
-   * Values that never recur, such as versions of rows, for whatever could change and then change back. A
-   * request is void once they change, so it does not revive when its sentences are true again.
+   * Values that never recur, such as row versions, for any state that could change and then change back. A
+   * request is void once they change, so it does not become valid again when `effects` is true again.
    */
   readonly boundTo: readonly number[];
-  /** The age recipient of the action's secret. `effects` MUST name it too, because only they are signed. */
+  /**
+   * The public key (age recipient) to which the action's secret is encrypted. `effects` MUST name it too,
+   * because only `effects` is signed.
+   */
   readonly recipient?: string;
 }
 
 /**
- * The part of an operation that needs approval on a server with custodians. Its input MUST have no blobs and
- * no secrets. Its `run` MUST call `commit`, with the rows of the action or of its job, before any effect that
- * could happen twice.
+ * The members of an operation that needs approval on a server with custodians.
+ *
+ * The operation's input MUST have no blobs and no secrets. Its `run` MUST call `commit`, with the rows of the
+ * action or of its job, before any effect that could happen twice.
  */
 export interface Coverage<Input, Described extends Description = Description> {
   /** Returns true for input that needs no approval, such as a dry run. */
@@ -52,7 +60,7 @@ export interface Coverage<Input, Described extends Description = Description> {
    * before `run`, and the request is refused if the sentences have changed.
    */
   describe(input: Input): MaybePromise<Described>;
-  /** Set only for the action that repairs a log which witnesses can no longer cosign. */
+  /** Set only for the action that repairs an audit log that witnesses can no longer cosign. */
   readonly isUnwitnessed?: true;
   /** Returns the rules that the action puts in force. Every key that is new in them must sign too. */
   newRules?(input: Input): Promise<Rules>;
@@ -76,7 +84,7 @@ interface OperationDefinition<
   readonly input: Input;
   readonly output: Output;
   readonly readOnly: boolean;
-  /** Input members that the journal shows. Never a secret. */
+  /** Input members that the audit log shows. Never a secret. */
   readonly audit: readonly (keyof Input['members'] & string)[];
   run(input: ValueOf<Input>, call: OperatorCall): Promise<ValueOf<Output>> | ValueOf<Output>;
 }

@@ -1,6 +1,7 @@
 /**
- * The root of AWS's attestation certificates (Nitro Enclaves user guide, "Verifying the root of trust"). The
- * SHA-256 of the certificate is 641a0321a3e244efe456463195d606317ed7cdcc3c1756e09893f3c68f79bb5b.
+ * The root certificate of AWS's attestation documents, in PEM (Nitro Enclaves user guide, "Verifying the root
+ * of trust"). The SHA-256 of the certificate is
+ * 641a0321a3e244efe456463195d606317ed7cdcc3c1756e09893f3c68f79bb5b.
  */
 export const AWS_ROOT = `-----BEGIN CERTIFICATE-----
 MIICETCCAZagAwIBAgIRAPkxdWgbkK/hHUbMtOTn+FYwCgYIKoZIzj0EAwMwSTEL

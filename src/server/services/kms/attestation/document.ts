@@ -1,5 +1,7 @@
 /**
- * Attestation documents of Nitro Enclaves and NitroTPM: CBOR, signed as COSE_Sign1 (RFC 9052, section 4.2).
+ * Parses the attestation documents of Nitro Enclaves and NitroTPM. A document is CBOR, signed as COSE_Sign1
+ * (RFC 9052, section 4.2). recipients.ts verifies the signature.
+ *
  * Source of the members and their bounds: Nitro Enclaves user guide, "Verifying the root of trust"; EC2 user
  * guide, "Validate a NitroTPM Attestation Document".
  */
@@ -18,9 +20,9 @@ export interface AttestationDocument {
   readonly platform: 'enclave' | 'nitro-tpm';
   /** Platform configuration registers by number. */
   readonly pcrs: ReadonlyMap<number, Uint8Array>;
-  /** DER, from the root to the one that signed the document. */
+  /** The certificate chain in DER, from the root to the certificate that signed the document. */
   readonly certificates: readonly Uint8Array[];
-  /** Chosen by the enclave or instance, in any form. */
+  /** The public key that the enclave or instance supplied. Its format is not checked here. */
   readonly publicKey: Uint8Array | undefined;
 }
 

@@ -1,4 +1,8 @@
-/** The `Recipient` of a request is an attested enclave or instance. Only it can decrypt the response. */
+/**
+ * Verifies the `Recipient` parameter of KMS requests. A recipient is an enclave or instance that proves its
+ * identity with an attestation document. KMS encrypts the response to the public key in that document, so
+ * that only the recipient can decrypt it.
+ */
 import { X509Certificate } from 'node:crypto';
 import type { Call, ConditionValues } from '../../../../base/aws/call.ts';
 import type { RecipientInfo } from '../../../../base/aws/shapes/kms.ts';
@@ -19,7 +23,7 @@ type Asking = Pick<Call, 'time' | 'account'>;
 
 /** The limit of concurrent verifications, each of which takes several milliseconds of processor time. */
 const VERIFIED_AT_ONCE = 2;
-/** Bytes. */
+/** The maximum size of a recipient's public key, in bytes. */
 const MAX_PUBLIC_KEY = 1024;
 const PREFIX = 'kms:recipientattestation:';
 
@@ -38,8 +42,8 @@ export class Recipients {
   }
 
   /**
-   * Rejects with ValidationException unless the document is valid under a trusted root at the time of the
-   * call.
+   * Verifies the attestation document and returns the recipient. Rejects with ValidationException unless the
+   * document is valid under a trusted root at the time of the call.
    */
   verify(info: RecipientInfo, call: Asking): Promise<Recipient> {
     const known = this.#known.get(info);

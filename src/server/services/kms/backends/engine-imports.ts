@@ -1,4 +1,7 @@
-/** Imports key material through the engine, the only process that can use the private import keys. */
+/**
+ * Implements the import of key material (BYOK) with the engine. The engine is the separate process that
+ * performs the cryptography, and the only one that can use the private import keys.
+ */
 import { PARTITION } from '../../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
 import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
@@ -6,7 +9,10 @@ import type { ImportBackend, Wrapping } from '../backend.ts';
 import type { KeyRecord } from '../key.ts';
 import { materialBinding } from './engine.ts';
 
-/** An import key is bound to its KMS key, to how material is wrapped, and to its own public key. */
+/**
+ * Returns the binding that ties an import key's token to its KMS key, its wrapping parameters and its own
+ * public key.
+ */
 export const importKeyBinding = (
   key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion'>,
   wrapping: Wrapping,

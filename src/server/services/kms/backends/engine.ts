@@ -1,6 +1,7 @@
 /**
- * The backend for origins AWS_KMS and EXTERNAL, whose material is stored as tokens that only the engine
- * opens.
+ * The KMS backend for keys of origin AWS_KMS and EXTERNAL. It forwards each operation to the engine, the
+ * separate process that performs the cryptography. Key material is stored as tokens: encrypted blobs that
+ * only the engine can decrypt.
  */
 import { PARTITION } from '../../../../base/ids.ts';
 import { type Binding, encodeBinding } from '../../../../keys/engine/protocol/binding.ts';
@@ -15,8 +16,8 @@ import type {
 import type { KeyRecord } from '../key.ts';
 
 /**
- * Returns the binding of key material. For a multi-Region key it names no Region, so that replicas can use
- * it.
+ * Returns the binding of key material: the attributes that its token is tied to. The binding of a
+ * multi-Region key has no Region, so that replicas can use the token.
  */
 export function materialBinding(
   key: Pick<KeyRecord, 'id' | 'account' | 'region' | 'multiRegion' | 'keySpec' | 'usage' | 'origin'>,

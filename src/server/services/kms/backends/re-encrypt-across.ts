@@ -21,7 +21,7 @@ export async function reEncryptAcrossBackends<Source, Destination>(
     const encrypted = await to.use(destination, { ...encryption, plaintext }, call);
     return { ciphertext: encrypted.reply.ciphertext, uses: [decrypted.use, encrypted.use] };
   } catch (error) {
-    // The source has counted its use, so the journal would otherwise show a gap.
+    // The source backend has counted this use. Record it, or the counters in the audit log would show a gap.
     call.record.uses.push(decrypted.use);
     throw error;
   } finally {

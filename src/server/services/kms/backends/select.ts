@@ -1,11 +1,17 @@
-/** The only module that chooses between the engine, the HSMs and external key stores. */
+/**
+ * Dispatches each use of a key to its backend: the engine, an HSM cluster or an external key store. No other
+ * module makes this choice.
+ */
 import type { BackendName, KeyBackend, MaterialHandle } from '../backend.ts';
 import type { Kms } from '../kms.ts';
 import { reEncryptAcrossBackends } from './re-encrypt-across.ts';
 
 type Backends = { readonly [Name in BackendName]: KeyBackend<Extract<MaterialHandle, { backend: Name }>> };
 
-/** If a backend cannot encrypt its reply to a recipient, the engine does that for it. */
+/**
+ * Whether a backend can encrypt its reply to an attested recipient. If it cannot, the engine encrypts the
+ * reply.
+ */
 const canEncryptToRecipient: Readonly<Record<BackendName, boolean>> = {
   engine: true,
   hsm: false,

@@ -1,3 +1,8 @@
+/**
+ * Sets up custom key stores when KMS starts: the HSM connections, the XKS proxy client and the background
+ * jobs.
+ */
+
 import type { Engine } from '../../../../keys/engine/protocol/messages.ts';
 import { handlersOf } from '../../../platform/service/jobs.ts';
 import { KeyStores } from '../key-stores.ts';

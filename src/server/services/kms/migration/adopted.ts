@@ -1,11 +1,11 @@
 /**
- * Ciphertexts that the source of a migration made, and that decrypt here
- * (docs/internals/decisions/migration.md).
+ * Lets ciphertexts from the source of a migration, such as AWS KMS, be decrypted on this server. This is
+ * called adopting a ciphertext (docs/internals/decisions/migration.md).
  *
- * The source's format and material are unknown. So the tenant decrypts a ciphertext there, encrypts the
- * plaintext here with the same encryption context, and stores the result under the hash of the old
- * ciphertext. Decrypt then continues with the stored one, to which policies, key states and the context apply
- * as to any other.
+ * The source's ciphertext format and key material are unknown. The tenant therefore decrypts a ciphertext at
+ * the source, encrypts the plaintext here with the same encryption context, and stores the result under the
+ * hash of the old ciphertext. When Decrypt receives the old ciphertext, it decrypts the stored one instead.
+ * Policies, key states and the encryption context apply as usual.
  */
 
 import { hash } from 'node:crypto';
@@ -28,15 +28,15 @@ interface AdoptedRow {
 }
 
 /**
- * `<account>/<SHA-256 of the source's ciphertext>`. A row is written once, so its meaning never changes. The
- * id has no Region, so that the replicas of a key share the row.
+ * Adopted ciphertexts: `<account>/<SHA-256 of the source's ciphertext>`. A row is written once, so its
+ * meaning never changes. The id has no Region, so that the replicas of a key share the row.
  */
 export const adoptedTable = defineTable<AdoptedRow>({
   name: 'adopted-ciphertext',
   sinceSchema: 15,
   secret: 'none',
   backup: 'sync',
-  // A row has one state only, and without its key it opens nothing.
+  // Authorisation does not depend on these rows: a row never changes, and is useless without its key.
   isDeciding: false,
   onReset: 'clear',
   token: 'none',
@@ -47,7 +47,9 @@ export const adoptedTable = defineTable<AdoptedRow>({
 /** Returns the SHA-256 of a ciphertext, in hexadecimal. */
 export const hashCiphertext = (ciphertext: Uint8Array): string => hash('sha256', ciphertext);
 
-/** Returns what stands in for the ciphertext with this hash, if the account has adopted it. */
+/**
+ * Returns the replacement for the ciphertext with this hash, or undefined if the account has not adopted it.
+ */
 export const findAdopted = async (
   rows: Rows,
   account: AccountId,
@@ -56,7 +58,7 @@ export const findAdopted = async (
 
 /** Whether the key has or had the material that a ciphertext names. */
 export function hasMaterialOf({ materials }: KeyRecord, { materialId }: ParsedHeader): boolean {
-  // `some` is slow on frozen arrays in V8, and every Decrypt asks this, so loop.
+  // `some` is slow on frozen arrays in V8, and every Decrypt calls this, so loop.
   for (const { id } of materials) if (id === materialId) return true;
   return false;
 }
@@ -74,16 +76,16 @@ export async function findOwnKey(
 }
 
 /**
- * Returns the change that makes the ciphertext `old` decrypt like `ciphertext`, whose key `findOwnKey` has
- * returned. Rejects with ValidationException unless that is a migrated key, and with AlreadyExistsException
- * if `old` has a meaning already.
+ * Returns the change that makes the ciphertext `old` decrypt like `ciphertext`. `key` is the result of
+ * `findOwnKey` for `ciphertext`. Rejects with ValidationException unless `key` is a migrated key, and with
+ * AlreadyExistsException if `old` was already adopted or was produced by this server.
  */
 export async function adopt(
   rows: Rows,
   key: Stored<KeyRecord> | undefined,
   { old, ciphertext }: Readonly<Record<'old' | 'ciphertext', Uint8Array>>,
 ): Promise<RowsChange> {
-  // The custody report knows what the source has seen only for a migrated key.
+  // Only a migrated key has the record from which the custody report shows what the source has seen.
   if (key === undefined || (await findKeyExposure(rows, key.value)) === undefined)
     throw validationError(
       'CiphertextBlob must be a ciphertext of a migrated key of this account and Region.',
@@ -97,7 +99,10 @@ export async function adopt(
   return joinChanges(adoptedTable.insert(`${account}/${oldHash}`, value), keyTable.expect(key));
 }
 
-/** It reads lineage, so that the ciphertexts of a destroyed key do not get a new meaning either. */
+/**
+ * Returns whether this server produced the ciphertext. It reads the lineage, which outlives a key, so that
+ * the ciphertexts of a destroyed key cannot be adopted either.
+ */
 async function wasMadeHere(rows: Rows, ciphertext: Uint8Array): Promise<boolean> {
   const header = parseHeader(ciphertext);
   if (header === undefined) return false;

@@ -1,9 +1,13 @@
 /**
- * Keys that keep the id which they had at the source of a migration (docs/internals/decisions/migration.md).
+ * Lets a migrated key keep the id that it had at its source, such as AWS KMS
+ * (docs/internals/decisions/migration.md).
  *
- * An account never uses an id twice, because a new key would inherit the policies and applications that name
- * the old one. Lineage outlives a key, and so proves that its id was used. The table `key-id` adds the keys
- * that lineage does not cover, which never had material, and names the source of each migrated key.
+ * An account must never use a key id twice, because the new key would inherit the policies and applications
+ * that refer to the old one. The lineage records of key material outlive their key, and so prove that its id
+ * was used. The table `key-id` covers destroyed keys that never had material.
+ *
+ * The same table records the "exposure" of each migrated key: its source and the time of migration. The
+ * custody report needs this, because the source has seen the data keys from before that time.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -20,7 +24,10 @@ import { type KeyRecord, keyTable } from '../key.ts';
 import { lineageIds } from '../lineage.ts';
 
 interface KeyIdRow {
-  /** Present for a migrated key. Its source has seen the data keys that applications got before. */
+  /**
+   * Present for a migrated key. Its source has seen the data keys that applications obtained before the
+   * migration.
+   */
   readonly exposure?: Exposure;
   /** The exposures of the keys from which ReEncrypt has moved a plaintext to this one. */
   readonly inherited?: readonly Exposure[];
@@ -78,7 +85,7 @@ export interface MigratedKey {
 
 const isMigrationTag = ({ TagKey }: Tag): boolean => TagKey === KEY_ID_TAG || TagKey === KEY_SOURCE_TAG;
 
-/** Returns the tags that the new key gets. */
+/** Returns the tags without the two that request a migration. The new key gets only the rest. */
 export const withoutMigrationTags = (tags: readonly Tag[] = []): readonly Tag[] =>
   tags.filter((tag) => !isMigrationTag(tag));
 
@@ -100,8 +107,8 @@ export function requestedMigration({
 }
 
 /**
- * Throws for a signing, HMAC or RSA key whose material would be generated. Under its old ARN, it would answer
- * differently from the key that applications know.
+ * Throws UnsupportedOperationException for a migrated signing, HMAC or RSA key whose material would be
+ * generated. Such a key would give different results under the ARN that applications already use.
  */
 export function requireMigratable(keySpec: string, origin: CreateKeyRequest['Origin']): void {
   if (keySpec !== 'SYMMETRIC_DEFAULT' && origin !== 'EXTERNAL')
@@ -130,13 +137,19 @@ export async function claimKeyId(
   return keyIdTable.insert(rowId, { exposure: { source, time } });
 }
 
-/** Returns the change that keeps the id of a destroyed key from being used again, unless its lineage does. */
+/**
+ * Returns the change that prevents reuse of a destroyed key's id. It is empty if the key's lineage or an
+ * existing row already does so.
+ */
 export async function retireKeyId(rows: Rows, key: KeyRecord): Promise<RowsChange> {
   if (key.materials.length > 0 || (await rows.get(keyIdTable, rowIdOf(key))) !== undefined) return {};
   return keyIdTable.insert(rowIdOf(key), {});
 }
 
-/** Whether any id begins with `<account>/<region>/<name>`. It reads two rows for each Region in use. */
+/**
+ * Returns whether any row id begins with `<account>/<region>/<name>`, for any Region. It reads two rows for
+ * each Region in use.
+ */
 export async function hasRowsInAnyRegion(
   rows: Rows,
   table: Table<object>,
@@ -149,7 +162,7 @@ export async function hasRowsInAnyRegion(
     if (first === undefined) return false;
     const [region] = first.id.slice(prefix.length).split('/', 1);
     if (await hasRows(rows, table, `${prefix}${region}/${name}`)) return true;
-    // The digit zero is the character after the slash. The id of a damaged row may have no slash.
+    // Skip to the next Region: `0` is the character after `/`. The id of a damaged row may have no slash.
     after = first.id.includes('/', prefix.length) ? `${prefix}${region}0` : first.id;
   }
 }

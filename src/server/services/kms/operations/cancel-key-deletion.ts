@@ -7,7 +7,8 @@ import { withoutDeletion } from '../rules/deletion.ts';
 import { withState } from '../rules/imported-material.ts';
 
 /**
- * KMS API reference, "CancelKeyDeletion". The key becomes Disabled, or PendingImport if it lacks material.
+ * Cancels a scheduled deletion. The key becomes Disabled, or PendingImport if it lacks material. Source: KMS
+ * API reference, "CancelKeyDeletion".
  */
 export const cancelKeyDeletion = onKey('CancelKeyDeletion', {
   key: 'KeyId',

@@ -4,7 +4,10 @@ import { replaceKeyStore } from '../key-store.ts';
 import { connectExternalStore } from '../key-stores/external/stores.ts';
 import { requireConnectable, requireConnection } from '../rules/key-stores.ts';
 
-/** KMS API reference, "ConnectCustomKeyStore". Returns at once; the connection state shows the outcome. */
+/**
+ * Starts connecting a custom key store. The store's connection state shows the outcome. Source: KMS API
+ * reference, "ConnectCustomKeyStore".
+ */
 export const connectCustomKeyStore = onStore('ConnectCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],

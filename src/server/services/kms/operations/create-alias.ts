@@ -6,7 +6,10 @@ import { alreadyExists } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { aliasTarget, newAliasName, requireAliasQuota } from '../rules/aliases.ts';
 
-/** KMS API reference, "CreateAlias". Not idempotent: a name that exists is refused. */
+/**
+ * Creates an alias for a key. The call is not idempotent: an existing name is refused. Source: KMS API
+ * reference, "CreateAlias".
+ */
 export const createAlias = onKey('CreateAlias', {
   key: 'TargetKeyId',
   forms: 'id-or-arn',

@@ -22,7 +22,10 @@ import {
 } from '../rules/key-stores.ts';
 import { requirePassword } from '../rules/store-password.ts';
 
-/** KMS API reference, "CreateCustomKeyStore". The new store is disconnected. */
+/**
+ * Creates a CloudHSM key store or an external key store. The new store is disconnected. Source: KMS API
+ * reference, "CreateCustomKeyStore".
+ */
 export const createCustomKeyStore = onAccount('CreateCustomKeyStore', {
   readOnly: false,
   audit: [

@@ -11,7 +11,10 @@ import {
 } from '../rules/grants.ts';
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
-/** KMS API reference, "CreateGrant". Repeating a named grant creates nothing, but returns a new token. */
+/**
+ * Creates a grant on a key. Repeating a named grant creates nothing, but returns a new token. Source: KMS API
+ * reference, "CreateGrant".
+ */
 export const createGrant = onKey('CreateGrant', {
   key: 'KeyId',
   forms: 'id-or-arn',

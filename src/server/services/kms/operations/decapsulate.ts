@@ -1,7 +1,10 @@
 import { onKey } from '../handler.ts';
 import { hideDecryptionCause, throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
-/** KMS API reference, "Decapsulate". A ciphertext for another key yields a pseudorandom secret. */
+/**
+ * Recovers a shared secret from its ML-KEM ciphertext. A ciphertext for another key yields a pseudorandom
+ * secret. Source: KMS API reference, "Decapsulate".
+ */
 export const decapsulate = onKey('Decapsulate', {
   key: 'KeyId',
   forms: 'any',

@@ -10,7 +10,10 @@ import { decryptionRequest } from '../rules/encryption.ts';
 import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
-/** KMS API reference, "Decrypt". A symmetric ciphertext names its key; KeyId, when given, must agree. */
+/**
+ * Decrypts a ciphertext. A symmetric ciphertext identifies its key; if KeyId is given, it must be the same
+ * key. Source: KMS API reference, "Decrypt".
+ */
 export const decrypt = custom('Decrypt', {
   readOnly: true,
   audit: ['KeyId', 'EncryptionAlgorithm', 'EncryptionContext', 'DryRun', 'DryRunModifiers'],

@@ -3,7 +3,7 @@ import { dropAlias } from '../aliases.ts';
 import { onAccount } from '../handler.ts';
 import { aliasedKeyTargets, aliasTarget, requireCustomerAlias } from '../rules/aliases.ts';
 
-/** KMS API reference, "DeleteAlias". The key is untouched. */
+/** Deletes an alias, without changing its key. Source: KMS API reference, "DeleteAlias". */
 export const deleteAlias = onAccount('DeleteAlias', {
   readOnly: false,
   audit: ['AliasName'],

@@ -5,7 +5,10 @@ import { dropCredentials, keyStoreTable } from '../key-store.ts';
 import { deleteExternalStore } from '../key-stores/external/stores.ts';
 import { requireConnection } from '../rules/key-stores.ts';
 
-/** KMS API reference, "DeleteCustomKeyStore". The cluster and its contents are not affected. */
+/**
+ * Deletes a disconnected custom key store that has no keys. The cluster and its contents are not affected.
+ * Source: KMS API reference, "DeleteCustomKeyStore".
+ */
 export const deleteCustomKeyStore = onStore('DeleteCustomKeyStore', {
   readOnly: false,
   audit: ['CustomKeyStoreId'],

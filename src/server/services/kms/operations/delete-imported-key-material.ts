@@ -13,8 +13,8 @@ import { removeMaterial } from '../remove-material.ts';
 const ERASE_LATER_MS = 30_000;
 
 /**
- * KMS API reference, "DeleteImportedKeyMaterial". If the material is not present, the call succeeds without
- * effect.
+ * Deletes imported key material and erases it from the database. If the material is not present, the call
+ * succeeds without effect. Source: KMS API reference, "DeleteImportedKeyMaterial".
  */
 export const deleteImportedKeyMaterial = onKey('DeleteImportedKeyMaterial', {
   key: 'KeyId',
@@ -56,7 +56,9 @@ function materialNamed(key: KeyRecord, named: string | undefined): MaterialId | 
 const isStored = ({ value }: StoredKey, id: MaterialId): boolean =>
   value.materials.find((material) => material.id === id)?.imported?.present === true;
 
-/** If the material cannot be erased now, the timer does it. */
+/**
+ * Erases deleted rows now, and then removes the fallback timer. If the erasure fails, the timer retries it.
+ */
 async function eraseNow(kms: Kms, { put = [] }: ReturnType<Kms['timers']['eraseAt']>): Promise<void> {
   await kms.erase();
   const timers = await Promise.all(put.map(({ id }) => kms.rows.get(jobTable, id)));

@@ -4,7 +4,10 @@ import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
-/** KMS API reference, "DeriveSharedSecret". */
+/**
+ * Derives a shared secret from the KMS key and a peer's public key (ECDH). Source: KMS API reference,
+ * "DeriveSharedSecret".
+ */
 export const deriveSharedSecret = onKey('DeriveSharedSecret', {
   key: 'KeyId',
   forms: 'any',

@@ -7,8 +7,8 @@ import { listingIn, pageOf } from '../responses/paging.ts';
 import { isSameCertificate } from '../rules/key-stores.ts';
 
 /**
- * KMS API reference, "DescribeCustomKeyStores": all stores of the account and Region, or the one that is
- * named.
+ * Describes all custom key stores of the account and Region, or the one that the request names. Source: KMS
+ * API reference, "DescribeCustomKeyStores".
  */
 export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
   readOnly: true,
@@ -36,8 +36,8 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
 });
 
 /**
- * Adds what the row does not follow: the cluster's present CA, and an expiry, which a renewal ends without a
- * new connect.
+ * Updates a store's record from its cluster's certificates: it shows the current CA, and the state FAILED if
+ * a certificate has expired. That state is not stored, because a renewal ends it without a reconnect.
  */
 async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
   if (store.type !== 'AWS_CLOUDHSM') return store;

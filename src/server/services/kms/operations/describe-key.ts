@@ -1,7 +1,10 @@
 import { onKey } from '../handler.ts';
 import { keyMetadata } from '../responses/key-metadata.ts';
 
-/** KMS API reference, "DescribeKey". Creates the key behind `alias/aws/<service>` on first use. */
+/**
+ * Returns a key's metadata. The key behind `alias/aws/<service>` is created on first use. Source: KMS API
+ * reference, "DescribeKey".
+ */
 export const describeKey = onKey('DescribeKey', {
   key: 'KeyId',
   forms: 'any',

@@ -2,7 +2,10 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { onKey } from '../handler.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 
-/** KMS API reference, "DisableKeyRotation". It also succeeds for keys that cannot rotate. */
+/**
+ * Turns off automatic rotation. It also succeeds for keys that cannot rotate. Source: KMS API reference,
+ * "DisableKeyRotation".
+ */
 export const disableKeyRotation = onKey('DisableKeyRotation', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -1,7 +1,7 @@
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 
-/** KMS API reference, "DisableKey". */
+/** Disables a key, so that cryptographic operations refuse it. Source: KMS API reference, "DisableKey". */
 export const disableKey = onKey('DisableKey', {
   key: 'KeyId',
   forms: 'id-or-arn',

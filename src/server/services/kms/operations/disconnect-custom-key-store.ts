@@ -5,8 +5,8 @@ import { disconnectExternalStore } from '../key-stores/external/stores.ts';
 import { requireConnection } from '../rules/key-stores.ts';
 
 /**
- * KMS API reference, "DisconnectCustomKeyStore". The store's keys are unusable once the call returns. The
- * state stays DISCONNECTING until the HSMs have discarded Lockholm's password.
+ * Disconnects a custom key store. Its keys are unusable once the call returns. The state stays DISCONNECTING
+ * until the HSMs have discarded Lockholm's password. Source: KMS API reference, "DisconnectCustomKeyStore".
  */
 export const disconnectCustomKeyStore = onStore('DisconnectCustomKeyStore', {
   readOnly: false,

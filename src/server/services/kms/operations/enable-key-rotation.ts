@@ -3,7 +3,10 @@ import { onKey } from '../handler.ts';
 import { replaceWithRelatedKeys } from '../related-keys.ts';
 import { DEFAULT_ROTATION_DAYS, rotationDue } from '../rules/rotation.ts';
 
-/** KMS API reference, "EnableKeyRotation". Each call sets the period and restarts it. */
+/**
+ * Turns on automatic rotation. Each call sets the rotation period and restarts it. Source: KMS API reference,
+ * "EnableKeyRotation".
+ */
 export const enableKeyRotation = onKey('EnableKeyRotation', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -3,7 +3,10 @@ import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { isReplica } from '../related-keys.ts';
 
-/** KMS API reference, "EnableKey". A rotation that fell due while the key was disabled happens at once. */
+/**
+ * Enables a key. A rotation that became due while the key was disabled happens at once. Source: KMS API
+ * reference, "EnableKey".
+ */
 export const enableKey = onKey('EnableKey', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -1,7 +1,7 @@
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
-/** KMS API reference, "Encapsulate". */
+/** Generates a shared secret and its ML-KEM ciphertext. Source: KMS API reference, "Encapsulate". */
 export const encapsulate = onKey('Encapsulate', {
   key: 'KeyId',
   forms: 'any',

@@ -2,7 +2,10 @@ import { onKey } from '../handler.ts';
 import { encryptionRequest, requirePlaintextSize } from '../rules/encryption.ts';
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
-/** KMS API reference, "Encrypt". The plaintext has 1 to 4,096 bytes; RSA keys have a lower limit. */
+/**
+ * Encrypts a plaintext of 1 to 4,096 bytes. RSA keys have a lower limit. Source: KMS API reference,
+ * "Encrypt".
+ */
 export const encrypt = onKey('Encrypt', {
   key: 'KeyId',
   forms: 'any',

@@ -3,7 +3,8 @@ import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyPairUnder } from '../rules/data-key.ts';
 
 /**
- * KMS API reference, "GenerateDataKeyPairWithoutPlaintext": the private key leaves the engine only encrypted.
+ * Generates a data key pair, and returns its private key only in encrypted form. The plaintext private key
+ * never leaves the engine process. Source: KMS API reference, "GenerateDataKeyPairWithoutPlaintext".
  */
 export const generateDataKeyPairWithoutPlaintext = onKey('GenerateDataKeyPairWithoutPlaintext', {
   key: 'KeyId',

@@ -3,7 +3,10 @@ import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyPairUnder } from '../rules/data-key.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
-/** KMS API reference, "GenerateDataKeyPair". */
+/**
+ * Generates a data key pair, and returns its private key both in plaintext and encrypted under the KMS key.
+ * Source: KMS API reference, "GenerateDataKeyPair".
+ */
 export const generateDataKeyPair = onKey('GenerateDataKeyPair', {
   key: 'KeyId',
   forms: 'any',

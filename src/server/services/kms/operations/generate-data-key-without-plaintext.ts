@@ -2,7 +2,10 @@ import { onKey } from '../handler.ts';
 import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
 
-/** KMS API reference, "GenerateDataKeyWithoutPlaintext": the data key leaves the engine only encrypted. */
+/**
+ * Generates a data key, and returns it only in encrypted form. The caller never receives the plaintext.
+ * Source: KMS API reference, "GenerateDataKeyWithoutPlaintext".
+ */
 export const generateDataKeyWithoutPlaintext = onKey('GenerateDataKeyWithoutPlaintext', {
   key: 'KeyId',
   forms: 'any',

@@ -4,7 +4,10 @@ import { materialIdMember } from '../responses/material-id-member.ts';
 import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
-/** KMS API reference, "GenerateDataKey". */
+/**
+ * Generates a data key, and returns it both in plaintext and encrypted under the KMS key. Source: KMS API
+ * reference, "GenerateDataKey".
+ */
 export const generateDataKey = onKey('GenerateDataKey', {
   key: 'KeyId',
   forms: 'any',
@@ -26,7 +29,7 @@ export const generateDataKey = onKey('GenerateDataKey', {
       KeyId: use.keyArn,
       ...materialIdMember(key, use.materialId, 'KeyMaterialId'),
       KeyOrigin: key.origin,
-      // This is for `DataKeys.currentMaterial`. Responses to clients have only the members of AWS's model.
+      // `DataKeys.currentMaterial` reads this member. Clients never see it, because it is not in AWS's model.
       ...(use.materialId !== currentMaterial(key).id && { isSuperseded: true }),
     };
   },

@@ -1,7 +1,10 @@
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
-/** KMS API reference, "GenerateMac". A key has one algorithm. */
+/**
+ * Computes the HMAC of a message. Each HMAC key supports one algorithm. Source: KMS API reference,
+ * "GenerateMac".
+ */
 export const generateMac = onKey('GenerateMac', {
   key: 'KeyId',
   forms: 'any',

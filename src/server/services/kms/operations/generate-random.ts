@@ -4,7 +4,8 @@ import { connectedStore } from '../rules/key-stores.ts';
 import { secretMember, verifyRecipient } from '../rules/recipient.ts';
 
 /**
- * KMS API reference, "GenerateRandom". Returns 1 to 1,024 bytes, from an HSM if a custom key store is named.
+ * Returns 1 to 1,024 random bytes, from an HSM if the request names a custom key store. Source: KMS API
+ * reference, "GenerateRandom".
  */
 export const generateRandom = onAccount('GenerateRandom', {
   readOnly: true,

@@ -1,7 +1,10 @@
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 
-/** KMS API reference, "GetKeyLastUsage": the last successful cryptographic operation, from the journal. */
+/**
+ * Returns the key's last successful cryptographic operation, according to the audit log. Source: KMS API
+ * reference, "GetKeyLastUsage".
+ */
 export const getKeyLastUsage = onKey('GetKeyLastUsage', {
   key: 'KeyId',
   forms: 'id-or-arn',

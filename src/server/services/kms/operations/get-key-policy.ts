@@ -2,7 +2,7 @@ import { onKey } from '../handler.ts';
 import { requirePolicyName } from '../rules/key-policy.ts';
 import { policyText } from '../rules/policy-text.ts';
 
-/** KMS API reference, "GetKeyPolicy". */
+/** Returns the key policy, with users and roles shown by ARN. Source: KMS API reference, "GetKeyPolicy". */
 export const getKeyPolicy = onKey('GetKeyPolicy', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -2,7 +2,10 @@ import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import { rotates } from '../rules/rotation.ts';
 
-/** KMS API reference, "GetKeyRotationStatus". On-demand rotation is complete when its call returns. */
+/**
+ * Returns the automatic rotation settings of a key. It never reports an on-demand rotation in progress,
+ * because those complete within their call. Source: KMS API reference, "GetKeyRotationStatus".
+ */
 export const getKeyRotationStatus = onKey('GetKeyRotationStatus', {
   key: 'KeyId',
   forms: 'id-or-arn',

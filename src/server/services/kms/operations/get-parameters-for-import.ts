@@ -3,8 +3,8 @@ import { arnOf } from '../key.ts';
 import { requireWrapping } from '../rules/import.ts';
 
 /**
- * KMS API reference, "GetParametersForImport". Each call generates a new key pair and returns only its public
- * key.
+ * Generates a new wrapping key pair for an import, and returns its public key with an import token. Source:
+ * KMS API reference, "GetParametersForImport".
  */
 export const getParametersForImport = onKey('GetParametersForImport', {
   key: 'KeyId',

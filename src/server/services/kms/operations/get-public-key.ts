@@ -4,7 +4,10 @@ import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import { keySpecMembers } from '../responses/key-metadata.ts';
 
-/** KMS API reference, "GetPublicKey". It also works for a disabled key. */
+/**
+ * Returns the public key of an asymmetric key, even if the key is disabled. Source: KMS API reference,
+ * "GetPublicKey".
+ */
 export const getPublicKey = onKey('GetPublicKey', {
   key: 'KeyId',
   forms: 'any',

@@ -18,8 +18,8 @@ import { expectedMaterial, importMaterial, requireValidTo } from '../rules/impor
 import { isPermanent, withMaterial } from '../rules/imported-material.ts';
 
 /**
- * KMS API reference, "ImportKeyMaterial". The wrapped material is never stored. A successful import consumes
- * the import key; a failed one changes nothing.
+ * Imports wrapped key material (BYOK). The wrapped bytes are never stored. A successful import consumes the
+ * import key; a failed one changes nothing. Source: KMS API reference, "ImportKeyMaterial".
  */
 export const importKeyMaterial = onKey('ImportKeyMaterial', {
   key: 'KeyId',
@@ -65,7 +65,10 @@ export const importKeyMaterial = onKey('ImportKeyMaterial', {
   },
 });
 
-/** Only one new material can be pending rotation. The message is as recorded from AWS. */
+/**
+ * Throws if new material is imported while another material is pending rotation. The message is as recorded
+ * from AWS.
+ */
 function requireOnePending(key: KeyRecord, id: MaterialId): void {
   const pending = key.materials.find((material) => !isPermanent(material));
   const isNew = key.materials.every((material) => material.id !== id);
@@ -76,7 +79,10 @@ function requireOnePending(key: KeyRecord, id: MaterialId): void {
     );
 }
 
-/** A reimport keeps the previous description unless it supplies a new one. */
+/**
+ * Returns the record of an imported material. A reimport keeps the previous description unless it supplies a
+ * new one.
+ */
 function importedFacts(
   input: ImportKeyMaterialRequest,
   key: KeyRecord,

@@ -1,4 +1,4 @@
-/** The implemented operations. The others in the model fail as unsupported. */
+/** Lists the KMS operations that are implemented. Any other operation in AWS's model fails as unsupported. */
 export { cancelKeyDeletion } from './cancel-key-deletion.ts';
 export { connectCustomKeyStore } from './connect-custom-key-store.ts';
 export { createAlias } from './create-alias.ts';

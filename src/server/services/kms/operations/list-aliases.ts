@@ -14,8 +14,8 @@ const PREDEFINED: readonly AliasName[] = predefinedAliases.map((alias) =>
 );
 
 /**
- * KMS API reference, "ListAliases": sorted by name. Aliases of AWS managed keys are listed before their keys
- * exist, without a target.
+ * Lists aliases, sorted by name. Predefined aliases of AWS managed keys are listed without a target until
+ * their keys exist. Source: KMS API reference, "ListAliases".
  */
 export const listAliases = custom('ListAliases', {
   readOnly: true,

@@ -3,7 +3,10 @@ import { grantListEntry } from '../responses/grant-list-entry.ts';
 import { page } from '../responses/paging.ts';
 import { requirePrincipal } from '../rules/grants.ts';
 
-/** KMS API reference, "ListGrants". */
+/**
+ * Lists the grants on a key, optionally filtered by grant id or grantee. Source: KMS API reference,
+ * "ListGrants".
+ */
 export const listGrants = onKey('ListGrants', {
   key: 'KeyId',
   forms: 'id-or-arn',

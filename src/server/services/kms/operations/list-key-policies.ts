@@ -1,7 +1,10 @@
 import { onKey } from '../handler.ts';
 import { pageOf } from '../responses/paging.ts';
 
-/** KMS API reference, "ListKeyPolicies": every key has the one policy `default`. */
+/**
+ * Lists the names of a key's policies. Every key has exactly one, `default`. Source: KMS API reference,
+ * "ListKeyPolicies".
+ */
 export const listKeyPolicies = onKey('ListKeyPolicies', {
   key: 'KeyId',
   forms: 'id-or-arn',

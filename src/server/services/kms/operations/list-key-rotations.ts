@@ -6,7 +6,10 @@ import { relatedKeys } from '../related-keys.ts';
 import { pageOf } from '../responses/paging.ts';
 import { isInAllRegions, isUsableMaterial } from '../rules/imported-material.ts';
 
-/** KMS API reference, "ListKeyRotations": completed rotations, or all key material, oldest first. */
+/**
+ * Lists a key's completed rotations, or all its key material, oldest first. Source: KMS API reference,
+ * "ListKeyRotations".
+ */
 export const listKeyRotations = onKey('ListKeyRotations', {
   key: 'KeyId',
   forms: 'id-or-arn',
@@ -47,7 +50,10 @@ const entry = (key: KeyRecord, material: Material, time: number): RotationsListE
   }),
 });
 
-/** A multi-Region key is rotated to a new material only when all related keys have it. */
+/**
+ * Returns the state to show for a material. A multi-Region key can rotate to an imported material only when
+ * all related keys have it.
+ */
 function stateOf(material: Material, related: readonly StoredKey[], time: number): KeyMaterialState {
   const isAwaited = material.state === 'PENDING_ROTATION' && related.length > 0;
   return isAwaited && !isInAllRegions(material, related, time)

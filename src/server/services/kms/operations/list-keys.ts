@@ -3,8 +3,8 @@ import { onAccount } from '../handler.ts';
 import { listingIn, page } from '../responses/paging.ts';
 
 /**
- * KMS API reference, "ListKeys": all keys of the account and Region, in any state, sorted by key id. Sharing
- * through Resource Access Manager is not supported, so keys of other accounts never appear.
+ * Lists the keys of the account and Region, in any state, sorted by key id. Sharing through Resource Access
+ * Manager is not supported, so keys of other accounts never appear. Source: KMS API reference, "ListKeys".
  */
 export const listKeys = onAccount('ListKeys', {
   readOnly: true,

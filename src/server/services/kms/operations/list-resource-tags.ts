@@ -1,7 +1,7 @@
 import { onKey } from '../handler.ts';
 import { pageOf } from '../responses/paging.ts';
 
-/** KMS API reference, "ListResourceTags": sorted by tag key. */
+/** Lists a key's tags, sorted by tag key. Source: KMS API reference, "ListResourceTags". */
 export const listResourceTags = onKey('ListResourceTags', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -8,8 +8,8 @@ import { page } from '../responses/paging.ts';
 import { isServiceName, requirePrincipal } from '../rules/grants.ts';
 
 /**
- * KMS API reference, "ListRetirableGrants". The principal belongs to the caller's account; the keys can be in
- * any account.
+ * Lists the grants that a principal can retire. The principal belongs to the caller's account; the keys can
+ * be in any account. Source: KMS API reference, "ListRetirableGrants".
  */
 export const listRetirableGrants = custom('ListRetirableGrants', {
   readOnly: true,

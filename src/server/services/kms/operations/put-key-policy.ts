@@ -7,8 +7,9 @@ import { newKeyPolicy, requirePolicyName } from '../rules/key-policy.ts';
 import { policyText } from '../rules/policy-text.ts';
 
 /**
- * KMS API reference, "PutKeyPolicy". The condition `call.replaces` is Lockholm's own:
- * docs/internals/decisions/console.md.
+ * Replaces the key policy. As an extension to AWS's API, `call.replaces` can give the hash of the expected
+ * current policy, and the call fails if the policy has changed (docs/internals/decisions/console.md). Source:
+ * KMS API reference, "PutKeyPolicy".
  */
 export const putKeyPolicy = onKey('PutKeyPolicy', {
   key: 'KeyId',
@@ -25,7 +26,8 @@ export const putKeyPolicy = onKey('PutKeyPolicy', {
         throw new ServiceError('ConflictException', 'The key policy has changed since it was read.');
     }
     const policy = await newKeyPolicy(input, { arn: arnOf(key.value), key: key.value }, call, kms);
-    // A restore needs the unique ids, because a name may belong to another user or role in the backup.
+    // Log the policy with its unique ids. A restore needs them, because in the backup a name may belong to
+    // another user or role.
     if (policy !== input.Policy) call.record.additionalEventData = { storedPolicy: policy };
     await call.commit(putKey(key, { policy }));
   },

@@ -23,8 +23,9 @@ interface Both {
 }
 
 /**
- * KMS API reference, "ReEncrypt". Both keys are authorised separately. The plaintext passes through the front
- * only if the keys are in different backends or key stores.
+ * Decrypts a ciphertext and encrypts it under another key. Both keys are authorised separately. The plaintext
+ * passes through the API process only if the keys are in different backends, in different CloudHSM key
+ * stores, or in external key stores. Source: KMS API reference, "ReEncrypt".
  */
 export const reEncrypt = custom<'ReEncrypt', Both>('ReEncrypt', {
   action: 'kms:ReEncryptFrom',

@@ -25,8 +25,8 @@ interface Replication {
 }
 
 /**
- * KMS API reference, "ReplicateKey". The caller needs kms:ReplicateKey on the primary key, and kms:CreateKey
- * in the replica's Region.
+ * Creates a replica of a multi-Region key. The caller needs kms:ReplicateKey on the primary key, and
+ * kms:CreateKey in the replica's Region. Source: KMS API reference, "ReplicateKey".
  */
 export const replicateKey = custom('ReplicateKey', {
   readOnly: false,
@@ -101,7 +101,8 @@ function requirePrimary({ value: key }: StoredKey): void {
 }
 
 /**
- * Reports the state Creating, because AWS responds before a replica is ready. Here the next call can use it.
+ * Returns the replica's metadata with the state Creating, as AWS does. On this server the replica is already
+ * usable.
  */
 function asCreating(replica: KeyRecord, time: number): KeyMetadata {
   const { CurrentKeyMaterialId: _, ...metadata } = keyMetadata({ value: replica }, time);

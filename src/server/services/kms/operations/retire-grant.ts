@@ -16,9 +16,9 @@ interface Found {
 }
 
 /**
- * KMS API reference, "RetireGrant". It is allowed for the retiring principal, a grantee that was granted
- * RetireGrant, and the accounts of the key and of the grant's creator, which can delegate it by their
- * policies. The key's policy is ignored.
+ * Retires a grant. This is allowed for the retiring principal, and for a grantee that was granted
+ * RetireGrant. It is also allowed for the key's account and the account that created the grant, which can
+ * delegate it through IAM policies. The key policy is ignored. Source: KMS API reference, "RetireGrant".
  */
 export const retireGrant = custom('RetireGrant', {
   readOnly: false,

@@ -2,7 +2,7 @@ import { notFound } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded } from '../rules/key-use.ts';
 
-/** KMS API reference, "RevokeGrant". The revocation takes effect with the next call. */
+/** Revokes a grant, with effect from the next call. Source: KMS API reference, "RevokeGrant". */
 export const revokeGrant = onKey('RevokeGrant', {
   key: 'KeyId',
   forms: 'id-or-arn',

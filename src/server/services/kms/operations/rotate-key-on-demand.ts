@@ -4,8 +4,8 @@ import { relatedArns } from '../related-keys.ts';
 import { requireOnDemandRotationLeft, rotateMaterial, rotateToPendingMaterial } from '../rules/rotation.ts';
 
 /**
- * KMS API reference, "RotateKeyOnDemand". Does not move the automatic schedule. A key with imported material
- * switches to the material that is pending rotation.
+ * Rotates a key now, without changing its automatic schedule. A key with imported material switches to the
+ * material that is pending rotation. Source: KMS API reference, "RotateKeyOnDemand".
  */
 export const rotateKeyOnDemand = onKey('RotateKeyOnDemand', {
   key: 'KeyId',

@@ -6,8 +6,9 @@ import { arnOf } from '../key.ts';
 import { deletionTimer, WINDOW_DAYS, withScheduledDeletion } from '../rules/deletion.ts';
 
 /**
- * KMS API reference, "ScheduleKeyDeletion". The model allows 1 to 365 days, the service 7 to 30. For a
- * primary key, the waiting period begins when its last replica is deleted.
+ * Schedules a key's deletion after a waiting period. AWS's model allows 1 to 365 days, but the service
+ * accepts only 7 to 30. For a primary key, the period begins when its last replica is deleted. Source: KMS
+ * API reference, "ScheduleKeyDeletion".
  */
 export const scheduleKeyDeletion = onKey('ScheduleKeyDeletion', {
   key: 'KeyId',

@@ -2,7 +2,7 @@ import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 import { signingInput } from '../rules/signing.ts';
 
-/** KMS API reference, "Sign". */
+/** Signs a message or a digest with an asymmetric key. Source: KMS API reference, "Sign". */
 export const sign = onKey('Sign', {
   key: 'KeyId',
   forms: 'any',

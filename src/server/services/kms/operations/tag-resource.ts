@@ -2,7 +2,7 @@ import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { mergeTags, requireValidTags } from '../rules/tags.ts';
 
-/** KMS API reference, "TagResource". */
+/** Adds tags to a key, or overwrites their values. Source: KMS API reference, "TagResource". */
 export const tagResource = onKey('TagResource', {
   key: 'KeyId',
   forms: 'id-or-arn',

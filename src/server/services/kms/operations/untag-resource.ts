@@ -2,7 +2,10 @@ import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { requireNoReservedTags } from '../rules/tags.ts';
 
-/** KMS API reference, "UntagResource". Tag keys that the key does not have are ignored. */
+/**
+ * Removes tags from a key. Tags that the key does not have are ignored. Source: KMS API reference,
+ * "UntagResource".
+ */
 export const untagResource = onKey('UntagResource', {
   key: 'KeyId',
   forms: 'id-or-arn',

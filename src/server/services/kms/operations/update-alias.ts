@@ -7,7 +7,10 @@ import { onKey } from '../handler.ts';
 import type { KeyRecord } from '../key.ts';
 import { aliasedKeyTargets, aliasTarget, requireAliasQuota, requireCustomerAlias } from '../rules/aliases.ts';
 
-/** KMS API reference, "UpdateAlias". Old and new key must be of the same type and usage. */
+/**
+ * Points an alias at another key, which must have the same type and usage as the old one. Source: KMS API
+ * reference, "UpdateAlias".
+ */
 export const updateAlias = onKey('UpdateAlias', {
   key: 'TargetKeyId',
   forms: 'id-or-arn',

@@ -13,7 +13,10 @@ import {
 } from '../rules/key-stores.ts';
 import { requirePassword } from '../rules/store-password.ts';
 
-/** KMS API reference, "UpdateCustomKeyStore". The password is not tried before the next connect. */
+/**
+ * Changes the settings of a custom key store. A new password is not tested until the store is next connected.
+ * Source: KMS API reference, "UpdateCustomKeyStore".
+ */
 export const updateCustomKeyStore = onStore('UpdateCustomKeyStore', {
   readOnly: false,
   audit: [
@@ -52,7 +55,10 @@ async function freeName(store: KeyStoreRecord, name: string, call: KmsCall, kms:
   return change;
 }
 
-/** The new cluster must share the old one's backup history, so that it has the same keys. */
+/**
+ * Validates a change of cluster. The new cluster must share the old one's backup history, so that it has the
+ * same keys.
+ */
 async function otherCluster(
   store: KeyStoreRecord,
   clusterId: string,

@@ -1,7 +1,7 @@
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 
-/** KMS API reference, "UpdateKeyDescription". */
+/** Replaces a key's description. Source: KMS API reference, "UpdateKeyDescription". */
 export const updateKeyDescription = onKey('UpdateKeyDescription', {
   key: 'KeyId',
   forms: 'id-or-arn',

@@ -17,7 +17,10 @@ interface Update {
   readonly replica: StoredKey | undefined;
 }
 
-/** KMS API reference, "UpdatePrimaryRegion". The caller needs permission on both keys. */
+/**
+ * Makes a replica the primary key of a multi-Region key. The caller needs permission on both keys. Source:
+ * KMS API reference, "UpdatePrimaryRegion".
+ */
 export const updatePrimaryRegion = custom('UpdatePrimaryRegion', {
   readOnly: false,
   audit: ['KeyId', 'PrimaryRegion'],

@@ -2,7 +2,10 @@ import { invalidMac } from '../errors.ts';
 import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 
-/** KMS API reference, "VerifyMac". An invalid MAC is an error, never `MacValid: false`. */
+/**
+ * Verifies the HMAC of a message. An invalid MAC is an error, never `MacValid: false`. Source: KMS API
+ * reference, "VerifyMac".
+ */
 export const verifyMac = onKey('VerifyMac', {
   key: 'KeyId',
   forms: 'any',

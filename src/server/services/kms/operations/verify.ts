@@ -3,7 +3,10 @@ import { onKey } from '../handler.ts';
 import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
 import { signingInput } from '../rules/signing.ts';
 
-/** KMS API reference, "Verify". An invalid signature is an error, never `SignatureValid: false`. */
+/**
+ * Verifies a signature. An invalid signature is an error, never `SignatureValid: false`. Source: KMS API
+ * reference, "Verify".
+ */
 export const verify = onKey('Verify', {
   key: 'KeyId',
   forms: 'any',

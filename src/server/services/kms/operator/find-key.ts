@@ -1,4 +1,4 @@
-/** Finds the key that an operator names, who belongs to no account: by id, ARN, alias or the alias's ARN. */
+/** Finds the KMS key that an operator command names. */
 
 import { ServiceError } from '../../../../base/errors.ts';
 import { accountRegionPrefix, aliasArn } from '../../../../base/ids.ts';

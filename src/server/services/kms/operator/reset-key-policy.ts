@@ -9,8 +9,9 @@ import type { Kms } from '../kms.ts';
 import { findNamedKey } from './find-key.ts';
 
 /**
- * Restores the default policy of a key if no principal can change its policy unconditionally. The event is
- * committed with the change, and journalled under the account that owns the key.
+ * Lets the operator recover a key whose policy locks out all its administrators. It restores the default key
+ * policy, but only if no principal can change the policy unconditionally. The audit event is committed with
+ * the change, and is recorded in the account that owns the key.
  */
 export const resetKeyPolicy = (kms: Kms) =>
   operatorOperation({

@@ -1,3 +1,5 @@
+/** Formats a KMS key as the KeyMetadata structure of API responses. */
+
 import type {
   CustomerMasterKeySpec,
   KeyMetadata,

@@ -1,7 +1,9 @@
 /**
- * Responses include a key material id only if the key can rotate and KMS holds its material. AWS has none for
- * keys in custom key stores (KMS API reference, "KeyMetadata", CurrentKeyMaterialId), so theirs appear only
- * in the journal and in ciphertexts.
+ * Decides whether a KMS response includes the key material id.
+ *
+ * It does so only if the key can rotate and KMS holds its material. AWS returns no id for keys in custom key
+ * stores (KMS API reference, "KeyMetadata", CurrentKeyMaterialId), so their ids appear only in the audit log
+ * and in ciphertexts.
  */
 import { keySpecs } from '../../../../base/aws/key-specs.ts';
 import type { KeyRecord } from '../key.ts';

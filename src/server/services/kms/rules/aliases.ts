@@ -1,4 +1,7 @@
-/** Alias names and limits (KMS API reference, "CreateAlias"; service quota "Aliases per KMS key"). */
+/**
+ * Validates alias names and limits, and lists the permissions that alias operations need (KMS API reference,
+ * "CreateAlias"; service quota "Aliases per KMS key").
+ */
 import { type AliasName, aliasArn, parseAliasName } from '../../../../base/ids.ts';
 import type { StoredAlias } from '../aliases.ts';
 import { aliasNotFound, limitExceeded, reservedAlias, validationError } from '../errors.ts';
@@ -8,8 +11,8 @@ import type { KeyTarget } from './condition-values.ts';
 
 const MAX_ALIASES_PER_KEY = 50;
 /**
- * The alias whose key was authorised. A second read could find the alias on a key that the caller may not
- * affect.
+ * Stores, for each call, the alias whose key was authorised. A second read could find the alias on a key that
+ * the caller has no permission for.
  */
 const authorisedAliases = new WeakMap<KmsCall, StoredAlias | undefined>();
 

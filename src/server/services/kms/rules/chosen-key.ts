@@ -1,6 +1,6 @@
 /**
- * Ids and material that tests choose for their keys, on a server with `--dev`. On every other server both are
- * random, and the two tags are ordinary tags.
+ * Lets tests choose the id and the material of a new key through two special tags, on a server with `--dev`.
+ * On any other server, the id and the material are random, and those tags are ordinary tags.
  */
 
 import type { CreateKeyRequest, Tag } from '../../../../base/aws/shapes/kms.ts';
@@ -15,8 +15,8 @@ const ID_TAG = '_custom_id_';
 export const MATERIAL_TAG = '_custom_key_material_';
 
 /**
- * Returns the id that the request chose, or undefined for a random one. Throws AlreadyExistsException if the
- * account has a key with this id in the Region.
+ * Returns the id that the request chose, or undefined for a random one. Rejects with AlreadyExistsException
+ * if the account has a key with this id in the Region.
  */
 export async function chosenKeyId(
   call: KmsCall,
@@ -41,8 +41,8 @@ const isMaterial = (tag: Partial<Tag> | null): boolean =>
   tag?.TagKey === MATERIAL_TAG && tag.TagValue !== undefined;
 
 /**
- * Removes the tag with the material. It must not be stored or journalled, and a private key is longer than
- * the model allows for a tag.
+ * Removes the tag that carries key material. The material must not be stored as a tag or written to the audit
+ * log, and a private key is longer than the model allows for a tag.
  */
 export function withoutChosenMaterial(input: CreateKeyRequest, { takesChosenIds }: Kms): CreateKeyRequest {
   if (!takesChosenIds || !input.Tags?.some(isMaterial)) return input;
@@ -64,7 +64,10 @@ export function chosenMaterial(
   return material;
 }
 
-/** Rethrows an error of the engine, in words for the caller if the chosen material caused it. */
+/**
+ * Rethrows an engine error. If the chosen material caused it, throws a ValidationException that explains the
+ * format.
+ */
 export function explainUnfitMaterial(error: unknown): never {
   if (!(error instanceof EngineError) || error.code !== 'incorrect-material') throw error;
   throw validationError(

@@ -1,6 +1,6 @@
 /**
- * The source side of Decrypt and ReEncrypt: which key and material a ciphertext names, and whether it may be
- * used.
+ * Finds the key and the material that a ciphertext was encrypted under, and checks that they may be used.
+ * Decrypt and the source side of ReEncrypt share this code.
  */
 
 import type { DecryptRequest } from '../../../../base/aws/shapes/kms.ts';
@@ -52,8 +52,8 @@ export interface CiphertextSource {
 
 /**
  * Finds the key for a ciphertext, before authorisation. The header of a symmetric ciphertext selects it;
- * otherwise KeyId is required. An adopted ciphertext is replaced by the one that stands in for it. Rejects
- * with InvalidCiphertextException if the header is malformed.
+ * otherwise KeyId is required. A ciphertext that was adopted in a migration is exchanged for its replacement
+ * (migration/adopted.ts). Rejects with InvalidCiphertextException if the header is malformed.
  */
 export async function findCiphertextSource(
   request: SourceRequest,
@@ -76,7 +76,8 @@ export async function findCiphertextSource(
   const named = request.KeyId === undefined ? undefined : await findCompared(request.KeyId, call, kms);
   const own = await readHeader(ciphertext, call, kms);
   if (own?.key !== undefined && hasMaterialOf(own.key.value, own.header)) return { request, named, ...own };
-  // The ciphertext of another Lockholm has a valid header, which even names the migrated key.
+  // Look for an adopted ciphertext even if the header is valid: one from another Lockholm server has a valid
+  // header, which even names the migrated key.
   const adopted = await findAdopted(kms.rows, named?.account ?? call.account, hashCiphertext(ciphertext));
   const found = adopted ? await readHeader(Buffer.from(adopted.ciphertext, 'base64'), call, kms) : own;
   if (found === undefined) throw invalidCiphertext();
@@ -90,7 +91,7 @@ async function readHeader(ciphertext: Uint8Array, call: KmsCall, kms: Kms) {
   const account = assertDefined(parseAccountId(header.account), 'account id');
   const id = assertDefined(parseKeyId(header.keyId), 'key id');
   const accountRegion = { account, region: call.region };
-  // Only the row is read: the key itself is not touched before its policy allowed the call.
+  // This reads only the key's row. Its material is not used until the call is authorised.
   const key = await kms.keys.get(accountRegion, id);
   return { ciphertext, header, arn: keyArn(accountRegion, id), account, key };
 }
@@ -122,7 +123,10 @@ async function findNamed(keyId: string, call: KmsCall, kms: Kms) {
   return { key, arn: arnOf(key.value), account, ...(name.kind === 'alias' && { alias: name.alias }) };
 }
 
-/** IGNORE_CIPHERTEXT checks only the permission, and needs DryRun. */
+/**
+ * Returns the ciphertext, or undefined with IGNORE_CIPHERTEXT. That modifier checks only the permission, and
+ * requires DryRun.
+ */
 function ciphertextToUse(request: SourceRequest): Uint8Array | undefined {
   const ignore = request.DryRunModifiers?.includes('IGNORE_CIPHERTEXT') ?? false;
   if (ignore && request.DryRun !== true)
@@ -174,7 +178,7 @@ export function requireUsableKey(
   return key;
 }
 
-/** Keyed by the scheme of a ciphertext. */
+/** The backend for each scheme number in a ciphertext header. */
 const holders: Readonly<Record<number, MaterialHandle['backend']>> = {
   [SCHEME_ENGINE]: 'engine',
   [SCHEME_HSM]: 'hsm',

@@ -1,6 +1,6 @@
 /**
- * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). The
- * operation's row maps condition keys to members of the input.
+ * Computes the values of KMS condition keys (KMS developer guide, "Condition keys for AWS KMS"). Each
+ * operation's declaration (row.ts) maps condition keys to members of the input.
  */
 
 import type { Call, ConditionValues, Target } from '../../../../base/aws/call.ts';
@@ -86,8 +86,8 @@ const ofKey: Readonly<Record<string, (key: KeyTraits) => ConditionValues>> = {
 const keyValues = new Map(Object.entries(ofKey));
 
 /**
- * The condition keys that are the same in every request for a key. A call on a related key can change which
- * is primary.
+ * Returns the condition values that are the same in every request for this KMS key. `kms:MultiRegionKeyType`
+ * is not among them, because a call on a related key can change which one is primary.
  */
 export const fixedKeyValues =
   (key: KeyRecord): FixedKeys =>
@@ -174,8 +174,8 @@ export function conditionValues(
 }
 
 /**
- * `kms:EncryptionContext:<name>` has the value, `kms:EncryptionContextKeys` all names. For CreateGrant and
- * RetireGrant they come from the grant's constraints.
+ * Returns the encryption context for the condition keys `kms:EncryptionContext:<name>` and
+ * `kms:EncryptionContextKeys`. For CreateGrant and RetireGrant, it comes from the grant's constraints.
  */
 function encryptionContext(
   input: Input,

@@ -1,4 +1,7 @@
-/** Code shared by the GenerateDataKey and GenerateDataKeyPair operations. */
+/**
+ * Generates data keys and data key pairs, for the GenerateDataKey and GenerateDataKeyPair operations and
+ * their WithoutPlaintext variants.
+ */
 import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { supportedSpec } from '../../../../base/aws/key-specs.ts';
 import type { DataKeyPairSpec } from '../../../../base/aws/shapes/kms.ts';

@@ -1,4 +1,6 @@
-/** The waiting period of a key that is to be deleted (KMS developer guide, "Deleting multi-Region keys"). */
+/**
+ * Computes the waiting period before a key is deleted (KMS developer guide, "Deleting multi-Region keys").
+ */
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import type { KeyRecord } from '../key.ts';

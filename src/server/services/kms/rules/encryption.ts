@@ -1,6 +1,7 @@
 /**
- * How a key encrypts: SYMMETRIC_DEFAULT binds an encryption context, RSAES-OAEP has none and takes short
- * plaintexts (KMS API reference, "Encrypt").
+ * Builds the backend requests for encryption and decryption, and checks the limits of each algorithm.
+ * SYMMETRIC_DEFAULT binds an encryption context. RSAES-OAEP has no context, and accepts only short plaintexts
+ * (KMS API reference, "Encrypt").
  */
 import { canonicalContext, type EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { keySpecs } from '../../../../base/aws/key-specs.ts';

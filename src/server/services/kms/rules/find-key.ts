@@ -1,4 +1,7 @@
-/** Resolves the KeyId of an operation on one key. */
+/**
+ * Resolves the KeyId of a request to a key, and builds the target for its authorisation. Errors never reveal
+ * whether another account's key exists.
+ */
 
 import type { ServiceError } from '../../../../base/errors.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -82,8 +85,8 @@ async function findLater(
 }
 
 /**
- * As on AWS, the key behind `alias/aws/<service>` is created when a request first names it, even if that
- * request fails.
+ * Creates the AWS managed key behind `alias/aws/<service>`. As on AWS, that happens when a request first
+ * names the alias, even if the request then fails.
  */
 function makeManagedKey(name: KeyName, kms: Kms): MaybePromise<StoredKey | undefined> {
   const service = name.kind === 'alias' ? managedServiceOf(name.alias) : undefined;

@@ -127,7 +127,10 @@ const contains = (context: EncryptionContext, part: EncryptionContext): boolean 
 const isEqual = (a: EncryptionContext, b: EncryptionContext): boolean =>
   contains(a, b) && sizeOf(a) === Object.keys(b).length;
 
-/** A request's context can be large, and is compared with up to 1,000 grants of each principal. */
+/**
+ * Caches the number of pairs in a context. A request's context can be large, and is compared with up to 1,000
+ * grants of each principal.
+ */
 const sizes = new WeakMap<EncryptionContext, number>();
 const sizeOf = (context: EncryptionContext): number =>
   sizes.getOrInsertComputed(context, () => Object.keys(context).length);

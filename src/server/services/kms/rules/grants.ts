@@ -1,4 +1,7 @@
-/** Validates and identifies grants (KMS API reference, "CreateGrant"). */
+/**
+ * Validates CreateGrant requests, and derives the ids and tokens of grants (KMS API reference,
+ * "CreateGrant").
+ */
 import { createHash } from 'node:crypto';
 import type {
   CreateGrantRequest,
@@ -93,7 +96,10 @@ function contextsOf({ EncryptionContextEquals, EncryptionContextSubset }: GrantC
   };
 }
 
-/** GranteePrincipal and RetiringPrincipal accept the name of a service in place of an ARN. */
+/**
+ * Returns whether a principal is a service name, which GranteePrincipal and RetiringPrincipal accept in place
+ * of an ARN.
+ */
 export const isServiceName = (name = ''): boolean => parseServicePrincipal(name) !== undefined;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Imported key material in a key (KMS developer guide, "Importing key material"): a key can be used as long
- * as all material that is permanently associated with it is present.
+ * Computes the state of keys with imported material (KMS developer guide, "Importing key material"). Such a
+ * key can be used as long as all material that is permanently associated with it is present.
  *
  * Material is unusable from the moment it expires, even if it is not erased yet. Timers may be suspended
  * while the clock is untrusted, and that must not extend the material's life.

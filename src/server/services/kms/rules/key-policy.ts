@@ -1,5 +1,6 @@
 /**
- * Default key policies, and the checks of a new policy: size, syntax, and that the caller is not locked out.
+ * Builds the policy of AWS managed keys, and validates new key policies: their size, their syntax, and that
+ * they do not lock the caller out.
  */
 import type { Target } from '../../../../base/aws/call.ts';
 import { defaultKeyPolicy } from '../../../../base/aws/default-key-policy.ts';
@@ -11,12 +12,12 @@ import type { Kms, KmsCall } from '../kms.ts';
 import { type ConditionSource, conditionValues } from './condition-values.ts';
 import type { ManagedService } from './managed-services.ts';
 
-/** Bytes: the service quota "Key policy document size". */
+/** The service quota "Key policy document size", in bytes. */
 const MAX_POLICY_BYTES = 32_768;
 
 /**
- * Returns the policy of an AWS managed key: its service uses it for the account, which can only read its
- * metadata.
+ * Returns the policy of an AWS managed key. The service may use the key on the account's behalf, and the
+ * account may read its metadata.
  */
 export function managedKeyPolicy(account: AccountId, region: string, service: ManagedService): string {
   const { id, name, via = id, usesGrants } = service;
@@ -111,8 +112,8 @@ const SINGLE_VALUED = [
 ] as const;
 
 /**
- * `ForAllValues` is true if the key is absent (KMS developer guide, "Using set operators with condition
- * keys").
+ * Refuses `ForAllValues` with a single-valued condition key, because the operator is true if the key is
+ * absent (KMS developer guide, "Using set operators with condition keys").
  */
 function refuseOverlyPermissive({ statements }: PolicyDocument): void {
   for (const { operator, key } of statements.flatMap(({ conditions }) => conditions)) {

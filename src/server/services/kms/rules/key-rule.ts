@@ -1,4 +1,7 @@
-/** An operation's requirements on its key, checked in the same order as on AWS. */
+/**
+ * Checks that a key meets an operation's requirements, such as its usage, origin and state. The checks run in
+ * the same order as on AWS, so that clients get the same error.
+ */
 
 import { type KeySpecRow, keySpecs } from '../../../../base/aws/key-specs.ts';
 import type { KeyUsageType } from '../../../../base/aws/shapes/kms.ts';

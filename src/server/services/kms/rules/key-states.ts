@@ -1,6 +1,7 @@
 /**
- * Which operation a key's state allows, and the error otherwise: the key-state table of the KMS developer
- * guide ("Key states of AWS KMS keys"), for the states that keys have here.
+ * Determines which operations each key state allows, and the error for the others. This is the key-state
+ * table of the KMS developer guide ("Key states of AWS KMS keys"), limited to the states that occur on this
+ * server.
  */
 import type { ServiceError } from '../../../../base/errors.ts';
 import { disabled, invalidState, keyUnavailable } from '../errors.ts';

@@ -1,4 +1,7 @@
-/** Preconditions on custom key stores and their clusters (KMS API reference, "CreateCustomKeyStore"). */
+/**
+ * Checks the preconditions of operations on custom key stores and their HSM clusters (KMS API reference,
+ * "CreateCustomKeyStore").
+ */
 
 import { X509Certificate } from 'node:crypto';
 import type { AccountRegion } from '../../../../base/ids.ts';

@@ -1,4 +1,7 @@
-/** Code shared by the cryptographic operations. */
+/**
+ * Helpers for the cryptographic operations of KMS: using a key's current material, validating encryption
+ * contexts, ending dry runs, and hiding the cause of decryption failures.
+ */
 import {
   canonicalContext,
   type EncryptionContext,
@@ -23,8 +26,9 @@ export async function useCurrentMaterial<N extends UseName>(
 }
 
 /**
- * Bytes of keys and values. AWS does not document its limit, which is near this. Two such contexts fit the
- * limit on values in a request, so every new ciphertext can be decrypted and re-encrypted.
+ * The limit on the total bytes of a context's keys and values. AWS's undocumented limit is close to this. Two
+ * such contexts fit within the limit on JSON values in a request, so every new ciphertext can be decrypted
+ * and re-encrypted.
  */
 const MAX_CONTEXT_BYTES = 8150;
 const INVALID_CONTEXT = 'Invalid EncryptionContext';
@@ -50,8 +54,8 @@ export function throwDryRunSucceeded(): never {
 
 /**
  * Converts the engine's decryption failure to InvalidCiphertextException, which does not reveal the cause. If
- * the request's `context` is one that AWS refuses, the error says that instead, which depends on the request
- * alone.
+ * AWS would refuse the request's `context`, throws ValidationException instead. That reveals nothing, because
+ * it depends only on the request.
  */
 export async function hideDecryptionCause<T>(work: Promise<T>, context?: EncryptionContext): Promise<T> {
   try {

@@ -1,7 +1,7 @@
 /**
- * AWS managed keys: `alias/aws/<service>`, one per account and Region, created on first use by the service.
- * Their key policy lets the service use them on the account's behalf and the account read their metadata, and
- * nothing else (KMS developer guide, "AWS managed keys").
+ * Restricts the use of AWS managed keys (KMS developer guide, "AWS managed keys"). Each service has one such
+ * key per account and Region, `alias/aws/<service>`, which is created on first use. The service may use the
+ * key on the account's behalf, and the account may only read its metadata.
  */
 import type { Caller } from '../../../../base/aws/call.ts';
 import { accessDenied, type ServiceError } from '../../../../base/errors.ts';

@@ -1,7 +1,7 @@
 /**
- * The services of AWS that have a key of their own in each account, `alias/aws/<service>`. Terraform and CDK
- * look up these keys. Names are as in the descriptions and policies of AWS, except for cloud9, connect, fsx,
- * lex, mq, workmail and workspaces, for which no real key was available to compare.
+ * Lists the AWS services that have an AWS managed key in each account, `alias/aws/<service>`. Terraform and
+ * CDK look up these keys. Names are as in the descriptions and policies of AWS, except for cloud9, connect,
+ * fsx, lex, mq, workmail and workspaces, for which no real key was available to compare.
  */
 
 interface ManagedServiceRow {

@@ -1,4 +1,4 @@
-/** Checks of multi-Region keys (KMS API reference, "ReplicateKey"). */
+/** Checks the preconditions of operations on multi-Region keys (KMS API reference, "ReplicateKey"). */
 import { parseRegion, type Region } from '../../../../base/ids.ts';
 import { unsupported } from '../errors.ts';
 import { arnOf, type KeyRecord } from '../key.ts';

@@ -1,5 +1,6 @@
 /**
- * If a call has a Recipient, the secret in the response is encrypted to it and never returned as plaintext.
+ * Handles the `Recipient` parameter, with which an attested enclave or instance calls KMS. The secret in the
+ * response is then encrypted to the recipient, and is never returned in plaintext.
  */
 import type { RecipientInfo } from '../../../../base/aws/shapes/kms.ts';
 import { recipientInEvent } from '../attestation/recipients.ts';
@@ -10,8 +11,8 @@ interface ForRecipient {
 }
 
 /**
- * Returns the recipient's public key for the engine, and records in the journal who the recipient is. Rejects
- * with ValidationException if its attestation document is invalid.
+ * Returns the recipient's public key for the engine, and records in the audit log who the recipient is.
+ * Rejects with ValidationException if its attestation document is invalid.
  */
 export async function verifyRecipient(
   info: RecipientInfo | undefined,

@@ -1,4 +1,7 @@
-/** Rotation: which keys have it, its periods and limits (KMS developer guide, "Rotating AWS KMS keys"). */
+/**
+ * Rotates KMS keys, and defines the rotation period and limits (KMS developer guide, "Rotating AWS KMS
+ * keys").
+ */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';

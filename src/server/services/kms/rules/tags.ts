@@ -1,6 +1,6 @@
 /**
- * Tag rules of KMS: at most 50 per key, AWS's characters, no reserved prefix, no duplicate tag keys. Messages
- * as recorded from AWS.
+ * Validates the tags of KMS keys: at most 50 per key, only the characters that AWS allows, no reserved
+ * prefix, and no duplicate tag keys. The messages are as recorded from AWS.
  */
 
 import { isReservedTagKey, tagMerger, tagValidator } from '../../../../base/aws/tags.ts';

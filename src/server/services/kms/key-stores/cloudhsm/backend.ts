@@ -1,6 +1,7 @@
 /**
- * KMS keys with their material in the HSMs of a cluster (docs/internals/formats/ciphertext.md, scheme 2).
- * Each use is one call to one HSM, which derives a key for each message itself.
+ * The KMS backend for keys in CloudHSM key stores, whose material never leaves the cluster's HSMs. Each use
+ * is one call to one HSM, which derives a key for each message. Ciphertext format:
+ * docs/internals/formats/ciphertext.md, scheme 2.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { KeyUse } from '../../../../../base/aws/call.ts';
@@ -25,7 +26,10 @@ export interface BackendParts {
 
 /** Creates the backend for keys in CloudHSM key stores. A use fails over to another HSM of the cluster. */
 export function hsmBackend({ connections, credentials, warn }: BackendParts): StoreBackend {
-  /** Runs a use, which the pool may repeat on another HSM: it changes nothing except counters. */
+  /**
+   * Runs `work` on an HSM. The pool may retry it on another HSM, which is safe because a use changes only
+   * counters.
+   */
   async function using<T>(material: HsmMaterial, work: (login: Login) => Promise<T>): Promise<T> {
     try {
       const pool = await connections.pool(material.store);
@@ -78,7 +82,9 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
   };
 }
 
-/** Keys in custom key stores are symmetric. */
+/**
+ * Performs one operation in an HSM. Keys in custom key stores are symmetric, so only three operations apply.
+ */
 async function useInHsm(
   material: HsmMaterial,
   login: Login,

@@ -79,7 +79,7 @@ async function finish(timer: AttemptTimer, hsmId: string, parts: StoreParts): Pr
   const { rows, credentials, connections } = parts;
   const stored = await findConnectingStore(timer, parts);
   const next = stored && (await credentials.find(stored.value, 'next'));
-  // The store was disconnected meanwhile. The disconnect uses both passwords.
+  // The store was disconnected meanwhile. The disconnect job tries both stored passwords.
   if (stored === undefined || next === undefined) return;
   const { error: _, ...store } = stored.value;
   const credential = { state: 'own', since: next.created } as const;

@@ -1,6 +1,6 @@
 /**
- * The connection pools of connected stores. They are opened on first use after a start, and closed by a
- * disconnect.
+ * Manages the connection pools of CloudHSM key stores. A store's pool is opened on first use after the server
+ * starts, and is closed when the store is disconnected.
  */
 
 import type { AccountRegion } from '../../../../../base/ids.ts';
@@ -103,7 +103,7 @@ export class Connections {
     if (password === undefined || now?.value.attempt !== store.attempt || this.#stopped)
       throw new NotConnected();
     const refused = (refusal: HsmError) => void this.#end(store, refusal);
-    // A job may open the pool, which outlasts the job's term.
+    // A job on the leader node may open the pool, but the pool must outlive that node's term as leader.
     const pool = outsideTerm(() => new StorePool({ store, clusters, password, warn, refused }));
     this.#pools.set(nameOf(store), pool);
     return pool;

@@ -21,9 +21,10 @@ type HsmKey = ReplyOf<'generateKey'>['key'];
 const USAGE = keyUsages.indexOf('kms' satisfies KeyUsage);
 
 /**
- * Generates the key and checks that the HSM reports it as never extractable. HSM errors become KMS errors.
+ * Generates the key, and checks that the HSM reports it as never extractable. HSM errors become KMS errors.
  *
- * A retry never adopts the key of an earlier try. Only the reply shows that every member has a key.
+ * A retry never reuses the key of an earlier attempt, because only a successful reply proves that every HSM
+ * of the cluster has the key.
  */
 export async function createHsmKey(
   store: KeyStoreRecord,

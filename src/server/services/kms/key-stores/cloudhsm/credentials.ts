@@ -1,4 +1,7 @@
-/** The stored passwords of key stores. The engine encrypts them, and decrypts one for each login. */
+/**
+ * Encrypts and decrypts the passwords with which CloudHSM key stores log in to their clusters. The engine
+ * process performs the cryptography, and decrypts a password for each login.
+ */
 
 import type { Clock } from '../../../../../base/clock.ts';
 import type { AccountRegion } from '../../../../../base/ids.ts';
@@ -14,7 +17,10 @@ import {
 
 type StoreName = AccountRegion & { readonly id: string };
 
-/** Seals, loads and opens passwords. It writes no rows: callers commit the sealed ones. */
+/**
+ * Encrypts (`seal`), loads and decrypts (`open`) passwords. It writes no rows: callers commit the encrypted
+ * values.
+ */
 export class Credentials {
   readonly #rows: Rows;
   readonly #engine: Engine;

@@ -1,6 +1,8 @@
 /**
- * Makes the HSMs discard the password of `kmsuser`. An HSM that was not connected with the others may still
- * accept it, so each of those is asked directly, and Lockholm keeps the password until all have answered.
+ * Makes a cluster's HSMs discard the password of `kmsuser` when a key store is disconnected.
+ *
+ * An HSM that was out of contact with the others may still accept the password. Each such HSM is therefore
+ * contacted directly, and Lockholm keeps the password until all of them have answered.
  */
 
 import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
@@ -44,7 +46,8 @@ export async function discardPasswordAtRemaining(
 }
 
 /**
- * `refuses`: the HSM accepts no stored password, so it has already received the change from another member.
+ * Asks one HSM to discard the password. Returns `refuses` if the HSM accepts no stored password, which means
+ * that it has already received the change from another member.
  */
 async function askMember(
   hsm: HsmMember,
@@ -77,7 +80,10 @@ async function discard({ connection }: Login): Promise<Discarded> {
   }
 }
 
-/** Throws HsmError `untrusted` if the receipt is about something else. */
+/**
+ * Verifies a receipt and returns its statement. Throws HsmError `untrusted` unless it confirms that the
+ * password of `kmsuser` was discarded.
+ */
 function statement(receipt: Uint8Array, peer: HsmPeer): PasswordStatement {
   const passwordStatement = readStoreReceipt(receipt, peer);
   if (

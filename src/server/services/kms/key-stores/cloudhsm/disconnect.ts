@@ -3,8 +3,8 @@
  * and sign a receipt; then Lockholm erases the old password. The state stays DISCONNECTING until every HSM of
  * the cluster has changed it.
  *
- * A kill between the reply of the HSM and the commit loses the receipt. The HSMs then refuse the stored
- * passwords, which are destroyed in any case, and the store records that there is no receipt.
+ * If the server crashes between the HSM's reply and the commit, the receipt is lost. The HSMs then refuse the
+ * stored passwords. Lockholm still erases them, and records that the store has no receipt.
  */
 
 import { joinChanges } from '../../../../platform/database/table.ts';
@@ -72,8 +72,8 @@ const waitForMembers = (
   rows.commit(joinChanges(putKeyStore(stored, { credential }), timers.disconnectAt(stored.value, until)));
 
 /**
- * A password from the tenant that was never used to log in still belongs to the tenant, and is kept for the
- * next connect.
+ * Returns whether Lockholm may have logged in with the stored password. A password that the tenant supplied
+ * and that was never used still belongs to the tenant, and is kept for the next connection attempt.
  */
 async function mayHaveLoggedIn(store: KeyStoreRecord, { credentials }: StoreParts): Promise<boolean> {
   if (!holdsCredential(store)) return false;
@@ -81,8 +81,8 @@ async function mayHaveLoggedIn(store: KeyStoreRecord, { credentials }: StorePart
 }
 
 /**
- * If the HSMs refuse the stored passwords, or there are no HSMs, the store is disconnected. Otherwise it must
- * wait.
+ * Handles a failed login. If the HSMs refuse the stored passwords, or the cluster has no HSMs, the store
+ * becomes disconnected. Otherwise the job is retried.
  */
 async function withoutLogin(
   stored: StoredKeyStore,
@@ -101,7 +101,7 @@ async function hasNoHsm(store: KeyStoreRecord, { clusters }: StoreParts): Promis
   return ((await clusters.find(store, store.clusterId))?.hsms.length ?? 0) === 0;
 }
 
-/** Deletes the stored passwords, except one that still belongs to the tenant. */
+/** Marks the store as disconnected and deletes its passwords, except one that still belongs to the tenant. */
 async function finish(stored: StoredKeyStore, credential: Credential, parts: StoreParts): Promise<void> {
   const store: KeyStoreRecord = { ...stored.value, state: 'DISCONNECTED', credential };
   const gone = credential.state === 'given' ? [] : (['current', 'next'] as const);

@@ -1,6 +1,7 @@
 /**
- * Deletes keys in the HSMs that can be reached. Material may remain in other HSMs, and remains in the backups
- * of the cluster (KMS developer guide, "Deleting KMS keys from an AWS CloudHSM key store").
+ * Deletes the material of KMS keys from the reachable HSMs of a CloudHSM key store, and cleans up orphaned
+ * HSM keys. Material may remain in unreachable HSMs, and remains in the cluster's backups (KMS developer
+ * guide, "Deleting KMS keys from an AWS CloudHSM key store").
  */
 
 import { assertDefined, type KeyId, parseKeyId } from '../../../../../base/ids.ts';
@@ -24,7 +25,7 @@ export async function eraseKey(
 ): Promise<ErasureReceipt | undefined> {
   try {
     const pool = await connections.pool(store);
-    // A receipt names only the present members.
+    // A receipt names only the current members, but former members may still have the key.
     const holders = await pool.holders();
     const { receipt, peer } = await pool.run(async ({ connection }) => ({
       ...(await connection.call('deleteKey', { handle })),
@@ -48,8 +49,8 @@ const ORPHAN_RETRY_MS = 3_600_000;
 const PAGE = 10;
 
 /**
- * Deletes the key that the HSMs generated for a KMS key whose creation then failed, or that they missed the
- * deletion of.
+ * Runs the job that deletes an orphaned HSM key: one whose KMS key was never committed, or was destroyed
+ * while the HSMs could not erase the material.
  */
 export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StoreParts): Promise<void> {
   const { storeId, keyId, isIdChosen } = timer;
@@ -64,8 +65,9 @@ export async function dropOrphan(timer: OrphanTimer, keys: Keys, parts: StorePar
   const pool = await parts.connections.pool(stored.value);
   await pool.run(async ({ connection }) => {
     if (!isIdChosen) return deleteLeftovers(connection, id);
-    // An attempt sets its timer before it generates a key. So a listed key belongs to an attempt that has
-    // ended, unless a later timer is set, which then deletes the leftovers of all attempts.
+    // Each CreateKey attempt schedules this job before it generates a key. If no later job is scheduled,
+    // every listed key belongs to an attempt that has ended. Otherwise the later job deletes the leftovers of
+    // all attempts.
     const handles = await findLabelled(connection, id);
     if (await hasLaterTimer(timer, parts)) return;
     const used = (await keys.get(timer, id))?.value.inStore;
@@ -83,7 +85,9 @@ async function hasLaterTimer({ storeId, keyId }: OrphanTimer, { rows, clock }: S
   return false;
 }
 
-/** Deletes the keys of `kmsuser` that are labelled with this id. No KMS key may have the id. */
+/**
+ * Deletes the HSM keys of `kmsuser` that have this label. The caller must ensure that no KMS key has this id.
+ */
 export const deleteLeftovers = async (connection: HsmConnection, label: KeyId): Promise<void> =>
   deleteKeys(connection, await findLabelled(connection, label));
 

@@ -1,6 +1,6 @@
 /**
- * Errors of key stores in HSM clusters, and the ConnectionErrorCode of AWS for each (KMS API reference,
- * "CustomKeyStoresListEntry").
+ * Converts HSM errors to KMS errors, and to the ConnectionErrorCode of a CloudHSM key store (KMS API
+ * reference, "CustomKeyStoresListEntry").
  */
 
 import type { ConnectionErrorCodeType } from '../../../../../base/aws/shapes/kms.ts';
@@ -9,7 +9,7 @@ import { invalidCiphertext, invalidState, keyUnavailable, throttled } from '../.
 
 export interface ConnectionFailure {
   readonly code: ConnectionErrorCodeType;
-  /** Whether a retry may succeed: the tenant may unlock an HSM, or the host start one. */
+  /** Whether the failure is temporary, for example until the tenant unlocks an HSM or its host starts it. */
   readonly passing: boolean;
   readonly message: string;
 }
@@ -22,7 +22,7 @@ const meanings: readonly (readonly [HsmErrorCode, ConnectionErrorCodeType, passi
   ['user-logged-in', 'USER_LOGGED_IN', false],
   // The HSM at this address belongs to another customer or cluster.
   ['untrusted', 'INTERNAL_ERROR', false],
-  // No HSM of the cluster is active: they are locked, behind or halted.
+  // No HSM of the cluster is active: each is locked, out of date or halted.
   ['state', 'INSUFFICIENT_CLOUDHSM_HSMS', true],
   ['unavailable', 'NETWORK_ERRORS', true],
 ];
@@ -67,7 +67,7 @@ export class NotConnected extends HsmError {
   }
 }
 
-/** Returns the error that SDKs retry. */
+/** Returns a ThrottlingException, which SDKs retry. */
 export const storeBusy = ({ message }: HsmError) =>
   throttled(`The custom key store cannot take more calls now: ${message}. Try again.`);
 

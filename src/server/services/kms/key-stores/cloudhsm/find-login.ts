@@ -1,4 +1,4 @@
-/** Logs in with a stored password of a key store, to any HSM of its cluster. */
+/** Logs in to any HSM of a key store's cluster, with one of the store's saved passwords. */
 
 import { retry } from '../../../../../base/scheduling/retry.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';

@@ -18,11 +18,11 @@ export type Trusted = Pick<KeyStoreRecord, 'clusterId' | 'clusterCertificate' | 
 export interface Login {
   readonly hsmId: string;
   readonly connection: HsmConnection;
-  /** Identifies the HSM session, within which use counters start at 1. */
+  /** Identifies the HSM session. The counters of key uses start at 1 in each session. */
   readonly session: string;
 }
 
-/** The deadline of a handshake and of each call. Then another HSM is tried. */
+/** The deadline for a handshake and for each call. After it, another HSM is tried. */
 const DEADLINE_MS = 4_000;
 
 /**

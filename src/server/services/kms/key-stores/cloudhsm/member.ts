@@ -26,7 +26,7 @@ export interface MemberEvents {
 export class Member {
   readonly hsm: HsmMember;
   login: Login | undefined;
-  /** The reason if there is no login. */
+  /** The reason why there is no login. */
   failure: HsmError | undefined;
   readonly #trusted: Trusted;
   readonly #password: string;

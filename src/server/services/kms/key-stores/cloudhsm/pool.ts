@@ -1,8 +1,9 @@
 /**
- * The connections of a key store to the HSMs of its cluster. A call goes to the HSM with the fewest pending
- * calls. If that HSM exits, locks or hangs meanwhile, the call is retried on another.
+ * The connection pool from a CloudHSM key store to the HSMs of its cluster. A call goes to the HSM with the
+ * fewest pending calls. If that HSM exits, locks or hangs, the call is retried on another.
  *
- * HSMs do not know which account a call is for. So if the keys are in a device, accounts take turns here.
+ * If the cluster keeps its keys in a hardware HSM, the pool also schedules calls fairly between accounts. The
+ * HSMs cannot do that, because their requests do not identify the account.
  */
 import { setTimeout as wait } from 'node:timers/promises';
 import { AdaptiveQueue } from '../../../../../base/scheduling/adaptive-queue.ts';
@@ -21,7 +22,7 @@ export type Warn = (event: string, facts: Readonly<Record<string, unknown>>) => 
 export interface PoolParts {
   readonly store: KeyStoreRecord;
   readonly clusters: HsmClusters;
-  /** Kept in memory only here, while the store is connected. */
+  /** The password of `kmsuser`. Only the pool keeps it in memory, while the store is connected. */
   readonly password: string;
   readonly warn: Warn;
   /**
@@ -69,7 +70,7 @@ export class StorePool {
     return this.#parts.store;
   }
 
-  /** The attempt to connect that opened the pool. */
+  /** The id of the connection attempt that opened the pool. */
   get attempt(): string {
     return this.#parts.store.attempt;
   }
@@ -84,7 +85,10 @@ export class StorePool {
     return cluster && [...cluster.hsms.map(({ id }) => id), ...cluster.lost];
   }
 
-  /** `work` may run more than once, so repeating it MUST be harmless. Rejects with HsmError. */
+  /**
+   * Runs `work` on one HSM, with failover. `work` may run more than once, so repeating it MUST be harmless.
+   * Rejects with HsmError.
+   */
   async run<T>(work: (login: Login) => Promise<T>): Promise<T> {
     const end = performance.now() + WAIT_MS;
     let tried: Login | undefined;
@@ -94,7 +98,7 @@ export class StorePool {
         return await (this.#deviceQueue?.run(currentParty(), () => work(login)) ?? work(login));
       } catch (error) {
         if (!(error instanceof HsmError && temporary.includes(error.code))) throw error;
-        // All HSMs share the device.
+        // All members share the hardware HSM, so another member would be busy too.
         if (error.code === 'busy' && this.#deviceQueue !== undefined) throw error;
         // An HSM that answers `busy` is healthy.
         if (error.code !== 'busy') this.#drop(login);
@@ -215,8 +219,8 @@ export class StorePool {
 }
 
 /**
- * Whether a connection to the HSM may stay. It ends at the expiry, so that the outage does not wait for a
- * restart.
+ * Returns whether the connection to an HSM can be kept. The expiry of a certificate also closes it, so that
+ * the outage shows at once instead of at the next restart.
  */
 const isUnchanged = (was: HsmMember, is: HsmMember | undefined): boolean =>
   is?.address.host === was.address.host &&

@@ -1,6 +1,6 @@
 /**
- * Verifies receipts of the HSMs of a key store. They must chain to the key in the certificate of its cluster,
- * because the customer's CA may have signed others.
+ * Verifies the signed receipts of a key store's HSMs. A receipt must chain to the key in its own cluster's
+ * certificate, because the customer's CA may have signed other clusters too.
  */
 import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
 import { untrusted } from '../../../../../keys/hsm/protocol/chain.ts';

@@ -1,4 +1,7 @@
-/** The services that custom key stores in HSM clusters use. `server/` composes them. */
+/**
+ * The dependencies of the jobs that connect, disconnect and clean up CloudHSM key stores. ../start.ts creates
+ * them.
+ */
 import type { Clock } from '../../../../../base/clock.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import type { ServiceEvents } from '../../events.ts';

@@ -1,4 +1,8 @@
-/** Decides which addresses the server may connect to for an endpoint that a tenant chose. */
+/**
+ * Decides which IP addresses the server may connect to for an external key store (XKS) proxy. Tenants choose
+ * the endpoint, so private addresses are refused unless the operator has allowed them. This prevents
+ * server-side request forgery.
+ */
 import { lookup, Resolver } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import type { AllowedProxy } from '../../../../platform/service/platform.ts';
@@ -53,8 +57,8 @@ export function allowedAddresses(
 const direct = new Resolver({ timeout: 1000, tries: 1 });
 
 /**
- * Resolves a host name. The system's resolver blocks one of a few shared threads, so only the names that the
- * operator listed may use it. Others are sent to the name servers directly.
+ * Resolves a host name. The system resolver blocks one of a few shared threads, so it is used only for names
+ * in the operator's allow list. Other names are sent directly to the name servers.
  */
 export async function resolveHost(
   host: string,

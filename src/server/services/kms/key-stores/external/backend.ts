@@ -1,6 +1,7 @@
 /**
- * KMS keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). The engine encrypts
- * first, and the proxy encrypts the result, so neither can decrypt alone.
+ * The KMS backend for keys in external key stores (XKS). It encrypts twice: first in the server's engine
+ * process, and then with the external key, through the tenant's XKS proxy. Neither side can decrypt alone.
+ * Ciphertext format: docs/internals/formats/ciphertext.md, scheme 3.
  */
 
 import { HEADER_SIZE, NAME_SIZE, SCHEME_ENGINE } from '../../../../../keys/engine/protocol/ciphertext.ts';
@@ -14,7 +15,8 @@ import { ProxyFailure, rethrowFor } from './failures.ts';
 import type { ExternalKeyUse, XksProxies } from './proxies.ts';
 
 /**
- * Creates the backend for keys of origin EXTERNAL_KEY_STORE. It refuses a use that no call of KMS asked for.
+ * Creates the backend for keys of origin EXTERNAL_KEY_STORE. Each use must supply the KMS call that it
+ * belongs to.
  */
 export function externalBackend(
   engine: KeyBackend<TokenMaterial>,
@@ -44,7 +46,7 @@ export function externalBackend(
       const outer = await proxies.encrypt(key, inner, associatedData(header, request.context));
       return { reply: { ...reply, ciphertext: encodeCiphertext(header, outer) }, use };
     } catch (error) {
-      // The engine has counted the use, so the journal would otherwise show a gap.
+      // The engine has counted this use. Record it, or the counters in the audit log would show a gap.
       call.record.uses.push(use);
       if ('plaintext' in reply) (reply.plaintext as Uint8Array).fill(0);
       throw error;

@@ -1,4 +1,7 @@
-/** Ciphertexts of keys in external key stores (docs/internals/formats/ciphertext.md, scheme 3). */
+/**
+ * Encodes and parses the ciphertexts of keys in external key stores. The engine produces the inner layer of
+ * encryption, and the XKS proxy the outer one (docs/internals/formats/ciphertext.md, scheme 3).
+ */
 import { hash } from 'node:crypto';
 import { GCM_TAG_SIZE } from '../../../../../base/crypto/gcm.ts';
 import { HEADER_SIZE, NAME_SIZE } from '../../../../../keys/engine/protocol/ciphertext.ts';
@@ -13,7 +16,7 @@ export interface OuterLayer {
 
 const MAX_METADATA = 20;
 const IV_SIZES = [12, 16];
-/** The engine's tag, and a plaintext of 1 to 4,096 bytes. */
+/** The inner layer consists of 1 to 4,096 encrypted bytes and the engine's GCM tag. */
 const MIN_INNER = 1 + GCM_TAG_SIZE;
 const MAX_INNER = 4096 + GCM_TAG_SIZE;
 
@@ -25,11 +28,14 @@ export const hasValidSizes = ({ metadata, iv, ciphertext, tag }: OuterLayer): bo
   ciphertext.length <= MAX_INNER &&
   tag.length === GCM_TAG_SIZE;
 
-/** The context is hashed, because it can be longer than the 8,192 bytes that a proxy must accept. */
+/**
+ * Returns the associated data for the proxy. The encryption context is hashed, because it can be longer than
+ * the 8,192 bytes that a proxy must accept.
+ */
 export const associatedData = (header: Uint8Array, context: Uint8Array): Buffer =>
   Buffer.concat([header, hash('sha256', context, 'buffer')]);
 
-/** `header` is the key's name and the engine's nonce. */
+/** Builds the ciphertext blob. `header` consists of the key's name and the engine's nonce. */
 export const encodeCiphertext = (header: Uint8Array, { metadata, iv, ciphertext, tag }: OuterLayer): Buffer =>
   Buffer.concat([header, Buffer.of(metadata.length, iv.length), metadata, iv, ciphertext, tag]);
 

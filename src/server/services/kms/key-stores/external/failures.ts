@@ -1,12 +1,13 @@
 /**
- * How a call to an XKS proxy fails, and what KMS then answers (XKS proxy API specification, "Error codes").
+ * Classifies failed calls to an external key store (XKS) proxy, and maps each kind of failure to KMS errors
+ * (XKS proxy API specification, "Error codes").
  */
 
 import type { ConnectionErrorCodeType } from '../../../../../base/aws/shapes/kms.ts';
 import { ServiceError } from '../../../../../base/errors.ts';
 
 interface FailureRow {
-  /** The proxy's own message is never shown, because it is not trusted. */
+  /** The message for the KMS caller. The proxy's own message is never shown, because it is not trusted. */
   readonly message: string;
   /**
    * The error of CreateCustomKeyStore and UpdateCustomKeyStore. Default: XksProxyInvalidResponseException.

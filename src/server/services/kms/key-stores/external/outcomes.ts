@@ -1,4 +1,7 @@
-/** The outcomes of this node's calls to proxies, for its metrics, alerts and log. They decide no request. */
+/**
+ * Tracks the outcomes of this node's calls to external key store (XKS) proxies, for metrics, alerts and the
+ * server log. The results never affect how a request is handled.
+ */
 import type { Clock } from '../../../../../base/clock.ts';
 import type { Log } from '../../../../../base/wire/process-log.ts';
 import type { ExternalStoreRecord } from '../../external-store.ts';
@@ -8,6 +11,7 @@ import { type FailureKind, failureKinds, ProxyFailure } from './failures.ts';
 const FAILING_MS = 15 * 60_000;
 const LOG_INTERVAL_MS = 60_000;
 
+/** Counts proxy calls by outcome, tracks which stores are failing, and logs failures at a limited rate. */
 export class ProxyOutcomes {
   /** The number of calls by outcome, since the start. */
   readonly counts = new Map<FailureKind | 'ok', number>(

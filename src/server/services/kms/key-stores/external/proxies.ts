@@ -1,6 +1,6 @@
 /**
- * The four calls of the XKS proxy API specification, version 1.0.3. No member of a reply is used before it is
- * checked.
+ * The client for external key store (XKS) proxies. It implements the four calls of the XKS proxy API
+ * specification, version 1.0.3, and validates every member of a reply before using it.
  */
 import { hash } from 'node:crypto';
 import aws4 from 'aws4';
@@ -47,7 +47,7 @@ export class XksProxies {
     this.outcomes = new ProxyOutcomes(clock, warn);
   }
 
-  /** Returns the token of a store's secret access key, in base64. */
+  /** Encrypts a store's secret access key, and returns the resulting token in base64. */
   async sealSecret(store: StoreName, password: string): Promise<string> {
     const binding = encodeBinding(proxyCredentialBinding(store));
     const { token } = await this.#engine.call('sealStoreCredential', { binding, password });
@@ -65,8 +65,8 @@ export class XksProxies {
   }
 
   /**
-   * GetHealthStatus. Resolves if an instance of the external key manager is available. The store need not
-   * exist yet.
+   * Calls GetHealthStatus. Resolves if an instance of the external key manager is available. The store need
+   * not exist yet.
    */
   checkHealth(store: ExternalStoreRecord, { requestId, operation }: Cause): Promise<void> {
     const requestMetadata = { kmsRequestId: requestId, kmsOperation: operation };
@@ -78,7 +78,9 @@ export class XksProxies {
     return this.outcomes.ofHealthCheck(store, work);
   }
 
-  /** GetKeyMetadata. Resolves if the external key is an enabled AES-256 key that encrypts and decrypts. */
+  /**
+   * Calls GetKeyMetadata. Resolves if the external key is an enabled AES-256 key that encrypts and decrypts.
+   */
   checkKey(use: ExternalKeyUse): Promise<void> {
     return this.#onKey(use, 'metadata', {}, ({ keySpec, keyUsage, keyStatus }) => {
       if (typeof keySpec !== 'string' || !Array.isArray(keyUsage) || typeof keyStatus !== 'string')
@@ -89,7 +91,10 @@ export class XksProxies {
     });
   }
 
-  /** Encrypt. With the integrity value (appendix C), the proxy confirms that exactly these bytes decrypt. */
+  /**
+   * Calls Encrypt. The proxy's integrity value (appendix C) confirms that exactly the returned bytes will
+   * decrypt.
+   */
   encrypt(use: ExternalKeyUse, plaintext: Uint8Array, aad: Buffer): Promise<OuterLayer> {
     const members = {
       plaintext: Buffer.from(plaintext).toString('base64'),
@@ -112,7 +117,7 @@ export class XksProxies {
     });
   }
 
-  /** Decrypt. The caller MUST authenticate the result. */
+  /** Calls Decrypt. The caller MUST authenticate the result. */
   decrypt(use: ExternalKeyUse, { metadata, iv, ciphertext, tag }: OuterLayer, aad: Buffer): Promise<Buffer> {
     const members = {
       ciphertext: ciphertext.toString('base64'),

@@ -1,6 +1,7 @@
 /**
- * The life cycle of an external key store (KMS API reference, "CreateCustomKeyStore" and the operations after
- * it).
+ * Creates, updates, connects, disconnects and deletes external key stores (XKS). The custom key store
+ * operations call these functions for stores of that type. Source: KMS API reference, "CreateCustomKeyStore"
+ * and the related operations.
  */
 import { hash } from 'node:crypto';
 import type {
@@ -107,7 +108,10 @@ export async function updateExternalStore(
   return {};
 }
 
-/** As in AWS, the call succeeds even if the proxy fails. The state and its error code show the outcome. */
+/**
+ * Connects a store after a health check of its proxy. As on AWS, the call succeeds even if the check fails:
+ * the store's state and error code show the outcome.
+ */
 export async function connectExternalStore(call: KmsCall, stored: StoredExternalStore, kms: Kms) {
   const store = stored.value;
   requireConnection(store, call.operation, ['DISCONNECTED', 'CONNECTED']);

@@ -1,6 +1,6 @@
 /**
- * HTTPS requests to proxies that may stall or lie. Each has one deadline and a bounded reply, and follows no
- * redirect.
+ * Sends HTTPS requests to external key store (XKS) proxies, which are not trusted. Each request has one
+ * deadline and a size limit on its reply, and follows no redirects.
  *
  * Tenants choose these hosts, so the connections are always direct. A forward proxy would resolve the name
  * itself, and could reach the private addresses that `allowedAddresses` refuses.
@@ -27,7 +27,7 @@ export interface Network {
   /** Returns the current value of the setting `xks-allow-list`. */
   allowList(): readonly AllowedProxy[];
   resolve(host: string, isListed: boolean): Promise<readonly string[]>;
-  /** A server that was restored for a drill calls no proxy. */
+  /** Returns whether the server is a restored copy in a restore drill. Such a server calls no proxy. */
   isDrill(): boolean;
 }
 
@@ -52,7 +52,10 @@ type Options = Omit<RequestOptions, 'agent'> & {
   readonly secureContext: SecureContext;
 };
 
-/** It never queues a request, so a slow proxy or key delays no other. */
+/**
+ * An HTTPS agent with a separate connection pool for each value of `pool`. It never queues a request, so a
+ * slow proxy or key does not delay others.
+ */
 class Pools extends TlsAgent {
   readonly #maxIdle: number;
 
@@ -67,8 +70,8 @@ class Pools extends TlsAgent {
   }
 
   /**
-   * At the limit the largest pool gives way, so that one tenant cannot force a handshake on each call of the
-   * others.
+   * Keeps an idle socket. At the limit, it evicts a socket from the largest pool, so that one tenant cannot
+   * force a new handshake on every call of the others.
    */
   override keepSocketAlive(socket: Duplex) {
     const pools = Object.values(this.freeSockets).map((each) => each ?? []);
@@ -94,6 +97,7 @@ interface Trust {
   readonly secureContext: SecureContext;
 }
 
+/** Posts requests to proxies, applying the operator's allow list for addresses, ports, CAs and timeouts. */
 export class ProxyTransport {
   readonly #network: Network;
   readonly #pools: Pools;
@@ -148,7 +152,8 @@ export class ProxyTransport {
   }
 
   /**
-   * The socket connects to the addresses that were checked, so a name that changes its address gains nothing.
+   * Returns a DNS lookup that yields only allowed addresses. The socket connects to exactly those addresses,
+   * which defeats DNS rebinding.
    */
   #checkedLookup(entry: AllowedProxy | undefined): LookupFunction {
     return (host, { all }, done) =>
