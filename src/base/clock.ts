@@ -1,3 +1,5 @@
+/** The clock interface, and strict parsing of dates. */
+
 /** A source of the time, in milliseconds since the Unix epoch. Tests substitute their own. */
 export interface Clock {
   now(): number;

@@ -1,3 +1,5 @@
+/** The base error types: `ServiceError` for API clients, and `CodedError` for internal errors. */
+
 /**
  * An error that is returned to the client under its AWS error code. `fault` decides the HTTP status and
  * whether SDKs retry: client faults are 400 on the JSON protocols, server faults 5xx (KMS API reference,
@@ -35,7 +37,7 @@ export const deniedOrMissing = (callerArn: string, action: string, resource: str
       'this Region, no resource-based policies allow access, or a resource-based policy explicitly denies access',
   );
 
-/** The base of errors that callers tell apart by their `code`. */
+/** The base class of errors that callers distinguish by their `code`. */
 export abstract class CodedError<Code extends string> extends Error {
   readonly code: Code;
   constructor(code: Code, message: string, cause?: unknown) {

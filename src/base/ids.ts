@@ -1,6 +1,7 @@
 /**
- * Identifiers, branded so that only the parse functions here can create them. Forms: AWS KMS API reference,
- * "KeyId" (key id, key ARN, alias name, alias ARN).
+ * Parses and formats AWS identifiers: account ids, Regions, key ids, aliases and ARNs. The types are branded,
+ * so that only the parse functions here can create them. The forms are those of the AWS KMS API reference,
+ * "KeyId".
  */
 import { randomUUID } from './crypto/random.ts';
 
@@ -18,7 +19,7 @@ export type Region = Branded<'Region'>;
 export type KeyId = Branded<'KeyId'>;
 /** A name that begins with `alias/`. */
 export type AliasName = Branded<'AliasName'>;
-/** 64 hexadecimal digits. */
+/** The id of one version of a key's material: 64 hexadecimal digits. */
 export type MaterialId = Branded<'MaterialId'>;
 
 export const PARTITION = 'aws';
@@ -130,5 +131,5 @@ export const parseServicePrincipal = (name: string): string | undefined =>
 /** Whether a principal in a policy is the unique id of a user, a role or a role session. */
 export const isUniqueId = (name: string): boolean => /^(?:AIDA|AROA)/.test(name);
 
-/** The account under which the journal lists what operators do. No tenant can have it. */
+/** The account under which the audit log lists the actions of operators. No tenant can have it. */
 export const OPERATOR_ACCOUNT = '999999999999' as AccountId;

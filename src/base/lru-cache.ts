@@ -15,10 +15,14 @@ export interface LruLimits<V> {
 }
 
 export const MIB = 1024 * 1024;
-/** A slot in a map, the header of its key, and an object of a few numbers. */
+/**
+ * The estimated overhead of an entry: a slot in a map, the header of its key, and an object of a few numbers.
+ */
 const ENTRY_BYTES = 128;
 
-/** The `sizeOf` for flags, numbers and objects of a few numbers, which the size of every entry includes. */
+/**
+ * The `sizeOf` for flags, numbers and objects of a few numbers. The overhead of an entry already covers them.
+ */
 export const smallValue = (): number => 0;
 /** Returns the most memory that the characters of a string take. */
 export const textBytes = (text: string): number => 2 * text.length;
@@ -60,7 +64,7 @@ export class LruCache<V> {
     return value;
   }
 
-  /** Does not count as a use of the entry. */
+  /** Whether the key is cached. This does not count as a use of the entry. */
   has(key: string): boolean {
     return this.#young.has(key) || this.#old.has(key);
   }
@@ -113,8 +117,8 @@ const objectKeys = new WeakMap<object, string>();
 let lastObjectKey = 0;
 
 /**
- * Returns a cache key that no other object has. Use it for values that can be much larger than the row that
- * they are derived from, which a WeakMap would not bound.
+ * Returns a unique cache key for an object. Use it with an LruCache instead of a WeakMap if the cached values
+ * can be much larger than their source objects, because a WeakMap would not bound their memory.
  */
 export function cacheKeyOf(source: object): string {
   let key = objectKeys.get(source);

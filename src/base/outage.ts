@@ -1,6 +1,13 @@
+/**
+ * Recognizes errors that are caused by a full disk or an unavailable dependency, rather than by a bug or a
+ * bad request.
+ */
 import { CodedError } from './errors.ts';
 
-/** errno(3): no block or inode left, or a quota used up. Store and journal report `full`. */
+/**
+ * The error codes of a full disk: those of errno(3) for no space and an exceeded quota, and `full`, which the
+ * database and the journal report.
+ */
 const FULL_CODES = new Set<unknown>(['ENOSPC', 'EDQUOT', 'full']);
 /** SQLITE_FULL (sqlite.org/rescode.html). */
 const SQLITE_FULL = 13;
@@ -17,7 +24,7 @@ export function isDiskFull(error: unknown): boolean {
 
 /**
  * Whether the error was caused by a disk, database, bucket or engine that is unavailable or full. Such a
- * cause can pass.
+ * failure may be temporary.
  */
 export function isOutage(error: unknown): boolean {
   if (!(error instanceof Error)) return false;

@@ -1,6 +1,6 @@
 /**
- * The names on the wire by which bulk work waits for the server's backup:
- * docs/internals/decisions/bulk-work.md.
+ * The header and error code with which the server pauses *bulk work*, such as a migration or the
+ * re-encryption of a bucket, while its backup repository lacks space (docs/internals/decisions/bulk-work.md).
  */
 
 /** With the value `true`, this header marks PutObject or UploadPart as bulk work. */
@@ -9,8 +9,11 @@ export const BULK_HEADER = 'x-amz-lockholm-bulk';
 /** The error code of bulk work that must wait. Nothing was written, and the same request can be repeated. */
 export const BACKUP_NOT_READY = 'BackupNotReady';
 
-/** A version's row, its event, its entry in an index and the rounding of its file take about this much. */
+/**
+ * The estimated overhead of one object version in a backup: its row, its audit event, its index entry and the
+ * rounding of its file size.
+ */
 const BYTES_PER_VERSION = 4096;
 
-/** Estimates the bytes that a backup needs for new versions whose content has `bytes` in all. */
+/** Estimates the backup space, in bytes, for new object versions whose content totals `bytes`. */
 export const backupBytesOf = (bytes: number, versions = 1): number => bytes + versions * BYTES_PER_VERSION;

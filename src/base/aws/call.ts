@@ -7,25 +7,27 @@ import type { StepBudget } from '../scheduling/step-budget.ts';
 import type { JsonObject } from '../text/json.ts';
 import type { StructureShape } from './shape.ts';
 
-/** A person whom the company's identity provider has vouched for (docs/internals/decisions/sign-in.md). */
+/** A person who was authenticated through single sign-on (docs/internals/decisions/sign-in.md). */
 export interface SignedInPerson {
   readonly issuer: string;
-  /** The claim `sub`. With the issuer it identifies the person, since a name can pass to another. */
+  /** The claim `sub`. Together with the issuer it identifies the person, whereas a name can be reassigned. */
   readonly subject: string;
-  /** The claim that `sign-in-claim` names, at the time of the sign-in. */
+  /** The value of the claim that the setting `sign-in-claim` names, at the time of the sign-in. */
   readonly name: string;
 }
 
 /**
- * How credentials derive from a person: from a sign-in through sessions alone, or through an access key or
- * XKS credential. An application may hold such a key, so its calls are not the person's own.
+ * How credentials derive from a person's sign-in: through sessions alone, or through an access key or XKS
+ * credential. An application may hold such a key, so its calls are not the person's own.
  */
 export type PersonVia = 'sign-in' | 'access-key';
 
 /**
- * The principal that makes a call. `Operator` calls come over the operator's socket; `AWSService` is Lockholm
- * itself (timers, rotation). `XksProxy` is the provider that calls a proxy: it is logged in the proxy's
- * account, but is not a member of it.
+ * The principal that makes a call. Most types are those of AWS. The others are:
+ * - `Operator`: a call over the operator's socket.
+ * - `AWSService`: Lockholm itself (timers, rotation).
+ * - `XksProxy`: the provider that calls an external key store proxy. Its calls are logged in the proxy's
+ *   account, but it is not a member of that account.
  */
 export interface Caller {
   readonly type:
@@ -52,11 +54,11 @@ export interface Caller {
   /** Present for temporary credentials. */
   readonly session?: SessionClaims;
   /**
-   * The id of the console's link or session that stands in for the credential
+   * The id of the console link or session that the caller used in place of the credential
    * (server/platform/auth/console-sessions.ts).
    */
   readonly consoleKey?: string;
-  /** The id of that key's row, which is deleted when its user signs out. */
+  /** The id of the row of `consoleKey`, which is deleted when the user signs out. */
   readonly consoleKeyRow?: string;
   /** The path of a session's role, which the session's ARN omits. The default is `/`. */
   readonly rolePath?: string;
@@ -74,7 +76,7 @@ export interface Caller {
 /** The content of a verified web identity token. */
 export interface WebIdentity {
   readonly issuer: string;
-  /** The issuer without its scheme, as condition keys and providers name it. */
+  /** The issuer without its scheme, which is its name in IAM providers and condition keys. */
   readonly provider: string;
   /** The claim `azp` if the token has it, otherwise the `aud` that the provider lists. */
   readonly audience: string;
@@ -96,7 +98,7 @@ export interface SessionClaims {
   readonly source: string;
   /** The name of the role session or of the federated user. */
   readonly name?: string;
-  /** Seconds since the epoch. */
+  /** The times of issue and expiry, in seconds since the epoch. */
   readonly issued: number;
   readonly expires: number;
   /**
@@ -112,16 +114,19 @@ export interface SessionClaims {
   readonly operatorCredential?: string;
   readonly person?: SignedInPerson;
   /**
-   * Read it with `personViaOf`, because tokens of version 0.5.0 lack it. It is not a member of `person`,
+   * Read this through `personViaOf`, because tokens of version 0.5.0 lack it. It is not a field of `person`,
    * which a node of that version would copy into access keys unchanged.
    */
   readonly personVia?: PersonVia;
-  /** Present with `person`, whose removal ends the session by it: server/platform/auth/people.ts. */
+  /**
+   * Present with `person`: the person's generation number when the chain of sessions began. Removing the
+   * person raises that number, which ends the session (server/platform/auth/people.ts).
+   */
   readonly generation?: number;
   /**
-   * When the person's sign-in ends, in seconds since the epoch. No session that descends from it lasts
-   * longer. It is absent if a lasting access key lies between the sign-in and this session, unless the person
-   * was removed: each session from such a key then counts as a new sign-in.
+   * When the person's sign-in ends, in seconds since the epoch. No session that derives from the sign-in
+   * lasts longer. This is absent if the session was obtained through a long-term access key. The exception is
+   * a key of a removed person, from which each session counts as a new sign-in.
    */
   readonly signInEnds?: number;
   /** Issuer, audience and subject of the web identity token that the session was made for. */
@@ -136,7 +141,7 @@ export interface SessionClaims {
 
 /** How a request was signed, according to the signature that was verified. */
 export interface Signature {
-  /** Where the signature is, in the words of `s3:authType`. */
+  /** Where the signature is, as a value of the condition key `s3:authType`. */
   readonly type: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
   readonly isVersion2?: true;
   /**
@@ -152,7 +157,10 @@ export interface Signature {
 export interface KeyUse {
   readonly keyArn: string;
   readonly materialId: string;
-  /** An HSM numbers the uses in each of its sessions. A use in an engine has the session `engine`, and 0. */
+  /**
+   * The HSM session in which `counter` numbers this use. A use in an engine has the session `engine` and the
+   * counter 0.
+   */
   readonly session: string;
   readonly counter: number;
 }
@@ -180,7 +188,7 @@ export interface Refusal {
   readonly statements: readonly DecidingStatement[];
 }
 
-/** Facts that operations and the authoriser add to the journal entry of their call. */
+/** Facts that the operation and the authorizer add to the call's entry in the audit log. */
 export interface CallRecord {
   /** Other accounts that own a resource that the call was allowed to use. Each of them gets an event. */
   owners: AccountId[];
@@ -196,6 +204,10 @@ export interface CallRecord {
 /** Commits row writes together with the call's event. See server/platform/database/contract.ts. */
 export type Commit<Change> = (change: Change) => Promise<void>;
 
+/**
+ * The context of one API call, which the pipeline passes to the operation. `Change` is the type of its
+ * writes.
+ */
 export interface Call<Change = unknown> {
   readonly requestId: string;
   /** The CloudTrail event id, assigned before the call runs. */
@@ -228,24 +240,28 @@ export interface Call<Change = unknown> {
   /** Shared by all policy decisions of the call. */
   readonly budget: StepBudget;
   /**
-   * Commits a state change and this call's success event in one transaction. MUST be the last thing that can
-   * fail in an operation. It may be called a second time only after it rejected with StoreError `conflict`.
-   * Rejects with ServiceError, and writes nothing, if the caller has lost its credential or its permission.
+   * Commits a state change and this call's success event in one transaction. This MUST be the last thing that
+   * can fail in an operation. It may be called a second time only after it rejected with StoreError
+   * `conflict`.
+   * @throws ServiceError if the caller has lost its credential or its permission. Nothing is written then.
    */
   readonly commit: Commit<Change>;
   /**
-   * Commits a change without an event, after the same checks of the caller. It is for the step before an
-   * effect that a refusal of `commit` would not undo, such as a write to the volume host.
+   * Commits a change without an event, after the same checks of the caller as `commit`. Use it before a side
+   * effect that a later refusal could not undo, such as a write to the volume host.
    */
   readonly commitStep: Commit<Change>;
 }
 
 /**
- * The values of a condition key, or undefined if the request does not have the key. Values with `isOmitted`
- * are the default of a parameter that the request left out: `Null` finds the key absent, and other operators
- * compare them. A single value can have `otherNames`, such as the alias by which the request named a key: a
- * value in a policy then matches if it matches any of the names. Values with `ignoresAsciiCase` are email
- * addresses: the case-sensitive string operators then ignore the case of ASCII letters, and of no others.
+ * The values of a condition key, or undefined if the request does not have the key. Optional properties
+ * change how they are compared:
+ * - `isOmitted`: the values are the default of a parameter that the request left out. The operator `Null`
+ *   finds the key absent, and other operators compare the values.
+ * - `otherNames`: further names of a single value, such as the alias by which the request named a key. A
+ *   value in a policy matches if it matches any of the names.
+ * - `ignoresAsciiCase`: the values are email addresses. The case-sensitive string operators then ignore the
+ *   case of ASCII letters, and of no others.
  */
 export type ConditionValues =
   | (readonly string[] & {
@@ -275,8 +291,8 @@ export interface Target {
   /** The resource's own policy, where it has one. */
   readonly policy?: string | undefined;
   /**
-   * Reads `policy` again, for the decision before the commit. It is needed unless a change of the policy
-   * makes the commit conflict and the call start again.
+   * Reads `policy` again, so that authorization can be repeated just before the commit. It may be omitted
+   * only if a change of the policy makes the commit conflict, which restarts the call.
    */
   readonly currentPolicy?: () => Promise<string | undefined>;
   /** If true, identity policies apply only as far as the resource's policy delegates to them. */
@@ -292,6 +308,10 @@ export interface Target {
   readonly unnamed?: string;
 }
 
+/**
+ * One API operation. The pipeline validates the input, calls `resolve`, authorizes its targets, and then
+ * calls `run`.
+ */
 export interface Operation<Input = unknown, Output = unknown, Resolved = unknown, Change = unknown> {
   readonly name: string;
   readonly input: StructureShape;
@@ -307,8 +327,8 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
   /** Returns the request parameters as CloudTrail shows them: never plaintext, ciphertext, keys or tokens. */
   audit(input: Input): JsonObject | null;
   /**
-   * Returns the input without what the operation accepts beyond AWS's model. Only that part is validated and
-   * journalled. The input is decoded, but not validated yet.
+   * Returns the input without Lockholm's extensions to AWS's model. Only the returned part is validated and
+   * written to the audit log. The argument is decoded, but not validated yet.
    */
   modelled?(input: Input): Input;
   /**
@@ -318,26 +338,29 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
   readonly runsOnce?: true;
 }
 
+/** The result of `Operation.resolve`: the resources for `run`, and the actions to authorize first. */
 export interface Resolution<Resolved> {
   readonly resolved: Resolved;
   readonly targets: readonly Target[];
 }
 
+/** An AWS service as the request pipeline sees it: its names and its operations. */
 export interface Service {
   /** As in the credential scope: `kms`. */
   readonly name: string;
   /** As in CloudTrail: `kms.amazonaws.com`. */
   readonly eventSource: string;
-  /** The default is AWS's common codes. */
+  /** The service's error codes for failures in the platform. Default: AWS's common codes. */
   readonly faults?: FaultNames;
-  /** Says which operations may add to an account at its limit. See `ServiceDefinition.atLimit`. */
+  /** Which operations may add data to an account at its storage limit. See `ServiceDefinition.atLimit`. */
   readonly atLimit?: Readonly<Record<string, AtLimit | 'internal'>>;
   readonly operations: ReadonlyMap<string, Operation>;
 }
 
 /**
- * How a call is treated that adds to an account at its limit, or to a full disk. An `overdraft` is paid from
- * a small daily allowance of the account: docs/internals/decisions/ledger.md.
+ * What happens to a call that adds data when the account is at its storage limit or the disk is full. With
+ * `overdraft`, the call is charged to a small daily allowance of the account
+ * (docs/internals/decisions/ledger.md).
  */
 export type AtLimit = 'refused' | 'overdraft' | 'allowed';
 

@@ -1,3 +1,5 @@
+/** AWS credentials, and a check that makes them safe to save and print. */
+
 /** An access key, and the session token if the key is temporary. */
 export interface AwsCredentials {
   readonly accessKeyId: string;

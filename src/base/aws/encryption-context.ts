@@ -1,7 +1,9 @@
 /**
- * The canonical bytes of an encryption context, bound into every ciphertext as associated data: u32 count,
- * then for each pair, sorted by the UTF-8 bytes of its key: u32 length, key, u32 length, value. An absent
- * context is encoded as an empty one. See docs/internals/formats/ciphertext.md.
+ * A KMS encryption context. This file converts it to the canonical bytes that are bound into every ciphertext
+ * as associated data (docs/internals/formats/ciphertext.md).
+ *
+ * The encoding is a u32 count, followed by the pairs, sorted by the UTF-8 bytes of their keys. Each pair is a
+ * u32 length, the key, a u32 length and the value. An absent context is encoded as an empty one.
  */
 export type EncryptionContext = Readonly<Record<string, string>>;
 
@@ -20,7 +22,9 @@ export function canonicalContext(context: EncryptionContext | undefined): Buffer
   return out;
 }
 
-/** Returns the bytes of the keys and values in a canonical encoding, without the count and the lengths. */
+/**
+ * Returns the total size of the keys and values in a canonical encoding, without the count and the lengths.
+ */
 export const textSize = (encoded: Buffer): number => encoded.length - 4 - 8 * encoded.readUInt32BE(0);
 
 function writeText(out: Buffer, text: string, at: number): number {
@@ -29,7 +33,10 @@ function writeText(out: Buffer, text: string, at: number): number {
   return at + 4 + length;
 }
 
-/** Encodes each key once, instead of once for each comparison. */
+/**
+ * Sorts pairs by the UTF-8 bytes of their keys. Each key is encoded once, instead of once for each
+ * comparison.
+ */
 const sortedByUtf8 = (pairs: readonly [string, string][]): [string, string][] =>
   pairs
     .map((pair) => ({ pair, key: Buffer.from(pair[0]) }))

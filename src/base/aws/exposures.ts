@@ -1,6 +1,10 @@
+/**
+ * Merges lists of exposures. An *exposure* records that a migration source, such as AWS, once had an object
+ * version in plaintext, or had its key. The custody report uses these lists.
+ */
 import { type Exposure, MAX_EXPOSURES } from './migration.ts';
 
-/** Stands for the sources that a list has no room for. The custody report assumes the worst of it. */
+/** The placeholder for sources that do not fit into a list. The custody report assumes the worst about it. */
 const UNKNOWN_SOURCE = 'unknown';
 
 /** Returns each source once, with its latest time, in the order of their names. */
@@ -10,7 +14,10 @@ export const latestExposures = (all: readonly Exposure[]): readonly Exposure[] =
     ([source, same]) => ({ source, time: latestOf(same) }),
   ).sort((a, b) => (a.source < b.source ? -1 : 1));
 
-/** Returns the exposures of a version or key that has all of these, within the limit of a row. */
+/**
+ * Merges exposures into at most MAX_EXPOSURES entries. Any further sources are combined into one unknown
+ * source.
+ */
 export function mergeExposures(all: readonly Exposure[]): readonly Exposure[] {
   const merged = latestExposures(all);
   if (merged.length <= MAX_EXPOSURES) return merged;

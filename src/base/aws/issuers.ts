@@ -14,7 +14,7 @@ export interface IssuerFile {
   readonly file: string;
   /** The only accounts whose roles its tokens can assume. */
   readonly accounts: readonly string[];
-  /** The declared party that the file came from. */
+  /** The party in the custody declarations that supplied the file. */
   readonly suppliedBy?: string;
   /** The text of the file. A server reads it at each start and reload; other commands do not. */
   readonly content?: string;

@@ -1,4 +1,7 @@
-/** The words for the data that needs a KMS key, which `lockholm key delete` and the console share. */
+/**
+ * Formats the list of data that depends on a KMS key. `lockholm key delete` and the console both show this
+ * text.
+ */
 
 import type { KeyDependent, ListKeyDependentsResponse } from './shapes/lockholm.ts';
 
@@ -18,7 +21,7 @@ export function dependencyOf({ Kind, Objects, HasUploads, IsDefault, IsAttached 
     .join(', ');
 }
 
-/** Returns the sentences that follow the list. */
+/** Returns the notes that are shown below the list of dependents. */
 export const notesOf = ({
   Dependents,
   Omitted,

@@ -1,6 +1,6 @@
 /**
- * The actions of a key's administrators and users (KMS developer guide, "Default key policy"), without
- * `kms:`.
+ * The KMS actions that a key policy grants to a key's administrators and to its users (KMS developer guide,
+ * "Default key policy"). The names omit the prefix `kms:`.
  */
 import type { KeyUsageType } from './shapes/kms.ts';
 

@@ -1,6 +1,6 @@
 /**
- * The names on the wire that `lockholm migrate` and the server share:
- * docs/internals/decisions/migration.md.
+ * The tags, headers and query parameters with which `lockholm migrate` copies keys and S3 objects into the
+ * server. A *source* is the service that they are copied from (docs/internals/decisions/migration.md).
  */
 
 /** The name of AWS as a source. Any other source is named by the host and port of its endpoint. */
@@ -13,7 +13,7 @@ export const isSourceName = (text: string): boolean => /^[a-z0-9.:_[\]-]{1,128}$
 export const KEY_ID_TAG = 'lockholm:key-id';
 export const KEY_SOURCE_TAG = 'lockholm:source';
 
-/** The headers by which a write of S3 states that it copies a version of a source. */
+/** The headers with which an S3 write declares that it copies an object version from a source. */
 export const statedHeaders = {
   source: 'x-amz-lockholm-source',
   /** The id of the version at the source, URI-encoded. */
@@ -22,15 +22,24 @@ export const statedHeaders = {
   date: 'x-amz-lockholm-source-date',
   /** The id of the version that was copied last, URI-encoded. It is absent for the first one of a key. */
   after: 'x-amz-lockholm-after',
-  /** The sources that have had the content: `<source>=<milliseconds since the epoch>`, with commas. */
+  /**
+   * The sources that have had the content, as a comma-separated list of `<source>=<milliseconds since the
+   * epoch>`.
+   */
   exposures: 'x-amz-lockholm-exposures',
-  /** The token of a retrieval, in place of `source`: docs/internals/decisions/retrieval.md. */
+  /**
+   * Replaces `source` for an object that is retrieved from a backup: the token of that retrieval
+   * (docs/internals/decisions/retrieval.md).
+   */
   retrieval: 'x-amz-lockholm-retrieval',
-  /** With `retrieval`, the keys that the version has been under. The restored copy supplies the value. */
+  /**
+   * With `retrieval`: the keys that the version has been encrypted under. The restored copy supplies the
+   * value.
+   */
   history: 'x-amz-lockholm-history',
 } as const;
 
-/** The query parameter with which a restored copy returns further headers for the write of a version. */
+/** The query parameter that makes a restored copy return the further headers needed to write a version. */
 export const HISTORY_PARAMETER = 'lockholm-history';
 
 /** The query parameter of ListObjectVersions that adds `SourceVersionId`, `CopyPosition` and `Exposure`. */
@@ -39,7 +48,7 @@ export const SOURCE_PARAMETER = 'lockholm-source';
 /** The most sources that a version lists. */
 export const MAX_EXPOSURES = 4;
 
-/** A source has had some data in clear, or its key. */
+/** A record that a source has had some data in plaintext, or has had its key. */
 export interface Exposure {
   readonly source: string;
   /** When the data was copied from there, in milliseconds since the epoch. */
@@ -47,9 +56,10 @@ export interface Exposure {
 }
 
 /**
- * The value of a resource's cutover record. `opening` is written before the resource opens, and returns to
- * `mirror` if the resource stays closed. `open` is final. The server accepts mirror writes only in the state
- * `mirror`, or if there is no record.
+ * The state of a resource's cutover, the switch from mirroring the source to serving clients. `opening` is
+ * recorded before the resource is opened to clients, and reverts to `mirror` if the resource stays closed.
+ * `open` is final. The server accepts mirror writes only in the state `mirror`, or if there is no cutover
+ * record.
  */
 export type CutoverState = 'mirror' | 'opening' | 'open';
 

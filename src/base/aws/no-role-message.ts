@@ -1,9 +1,12 @@
-/** Explains a sign-in that no role admits. `lockholm login` and the console both show this text. */
+/**
+ * Builds the message for a person who has signed in through SSO, but may not assume any role. `lockholm
+ * login` and the console both show this text.
+ */
 import { printableJson } from '../text/printable.ts';
 
 type Claims = Readonly<Record<string, unknown>>;
 
-/** The values that are shown of each claim. */
+/** The maximum number of values that are shown for each claim. */
 const MAX_VALUES = 50;
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Shapes of the operator's operations, and the TypeScript types derived from them. Each member is declared
- * once, in a shape that the wire format, the server and the commands share.
+ * Helpers that define the input and output shapes of the operator's API operations, and derive TypeScript
+ * types from them. Each field is thus declared once, for the wire format, the server and the CLI.
  */
 import type { Shape, StructureShape } from './shape.ts';
 
@@ -67,7 +67,7 @@ export const accountId = { type: 'string', pattern: '[0-9]{12}' } as const;
 export const accessKeyId = { type: 'string', pattern: '[A-Z0-9]{16,128}' } as const;
 
 /**
- * Names are shown in lists, so they have no line breaks, control characters or marks that change the text's
+ * A name that is shown in lists. It has no line breaks, control characters or marks that change the text's
  * direction.
  */
 export const displayName = {

@@ -25,13 +25,14 @@ export const isPageKey = (key: unknown): key is string =>
 /** A page ends with the item that reaches this size, so that encoding it takes little time and memory. */
 export const PAGE_BYTES = 1024 * 1024;
 /**
- * The bytes of a member's name and punctuation, and the further bytes of a character that has to be escaped.
+ * For size estimates: the bytes of a field's name and punctuation, and the extra bytes of an escaped
+ * character.
  */
 const MEMBER_BYTES = 24;
 const ESCAPE_BYTES = 5;
 const UNESCAPED = /[ !#-%(-;=?-[\]-~]+/g;
 
-/** Estimates the bytes of a value in an answer, in any protocol. */
+/** Estimates the size of a value in a response, in bytes, for any protocol. */
 export function encodedSize(value: unknown): number {
   if (typeof value === 'string')
     return MEMBER_BYTES + value.length + ESCAPE_BYTES * value.replaceAll(UNESCAPED, '').length;
@@ -41,7 +42,8 @@ export function encodedSize(value: unknown): number {
 }
 
 /**
- * Collects the items of a page, which ends by count or by bytes. It takes the first item whatever its size.
+ * Collects the items of a page until it reaches `limit` items or PAGE_BYTES. The first item is always
+ * accepted.
  */
 export class PageItems<T> {
   readonly items: T[] = [];
@@ -52,7 +54,7 @@ export class PageItems<T> {
     this.#limit = limit;
   }
 
-  /** Returns false if the page is full, so that the item belongs to the next one. */
+  /** Adds an item. Returns false instead if the page is full, so that the item belongs to the next page. */
   add(item: T): boolean {
     if (this.items.length >= this.#limit || this.#bytes >= PAGE_BYTES) return false;
     this.items.push(item);

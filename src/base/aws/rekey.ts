@@ -1,21 +1,25 @@
 /**
- * The client's side of RekeyObjects (docs/internals/decisions/rekey.md), for the command and the console. The
- * server does the work, a page for each call. The versions' own key material records the progress, so a
- * second run resumes the first.
+ * The client side of RekeyObjects, which re-encrypts the objects of a bucket
+ * (docs/internals/decisions/rekey.md). The CLI and the console share this code. The server does the work, one
+ * page of object versions for each call. Each version records which key material it is under, so a second run
+ * resumes where the first stopped.
  */
 
 import type { AccessLoss, PreviewRekeyRequest, PreviewRekeyResponse } from './shapes/lockholm.ts';
 
 /** Clients can write under the old material during a pass, so passes repeat until one finds nothing to do. */
 const MAX_PASSES = 4;
-/** How many versions are named for each reason, in text and in JSON. */
+/** How many skipped versions are listed for each reason: SHOWN in text, and KEPT in JSON. */
 const SHOWN = 10;
 const KEPT = 1000;
 
 /** Returns the text of an XML element's child. */
 type TextOf = (child: string) => string | undefined;
 
-/** Calls RekeyObjects, and returns readers of the response's root and of each of its elements `Left`. */
+/**
+ * Calls RekeyObjects for one page. Returns readers for the response's root element and for each `Left`
+ * element.
+ */
 export type RequestPage = (
   marker: string | undefined,
 ) => Promise<{ readonly text: TextOf; readonly left: readonly TextOf[] }>;
@@ -34,15 +38,15 @@ interface LeftVersion {
   readonly Key: string;
   readonly VersionId: string | undefined;
   readonly UploadId: string | undefined;
-  /** When it can move, in ISO 8601. */
+  /** When the version can be re-encrypted, in ISO 8601. */
   readonly Until: string | undefined;
 }
 
-/** The versions that were left behind for one reason. */
+/** The versions that were skipped for one reason. */
 interface Left {
   readonly Reason: string;
   Count: number;
-  /** When the last of them can move. */
+  /** When the last of these versions can be re-encrypted. */
   Until?: string;
   readonly Versions: LeftVersion[];
 }
@@ -51,7 +55,7 @@ interface Left {
 interface Pass {
   rekeyed: number;
   unchanged: number;
-  /** The versions that a client wrote while they were re-encrypted. */
+  /** The number of versions that a client wrote while they were being re-encrypted. */
   changed: number;
   defaultKey: string | undefined;
   readonly left: Map<string, Left>;
@@ -67,7 +71,7 @@ export function rekeyRequest(name: string, keyId: string | undefined) {
 
 export const isComplete = ({ Left, IsSettled }: RekeyResult): boolean => IsSettled && Left.length === 0;
 
-/** Returns what a user is shown at the end. */
+/** Returns the summary that is shown at the end. */
 export const rekeyLines = ({
   Rekeyed,
   Unchanged,
@@ -89,11 +93,11 @@ export function previewRequest(name: string, KeyId: string): PreviewRekeyRequest
   return { Bucket: bucket, KeyId, Prefix: query.prefix, IsExact: query.exact !== undefined };
 }
 
-/** Whether a move to another key takes something away, or could not be checked. */
+/** Whether a move to another key removes access or worsens a custody answer, or could not be checked. */
 export const needsConsent = ({ Losses, Worse, Unchecked }: PreviewRekeyResponse): boolean =>
   Losses.length + Worse.length + Unchecked.length > 0;
 
-/** Returns what a user is shown before a move to another key. */
+/** Returns the warnings that are shown before a move to another key. */
 export const previewLines = ({
   KeyArn,
   Losses,
@@ -114,7 +118,10 @@ function lossLine({ Principal, Uses, IsCertain, Note }: AccessLoss): string {
   return `  ${Principal} ${IsCertain ? 'can' : 'may'} no longer ${verbs}.${Note ? ` ${Note}` : ''}`;
 }
 
-/** Runs a whole rekey. `show` gets a line of progress after each page. */
+/**
+ * Re-encrypts until a pass finds nothing to do, or for MAX_PASSES. `show` gets a line of progress after each
+ * page.
+ */
 export async function runRekey(requestPage: RequestPage, show: (text: string) => void): Promise<RekeyResult> {
   let Rekeyed = 0;
   let DefaultKey: string | undefined;

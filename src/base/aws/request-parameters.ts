@@ -1,5 +1,5 @@
 /**
- * Formats request parameters for the journal as CloudTrail does: the names of structure members begin in
+ * Formats request parameters for the audit log as CloudTrail does: the names of structure members begin in
  * lower case, at any depth, and maps are left unchanged. See AWS KMS Developer Guide, "TagResource" and
  * "Encrypt" under "Examples of AWS KMS log entries".
  */

@@ -1,18 +1,24 @@
-/** Where a cluster's unlock code and administrator's password are saved, as its owner states with a tag. */
+/**
+ * The tag with which the owner of an HSM cluster declares where its unlock code and administrator's password
+ * are stored. The custody report depends on this declaration.
+ */
 
 export const SECRETS_TAG = 'lockholm:secrets-on';
 
-/** The server's machine, the HSMs' machine, or neither. */
+/** The possible locations: the server's machine, the HSMs' machine, or neither. */
 export const secretsLocations = ['server', 'hsms', 'elsewhere'] as const;
 export type SecretsLocation = (typeof secretsLocations)[number];
 
 /**
- * A further value, for a cluster with a quorum. Like `elsewhere`, and the unlock code has been replaced with
- * one that only a keeper has: docs/audit/custody-report.md, "A quorum of administrators".
+ * A further value of the tag, for a cluster with a quorum. It means `elsewhere`, and also that the unlock
+ * code was replaced by one that only a separate unlock-code holder has (docs/audit/custody-report.md, "A
+ * quorum of administrators").
  */
 export const WITH_KEEPER = 'keeper';
 
-/** Returns the command that sets the tag. Without a Region, it uses that of the user's profile. */
+/**
+ * Returns the command that sets the tag. Without `region`, the command uses the Region of the user's profile.
+ */
 export const secretsTagCommand = (
   clusterId: string,
   location: SecretsLocation | typeof WITH_KEEPER,

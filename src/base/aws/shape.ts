@@ -44,7 +44,7 @@ export interface MapShape extends Bounds {
 }
 export interface StructureShape {
   readonly type: 'structure';
-  /** In the model's order, which is the order of validation errors. */
+  /** The fields in the model's order, which is also the order of validation errors. */
   readonly members: Readonly<Record<string, Shape>>;
   readonly required: readonly string[];
   /**

@@ -1,7 +1,10 @@
-/** The trust policy of a role for people who sign in. `lockholm init` and the console both write it. */
+/**
+ * Builds the trust policy of an IAM role for people who sign in through SSO. `lockholm init` and the console
+ * both use it.
+ */
 import { providerName } from './issuers.ts';
 
-/** The policy of the first role. */
+/** The managed policy that the first such role gets. */
 export const ADMINISTRATOR_POLICY = 'arn:aws:iam::aws:policy/AdministratorAccess';
 
 export interface SignInProvider {
@@ -11,19 +14,20 @@ export interface SignInProvider {
   readonly clientId: string;
 }
 
-/** It admits a person if the claim of her token has one of the values. */
+/** A condition that is true if the claim in a person's token has one of the values. */
 export interface ClaimMatch {
   readonly claim: string;
   readonly values: readonly string[];
 }
 
-/** Returns the ARN under which IAM knows the issuer in that account. */
+/** Returns the ARN of the issuer's IAM OIDC provider in the account. */
 export const signInProviderArn = ({ account, issuer }: Omit<SignInProvider, 'clientId'>): string =>
   `arn:aws:iam::${account}:oidc-provider/${providerName(issuer)}`;
 
 /**
- * Returns a trust policy, as JSON, that admits the people for whom one of the matches holds. Throws Error,
- * with a sentence for the user, if there is no value, or one is invalid. IAM checks the claims.
+ * Returns a trust policy, as JSON, that lets a person assume the role if any of the matches is true. The
+ * names of claims are not validated here, because IAM does that.
+ * @throws Error, with a message for the user, if no match has a value or a value is invalid.
  */
 export function signInTrust(provider: SignInProvider, ...matches: readonly ClaimMatch[]): string {
   const name = providerName(provider.issuer);

@@ -1,8 +1,9 @@
-/** CloudTrail has this instead of address and user agent for actions of AWS itself. */
+/** The source address and user agent that CloudTrail records for actions of AWS itself. */
 export const INTERNAL_ADDRESS = 'AWS Internal';
 
 /**
- * Returns an event's address for a reader, who would take CloudTrail's words to mean that AWS was involved.
+ * Returns an event's source address for display. "AWS Internal" is replaced, because a reader would take it
+ * to mean that AWS was involved.
  */
 export const addressInWords = (address: string): string =>
   address === INTERNAL_ADDRESS ? '(this server)' : address;

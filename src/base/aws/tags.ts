@@ -17,8 +17,8 @@ const faults = {
 } satisfies Record<string, (tags: readonly TagPair[]) => boolean>;
 
 /**
- * Returns a function that throws the error of the first listed fault that its tags have, and otherwise
- * returns them.
+ * Returns a validator for lists of tags. It checks the faults in `refusals` in order, and throws the error of
+ * the first that applies. It returns valid tags unchanged.
  */
 export const tagValidator =
   <Tag>(pairOf: (tag: Tag) => TagPair, refusals: readonly (readonly [keyof typeof faults, () => Error])[]) =>

@@ -1,10 +1,14 @@
-/** Encrypts to age recipients (https://c2sp.org/age). The library is loaded on first use. */
+/**
+ * Public-key encryption in the age format (https://c2sp.org/age). A *recipient* is a public key, and an
+ * *identity* is a private key. The library is loaded on first use.
+ */
 
 import { fillRandom } from './random.ts';
 
 /**
- * The library has no parameter for its random source: it takes file keys, ephemeral keys and nonces from the
- * global `crypto.getRandomValues`. This replaces that function with one that reads from the kernel.
+ * Loads the age library, and makes it read randomness from the kernel. The library has no parameter for its
+ * random source, so this replaces the global `crypto.getRandomValues`, from which it takes file keys,
+ * ephemeral keys and nonces.
  */
 function library() {
   crypto.getRandomValues = getRandomValues;

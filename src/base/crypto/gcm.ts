@@ -7,13 +7,13 @@ import { randomBytes } from './random.ts';
 
 export const GCM_NONCE_SIZE = 12;
 export const GCM_TAG_SIZE = 16;
-/** For keys that encrypt only one message. A nonce MUST NOT be used twice with one key. */
+/** An all-zero nonce, for keys that encrypt only one message. A nonce MUST NOT be used twice with one key. */
 export const FIXED_NONCE = Buffer.alloc(GCM_NONCE_SIZE);
 
 const ALGORITHM = 'aes-256-gcm';
 const options = { authTagLength: GCM_TAG_SIZE };
 
-/** Returns ciphertext and tag separately, without copying them. */
+/** Encrypts, and returns the ciphertext and the tag separately, without copying them. */
 export function gcmEncrypt(
   key: CipherKey,
   nonce: Uint8Array,
@@ -70,15 +70,18 @@ export function gcmOpen(
 const GMAC_KEY_SIZE = 16;
 
 /**
- * A checksum of stored bytes that their store cannot forge, because it never sees the random key. It is about
- * as fast as a CRC. The text is the base64 of the key and the tag (docs/internals/formats/stored-object.md,
- * "Checksum").
+ * Computes a keyed checksum (GMAC) of stored bytes. The storage cannot forge it, because the storage never
+ * sees the random key. It is about as fast as a CRC. A checksum's text is the base64 of the key and the tag
+ * (docs/internals/formats/stored-object.md, "Checksum").
  */
 export class Gmac {
   readonly #key: Buffer;
   readonly #cipher: CipherGCM;
 
-  /** Given an earlier checksum, it takes that one's key, so that the same bytes give the same text. */
+  /**
+   * Uses a new random key, or the key of an `earlier` checksum, so that the same bytes give the same text
+   * again.
+   */
   constructor(earlier?: string) {
     this.#key = earlier
       ? Buffer.from(earlier, 'base64').subarray(0, GMAC_KEY_SIZE)
@@ -91,7 +94,7 @@ export class Gmac {
     return this;
   }
 
-  /** It can be called only once. */
+  /** Returns the checksum's text. It can be called only once. */
   digest(): string {
     this.#cipher.final();
     return Buffer.concat([this.#key, this.#cipher.getAuthTag()]).toString('base64');

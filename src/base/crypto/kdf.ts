@@ -72,10 +72,10 @@ export function derive(key: KeyObject, label: Label, context: Uint8Array): Buffe
   return createHmac('sha256', key).update(label.input).digest();
 }
 
-/** A label is nearly always used with the same sizes. */
+/** The last precomputed input of each label, which is nearly always used with the same sizes again. */
 const lastLabels = new Map<KdfLabel, Label & { readonly blocks: number }>();
 
-/** Returns `blocks` times 32 bytes, which the caller erases. */
+/** Derives `blocks` times 32 bytes, which the caller erases. */
 export function deriveBlocks(key: Uint8Array, label: KdfLabel, context: Uint8Array, blocks: number): Buffer {
   let known = lastLabels.get(label);
   if (known?.contextSize !== context.length || known.blocks !== blocks) {

@@ -1,4 +1,7 @@
-/** The subset of PKCS#11 URIs (RFC 7512) that names the key of a seal. */
+/**
+ * Parses the PKCS#11 URI (a subset of RFC 7512) that names the key in a hardware HSM with which the server's
+ * seal is opened.
+ */
 
 export interface KeyUri {
   readonly module: string;
@@ -6,7 +9,7 @@ export interface KeyUri {
   /** The key's label. */
   readonly object: string;
   readonly pinFile: string;
-  /** See `TokenSettings`. */
+  /** Parameters for the vendor's module. See `TokenSettings`. */
   readonly parameters: string | undefined;
   readonly generatesIv: boolean;
 }
@@ -17,8 +20,8 @@ export const SEAL_KEY_LABEL = 'lockholm-seal';
 const ATTRIBUTES = ['token', 'object', 'module-path', 'pin-source', 'x-parameters', 'x-generates-iv'];
 
 /**
- * Returns undefined if an attribute is missing, repeated or unknown. `pin-value` is unknown: settings are not
- * secret.
+ * Parses a key's URI. Returns undefined if an attribute is missing, repeated or unknown. `pin-value` is
+ * deliberately not supported, because the configuration is not secret.
  */
 export function parseKeyUri(uri: string): KeyUri | undefined {
   if (!uri.startsWith('pkcs11:')) return undefined;

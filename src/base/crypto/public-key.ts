@@ -1,6 +1,6 @@
 /**
- * Reads and writes public keys in files. Outside keys/engine/ and keys/hsm/, only this module exports keys,
- * and only public ones.
+ * Converts public keys between PEM, DER and JWK. Outside keys/engine/ and keys/hsm/, only this module exports
+ * keys, and only public ones.
  */
 import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 

@@ -1,6 +1,6 @@
 /**
- * A decrypted share of a seal's quorum, with its slot, share holder and value:
- * docs/internals/formats/seal-file.md.
+ * Matches a decrypted Shamir share of the server's seal, and captures its slot, share holder and value
+ * (docs/internals/formats/seal-file.md).
  */
 export const SHARE_LINE = /^lockholm-share-v1 (quorum-[0-9]{1,9}) ([a-z0-9._@-]{1,64}) (\S{1,100})$/;
 

@@ -1,18 +1,21 @@
 /**
- * Paths in a data folder (docs/internals/formats/store.md). For the files of HSMs, see
- * keys/hsm-host/files.ts.
+ * The paths of the files in a server's data folder (docs/internals/formats/store.md). For the files of HSMs,
+ * see keys/hsm-host/files.ts.
  */
 import { join } from 'node:path';
 
 export const JOURNAL_FOLDER = 'journal';
-/** The bundles of a single server's tiles (docs/internals/formats/log-tree.md). */
+/**
+ * The folder with the tiles of the audit log's Merkle tree, on a single server
+ * (docs/internals/formats/log-tree.md).
+ */
 export const TILES_FOLDER = 'tiles';
 
 export const storePath = (data: string): string => join(data, 'lockholm.db');
-/** It exists while a node on PostgreSQL runs. Commands present its content to read the journal. */
+/** A token that commands present to read the audit log. The file exists while a node on PostgreSQL runs. */
 export const journalTokenPath = (data: string): string => join(data, 'journal-token');
 /**
- * On a host of HSMs or volumes, the last commit that its nodes have seen
+ * On a host of HSMs or volumes: the last database commit that the server's nodes have seen
  * (docs/internals/formats/hsm-host.md).
  */
 export const lastCommitPath = (data: string): string => join(data, 'last-commit');
@@ -21,29 +24,37 @@ export const journalPath = (data: string): string => join(data, JOURNAL_FOLDER);
 export const objectsPath = (data: string): string => join(data, 'objects');
 /** The file that contains this node's name, as used in its journal, and a line feed. */
 export const nodePath = (data: string): string => join(data, 'node');
-/** Exists from a restore until the first start is complete. */
+/** A marker that exists from a restore until the first start is complete. */
 export const pendingRestorePath = (data: string): string => join(data, 'restore.json');
-/** Exists from a failed erasure until one succeeds. */
+/** A marker that exists from a failed erasure of deleted data until an erasure succeeds. */
 export const erasureFailedPath = (data: string): string => join(data, 'erasure-failed');
-/** After `restore --at`, the later calls that were not read-only. */
+/** After `restore --at`: the calls that changed something after the chosen time. */
 export const laterCallsPath = (data: string): string => join(data, 'later-calls.jsonl');
 /** The new keys and key material that are not in the backup repository yet. */
 export const unsavedKeysPath = (data: string): string => join(data, 'unsaved-keys.json');
-/** The newest images of HSMs on tenants' machines (docs/internals/formats/hsm-image.md). */
+/** The newest backups of HSMs on tenants' machines (docs/internals/formats/hsm-image.md). */
 export const spareImagesPath = (data: string): string => join(data, 'spare-images');
-/** How far the server had come when this node last saw it (docs/internals/formats/history.md). */
+/**
+ * The last state of the server that this node has seen, such as its signed checkpoints. It is used to detect
+ * a rollback (docs/internals/formats/history.md).
+ */
 export const historyPath = (data: string): string => join(data, 'history.json');
-/** Exists from `lockholm recover` until the front has acted on the operator's choice. */
+/** The operator's choice in `lockholm recover`. The file exists until the API process has acted on it. */
 export const choicePath = (data: string): string => join(data, 'recover.json');
-/** Exists from the time when a single server is found behind its repository until it is restored. */
+/**
+ * A marker for recovery mode. It exists from when a single server is found to be older than its backup
+ * repository until the server is restored.
+ */
 export const holdPath = (data: string): string => join(data, 'held');
 /** The data that `lockholm recover` has replaced on a single server. */
 export const replacedPath = (data: string): string => join(data, 'replaced');
-/** Exists while a bucket that `lockholm backup retrieve` creates may lack its settings. */
+/**
+ * A marker that exists while a bucket that `lockholm backup retrieve` creates may still lack its settings.
+ */
 export const unfinishedBucketPath = (data: string, bucket: string): string =>
   join(data, `unfinished-bucket-${bucket}`);
 /** The archive of a legal order (docs/internals/formats/order-archive.md). */
 export const orderArchivePath = (data: string, order: string): string =>
   join(data, 'orders', `${order}.tar.age`);
-/** Occupies the space that a single server needs to start on a full disk. */
+/** A file that reserves the space that a single server needs to start on a full disk. */
 export const startReservePath = (data: string): string => join(data, 'start-reserve');

@@ -9,9 +9,14 @@ import { readFileIfExists, replaceFileDurably, syncFolder } from './durable-file
 import { findFilesOpenToOthers } from './private-files.ts';
 
 /**
- * `locked`: another server uses the folder. `permissions`: the folder or a file in it belongs to another
- * user, is open to others, or cannot be written. `foreign`: the folder has files, but no VERSION of Lockholm.
- * `newer-format`: a newer Lockholm wrote it. `path`: its path is too long. `full`: its disk is full.
+ * Why a data folder cannot be used.
+ * - `locked`: another server uses the folder.
+ * - `permissions`: the folder or a file in it belongs to another user, is open to others, or cannot be
+ *   written.
+ * - `foreign`: the folder has files, but no VERSION of Lockholm.
+ * - `newer-format`: a newer Lockholm wrote it.
+ * - `path`: its path is too long.
+ * - `full`: its disk is full.
  */
 export type DataFolderErrorCode = 'locked' | 'permissions' | 'foreign' | 'newer-format' | 'path' | 'full';
 
@@ -29,7 +34,7 @@ export class DataFolderError extends Error {
 }
 
 export interface DataFolder {
-  /** Absolute. */
+  /** The absolute path. */
   readonly path: string;
   /** Whether the folder was empty or absent before. */
   readonly created: boolean;
@@ -113,7 +118,7 @@ async function makeFolders(path: string): Promise<boolean> {
   return true;
 }
 
-/** Rejects with DataFolderError unless the folder is this user's, private and writable. */
+/** Rejects with DataFolderError unless the folder belongs to this user, and is private and writable. */
 export async function checkFolderAccess(path: string): Promise<void> {
   const folder = await stat(path);
   const refuse = (why: string) => new DataFolderError('permissions', `data folder ${path} ${why}`);

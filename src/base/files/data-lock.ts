@@ -1,6 +1,7 @@
 /**
- * Locks a data folder for one server. The lock is released when its process ends, after `kill -9` too. The
- * supervisor and the front have one each, because a front can outlive its supervisor for a moment.
+ * Locks a data folder, so that only one server uses it. A lock is released when its process ends, even by
+ * `kill -9`. The supervisor and the API process have one lock each, because the API process can outlive its
+ * supervisor for a moment.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,15 +9,20 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DataFolderError } from './data-folder.ts';
 import { lockFile } from './exclusive-file.ts';
 
-/** `lock` is the supervisor's, `front-lock` the front's, and `drill-lock` that of `backup drill`. */
+/**
+ * The locks: `lock` for the supervisor, `front-lock` for the API process, and `drill-lock` for `backup
+ * drill`.
+ */
 export type LockName = 'lock' | 'front-lock' | 'drill-lock';
 
 const RETRY_MS = 20;
 
 /**
- * Acquires the lock, and resolves with a function that releases it. If the lock is still held after `waitMs`,
- * rejects with DataFolderError `locked`, which names the folder and the holder's process id. Calls
- * `onAbandoned` if the last holder has ended without releasing the lock.
+ * Acquires a lock on the folder.
+ * @param waitMs How long to wait for another holder to release the lock.
+ * @param onAbandoned Called if the previous holder ended without releasing the lock.
+ * @returns A function that releases the lock.
+ * @throws DataFolderError `locked`, which names the folder and the holder's process id.
  */
 export async function lockDataFolder(
   folder: string,
@@ -43,7 +49,8 @@ export async function lockDataFolder(
 }
 
 /**
- * SQLite's `errcode` 26 (NOTADB) means that another program has overwritten the file. The file holds no data.
+ * Calls `lockFile`, and explains its errors. SQLite's `errcode` 26 (NOTADB) means that another program has
+ * overwritten the file. Removing it is safe, because it holds no data.
  */
 function hold(path: string): (() => void) | undefined {
   try {

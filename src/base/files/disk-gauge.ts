@@ -24,8 +24,9 @@ export type DiskSpace = FieldType<typeof diskSpace>;
 export const diskReport = struct({ disks: checked(list(diskSpace), 'disks', ({ length }) => length <= 16) });
 
 /**
- * Leaves out folders that do not exist, or are on a read-only mount. It measures one folder at a time, so
- * that a hung mount blocks only one thread of the pool. A disk without free inodes has no free bytes.
+ * Returns the disk space under each folder, leaving out folders that do not exist or are on a read-only
+ * mount. A disk without free inodes is reported as full. Folders are measured one at a time, so that a hung
+ * mount blocks only one thread of the pool.
  */
 export async function measureFolders(folders: readonly NamedFolder[]): Promise<DiskSpace[]> {
   const disks: DiskSpace[] = [];
@@ -52,7 +53,7 @@ const WAIT_MS = 500;
  * one, and only one is under way at a time.
  */
 export class DiskGauge {
-  /** Empty if the last measurement has failed. */
+  /** The last measurement, which is empty if it failed. */
   disks: readonly DiskSpace[] = [];
   readonly #measure: () => Promise<readonly DiskSpace[]>;
   #measuring: Promise<unknown> | undefined;

@@ -1,4 +1,4 @@
-/** Monitors disks for the health checks. */
+/** Detects full disks, for the health checks and for code that must stop writing before a write fails. */
 import { open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { randomUUID } from '../crypto/random.ts';
@@ -9,7 +9,7 @@ const MIB = 1024 * 1024;
 
 export interface MonitoredFolder {
   readonly folder: string;
-  /** For messages: `database`, `journal`. */
+  /** The folder's name in messages, such as `database` or `journal`. */
   readonly name: string;
   /** Whether the last write there failed because the disk was full. */
   readonly refused?: () => boolean;
@@ -20,7 +20,7 @@ export interface MonitorOptions {
   readonly lowBytes?: number;
   /** A full disk counts as usable again once this many bytes can be written. Default 8 MiB. */
   readonly reserveBytes?: number;
-  /** Default 500. */
+  /** The interval between checks. Default: 500. */
   readonly everyMs?: number;
   /** Called when the first folder becomes full, and when none is full any more. */
   readonly onChange?: (isFull: boolean) => void;
@@ -108,7 +108,7 @@ const realDisk: Disk = {
   },
 };
 
-/** Unlinks the file before it writes to it, so that a kill leaves nothing behind. */
+/** Writes a test file of `bytes`. The file is unlinked first, so that a kill leaves nothing behind. */
 async function writeUnnamed(path: string, bytes: number): Promise<void> {
   const file = await open(path, 'wx', 0o600);
   try {

@@ -1,6 +1,8 @@
 /**
- * Handles full disks: measures free space, and guards startup. Sandboxed HSMs cannot load this file, and use
- * `diskFull` in keys/hsm/protocol/errors.ts instead.
+ * Handles full disks: measures free space, decides how much of it tenants may use, and guards startup. A part
+ * of each disk, the *reserve*, is kept free so that a server can still log, revoke and delete.
+ *
+ * Sandboxed HSMs cannot load this file, and use `diskFull` in keys/hsm/protocol/errors.ts instead.
  */
 import { existsSync, readdirSync, rmdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -43,14 +45,14 @@ export function freeSpace(folder: string): FreeSpace {
 }
 
 /**
- * One of several accounts may hold this many times the space that is still free, unless it has a limit of its
- * own.
+ * The default storage limit on a server with several accounts: one account may use this many times the space
+ * that is still free.
  */
 export const SHARE_RATIO = 8;
 
 const RESERVED_FILES = 256;
 
-/** The reserve is 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
+/** Returns the size of the reserve: 2% of the disk, from 64 MiB to 1 GiB, but at most a third. */
 const reserveOf = (total: number): number => Math.min(Math.max(total / 50, 64 * MIB), 1024 * MIB, total / 3);
 
 /** Whether half of the reserve is used up. */
@@ -71,12 +73,14 @@ export function spaceForRows(free: FreeSpace, reusable: number): number {
   return Math.max(0, free.bytes - (reserveOf(free.total) * 3) / 4 + (isReserveLow(free) ? 0 : reusable));
 }
 
-/** This is enough for a start, and for the calls that then use keys and delete. */
+/**
+ * The size of the file that reserves space for a start, and for the calls that then use keys and delete data.
+ */
 const START_RESERVE = 4 * MIB;
 
 /**
- * Sets space aside in a file, if the disk can spare it. Other programs can fill the reserve that is only kept
- * free.
+ * Reserves space for the next start in a file, if the disk can spare it. Merely keeping space free is not
+ * enough, because other programs can fill it.
  */
 export function keepStartReserve(data: string): void {
   const path = startReservePath(data);
@@ -124,7 +128,7 @@ export async function withDiskSpace<T>(
 const nearestFolder = (folder: string): string =>
   existsSync(folder) || dirname(folder) === folder ? folder : nearestFolder(dirname(folder));
 
-/** Removes only what this start created: a folder with any other file in it stays. */
+/** Removes a data folder that this start created. A folder with any other file in it stays. */
 function removeNewFolder(data: string, base: string): void {
   const names = existsSync(data) ? readdirSync(data) : [];
   if (!names.every((name) => FIRST_FILES.test(name))) return;
@@ -141,7 +145,9 @@ function removeNewFolder(data: string, base: string): void {
  */
 const SPREAD = 0x9e3779b1;
 
-/** Zeros take no space on a file system that compresses or leaves holes; words that do not repeat do. */
+/**
+ * Returns data that takes real space. Zeros would take none on a file system that compresses or leaves holes.
+ */
 export function filler(bytes: number): Uint32Array {
   const words = new Uint32Array(bytes / 4);
   for (let i = 0; i < words.length; i++) words[i] = Math.imul(i, SPREAD);

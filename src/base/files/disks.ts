@@ -1,11 +1,11 @@
 /**
- * Finds the disks behind a path. Device numbers are not enough: two partitions or volumes of one disk are
- * lost together.
+ * Finds the physical disks and the mount behind a path, for example to check that a backup is on another disk
+ * than the data. Device numbers are not enough: two partitions or volumes of one disk are lost together.
  */
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
-/** proc_pid_mountinfo(5). Only Linux has it. */
+/** The mount table (proc_pid_mountinfo(5)). Only Linux has it. */
 const MOUNTS = '/proc/self/mountinfo';
 
 interface Mount {

@@ -27,9 +27,9 @@ export function syncFolderNow(path: string): void {
 }
 
 /**
- * Throws if the file at `path` is not the one that was opened. It was then removed or replaced, and what is
- * written to it is lost when it is closed. The check is synchronous because it takes less time than a call to
- * another thread.
+ * Throws if the file at `path` is no longer the one that was opened. If the file was removed or replaced,
+ * anything written to it is lost when it is closed. The check is synchronous because it takes less time than
+ * a call to another thread.
  */
 export function checkNotReplaced(path: string, opened: FileHandle): void {
   const named = statSync(path, { bigint: true, throwIfNoEntry: false });

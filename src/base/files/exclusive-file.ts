@@ -1,7 +1,9 @@
 /**
- * A lock that ends with its process, however that ends: an exclusive transaction on an empty SQLite file.
- * POSIX drops a process's locks on a file when the process closes any descriptor of it (fcntl(2)), so the
- * process MUST open the file through SQLite alone.
+ * A file lock that is released when its process ends, even by a crash. It is implemented as an exclusive
+ * transaction on an empty SQLite file.
+ *
+ * POSIX drops a process's locks on a file when the process closes any descriptor of that file (fcntl(2)), so
+ * the process MUST open the file through SQLite alone.
  */
 import { closeSync, openSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
@@ -11,8 +13,8 @@ const BUSY = 5;
 const held = new Set<DatabaseSync>();
 
 /**
- * Returns a function that releases the lock, or undefined if the file is locked already, by this process or
- * another.
+ * Locks the file without waiting. Returns a function that releases the lock, or undefined if the file is
+ * locked already, by this process or another.
  */
 export function lockFile(path: string): (() => void) | undefined {
   createIfAbsent(path);
@@ -30,7 +32,10 @@ export function lockFile(path: string): (() => void) | undefined {
   };
 }
 
-/** Never opens an existing file, because closing the descriptor would drop this process's locks on it. */
+/**
+ * Creates the file. An existing one is never opened, because closing it would drop this process's locks on
+ * it.
+ */
 function createIfAbsent(path: string): void {
   try {
     closeSync(openSync(path, 'wx', 0o600));

@@ -1,16 +1,22 @@
-/** Operators run commands as root, but a server cannot use files that root has created in its data folder. */
+/**
+ * Lets a command that runs as root act as the owner of a data folder. Operators often run commands as root,
+ * but the server cannot use files that root has created in its folder.
+ */
 import { lstatSync, type Stats, statSync } from 'node:fs';
 
-/** Returns the owner of a folder, if this process is root's and the folder is another user's. */
+/** Returns the owner of a folder if this process runs as root and another user owns the folder. */
 export function findOtherOwner(folder: string): Pick<Stats, 'uid' | 'gid'> | undefined {
   if (process.geteuid?.() !== 0) return undefined;
-  // That user could replace its folder with a link to one of root's, so only root's own link is followed.
+  // The owner could replace the folder with a link to one of root's, so follow a link only if root owns it.
   const named = lstatSync(folder, { throwIfNoEntry: false });
   const owner = named?.uid === 0 ? statSync(folder) : named;
   return owner?.uid === 0 ? undefined : owner;
 }
 
-/** Makes a process of root use files as the folder's owner, until the result is disposed. */
+/**
+ * If this process runs as root, switches its effective user to the folder's owner until the result is
+ * disposed.
+ */
 export function actAsOwner(folder: string): Disposable | undefined {
   const owner = findOtherOwner(folder);
   if (owner === undefined) return undefined;

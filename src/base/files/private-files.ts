@@ -32,7 +32,7 @@ export async function findFilesOpenToOthers(data: string): Promise<readonly stri
 
 const namesIn = (folder: string): Promise<readonly string[]> =>
   readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    // If there is a file in its place, or a broken link, opening the journal reports it.
+    // If the journal's path is a file or a broken link, opening the journal reports that later.
     if (error.code === 'ENOTDIR' || error.code === 'ENOENT') return [];
     throw error;
   });

@@ -1,7 +1,7 @@
 /**
- * Holds more lines than fit in memory, in 256 partitions that are read one at a time. Two large sets can so
- * be compared partition by partition, as in a database's hash join. The file is only appended to, which is
- * far cheaper than an index of random names.
+ * Temporary storage for sets of lines that do not fit in memory. Lines are hashed into 256 partitions, which
+ * are read one at a time. Two large sets can thus be compared partition by partition, as in a database's hash
+ * join. The file is only appended to, which is far cheaper than an index of random names.
  */
 
 import { type FileHandle, open, unlink } from 'node:fs/promises';
@@ -13,11 +13,12 @@ import { writeWhole } from './durable-file.ts';
 export const PARTITIONS = 256;
 const BUFFERED_LINES = 65_536;
 /**
- * If the file cannot be written, this many lines stay in memory. The job may be the one that frees the disk.
+ * The most lines that stay in memory if the file cannot be written. This lets a job that frees disk space run
+ * on a full disk.
  */
 const MAX_BUFFERED_LINES = 1_048_576;
 
-/** Returns the partition of a line that has no better one. */
+/** Returns the default partition of a line. */
 export const partitionOf = (line: string): number => crc32(line) % PARTITIONS;
 
 interface Partition {
@@ -26,7 +27,10 @@ interface Partition {
   readonly pieces: number[];
 }
 
-/** Calls of `flushIfFull` and `read` MUST NOT overlap. `add` may be called at any time. */
+/**
+ * A set of lines in a temporary file. Calls of `flushIfFull` and `read` MUST NOT overlap. `add` may be called
+ * at any time.
+ */
 export class SpillFile implements AsyncDisposable {
   /** The number of lines that were added. */
   size = 0;
@@ -37,19 +41,21 @@ export class SpillFile implements AsyncDisposable {
   #written = 0;
   #flushAt = BUFFERED_LINES;
 
-  /** The file is made in `folder`, and has no name there, so a crash does not leave its content behind. */
+  /** The file is created in `folder` and unlinked at once, so a crash does not leave its content behind. */
   constructor(folder: string) {
     this.#folder = folder;
   }
 
-  /** Throws RangeError if the line contains a line feed. */
+  /** Adds a line. Throws RangeError if the line contains a line feed. */
   add(line: string, partition = partitionOf(line)): void {
     if (line.includes('\n')) throw new RangeError('a line cannot contain a line feed');
     this.#partitions.getOrInsertComputed(partition, () => ({ buffered: [], pieces: [] })).buffered.push(line);
     this.size += 1;
   }
 
-  /** A caller that adds many lines MUST await this after each. */
+  /**
+   * Writes the buffered lines if there are enough. A caller that adds many lines MUST await this after each.
+   */
   flushIfFull(): Promise<void> | undefined {
     return this.size < this.#flushAt ? undefined : this.#flush();
   }
@@ -113,7 +119,7 @@ export class SpilledPairs implements AsyncDisposable {
     return this.#file.size;
   }
 
-  /** The key MUST NOT contain a space. The caller MUST await the result. */
+  /** Adds a pair. The key MUST NOT contain a space. The caller MUST await the result. */
   add(key: string, value: string): Promise<void> | undefined {
     this.#file.add(`${key} ${value}`, partitionOf(key));
     return this.#file.flushIfFull();

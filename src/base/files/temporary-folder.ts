@@ -1,5 +1,6 @@
 /**
- * Chooses the folder for temporary files and sockets. Nothing else in the program may ask for the system's.
+ * Chooses the folder for temporary files and sockets. No other code may use the system's temporary folder
+ * directly.
  */
 import { accessSync, constants, statSync } from 'node:fs';
 
@@ -8,7 +9,7 @@ import { accessSync, constants, statSync } from 'node:fs';
  * writable.
  */
 export const SHARED_MEMORY = '/dev/shm';
-/** sizeof(sun_path) - 1 on Linux and macOS. */
+/** The maximum length of a Unix socket's path: sizeof(sun_path) - 1 on Linux and macOS. */
 export const MAX_SOCKET_PATH = process.platform === 'darwin' ? 103 : 107;
 
 /**

@@ -1,4 +1,4 @@
-/** Checks who can change a path, as sshd does for the files that it obeys. */
+/** Checks whether other users can change a path, as sshd does for its configuration files. */
 import { lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
@@ -22,7 +22,7 @@ export function findUntrustedPart(path: string): string | undefined {
     realpathSync(part);
     return findUntrustedPart(resolve(dirname(part), readlinkSync(part)));
   }
-  // To write to a socket is to connect to it. In a sticky folder only owners can replace a file.
+  // Write permission on a socket only allows connecting. In a sticky folder only owners can replace a file.
   const isSafe = stats.isSocket() || (stats.isDirectory() && (stats.mode & STICKY) !== 0);
   return isSafe || (stats.mode & OTHERS_WRITE) === 0 ? undefined : part;
 }

@@ -2,7 +2,8 @@
 import { CodedError, messageOf } from '../errors.ts';
 
 /**
- * The codes have the form of Node's own, so the AWS SDK's callers treat them as network errors.
+ * Why an outgoing connection failed. The codes have the form of Node's own, so the AWS SDK's callers treat
+ * them as network errors.
  *
  * - `EUNTRUSTED`: no trusted CA has signed the server's certificate.
  * - `ECERTIFICATE`: the certificate has expired, is not valid yet, or is invalid in another way.

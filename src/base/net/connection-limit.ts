@@ -14,7 +14,7 @@ export interface ConnectionLimits {
   readonly perSource: number;
   /** How many of `perSource` may be unauthenticated. Default: all. */
   readonly unauthenticatedPerSource?: number;
-  /** How many of `total` one party can protect from eviction. Default: all. */
+  /** How many of `total` one authenticated tenant or caller can protect from eviction. Default: all. */
   readonly perParty?: number;
 }
 
@@ -24,7 +24,7 @@ interface Closable {
 
 interface Source<Connection> {
   count: number;
-  /** Oldest first. */
+  /** The source's unauthenticated connections, oldest first. */
   readonly unauthenticated: Set<Connection>;
 }
 
@@ -33,7 +33,7 @@ export class ConnectionLimit<Connection extends Closable> {
   readonly #limits: ConnectionLimits;
   /** Maps every open connection to its source, or to undefined if no per-source limit applies. */
   readonly #open = new Map<Connection, string | undefined>();
-  /** Oldest first. */
+  /** All unauthenticated connections, oldest first. */
   readonly #unauthenticated = new Set<Connection>();
   readonly #sources = new Map<string, Source<Connection>>();
   /** The party that first authenticated each connection, and the number of connections of each party. */
@@ -74,8 +74,8 @@ export class ConnectionLimit<Connection extends Closable> {
   }
 
   /**
-   * Marks a connection as authenticated, which protects it from eviction, unless its party has too many of
-   * those.
+   * Marks a connection as authenticated, which protects it from eviction. `party` names the tenant or caller.
+   * If that party already has `perParty` protected connections, this one stays unprotected.
    */
   authenticate(connection: Connection, party = ''): void {
     if (!this.#unauthenticated.has(connection)) return;

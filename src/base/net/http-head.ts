@@ -1,6 +1,6 @@
 /**
- * Reads the head of an HTTP request from the raw header lines, because Node's header object joins or drops
- * some.
+ * Gives access to the request line and headers of an HTTP request. It uses the raw header lines, because
+ * Node's header object joins or drops some repeated headers.
  */
 
 import { MIB, memoize } from '../lru-cache.ts';
@@ -16,9 +16,9 @@ const NONE: readonly string[] = [];
 /** The request line and headers of a request. Header names MUST be looked up in lower case. */
 export class HttpHead {
   readonly method: string;
-  /** As sent, without the query; percent-encoded. */
+  /** The path as sent, percent-encoded and without the query. */
   readonly path: string;
-  /** As sent, without the question mark; empty when there is none. */
+  /** The query as sent, without the question mark; empty if there is none. */
   readonly query: string;
   readonly sourceIp: string;
   /** The TLS version of the connection as Node names it, such as `TLSv1.3`; undefined without TLS. */

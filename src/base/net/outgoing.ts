@@ -25,7 +25,9 @@ export interface Route {
   readonly ca?: string | undefined;
 }
 
-/** The route to Unix sockets, to Lockholm's other machines, and to addresses that tenants choose. */
+/**
+ * The route without proxies, for Unix sockets, Lockholm's other machines, and addresses that tenants choose.
+ */
 export const DIRECT: Route = { proxies: NO_PROXIES, trust: 'public' };
 
 /** Returns the route of a command: the environment's proxies, and `ca` or else the system trust store. */
@@ -163,13 +165,16 @@ function connectLater(tunnel: Socket): Socket {
   return Object.assign(tunnel, { connecting: true });
 }
 
-/** The standard status is 407, but some proxies answer a wrong password with 401. */
+/** Describes a proxy's refusal. The standard status for a wrong password is 407, but some proxies use 401. */
 const describeRefusal = (status: number, target: string): string =>
   status === 407 || status === 401
     ? `needs a valid user name and password in its URL, status ${status}`
     : `did not connect to ${target}, status ${status}`;
 
-/** `getCACertificates()` returns another array after NODE_EXTRA_CA_CERTS has changed. */
+/**
+ * Cached TLS contexts, keyed by the result of `getCACertificates()`, which is a new array after
+ * NODE_EXTRA_CA_CERTS has changed.
+ */
 const systemContexts = new WeakMap<readonly string[], SecureContext>();
 
 /** Returns a context that trusts the public CAs and the system trust store. Parsing them is slow. */

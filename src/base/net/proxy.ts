@@ -3,7 +3,7 @@
  * docs/deployment/proxies-and-private-cas.md.
  */
 
-/** The URLs of the proxies may contain passwords, so they MUST NOT be logged or shown. */
+/** Proxy settings. The URLs of the proxies may contain passwords, so they MUST NOT be logged or shown. */
 export interface Proxies {
   /** The proxy for `https:` URLs, or null to connect directly. */
   readonly httpsProxy: string | null;

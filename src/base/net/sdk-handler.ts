@@ -1,4 +1,7 @@
-/** The request handler for clients of the AWS SDK. Only commands load it, because servers load no SDK. */
+/**
+ * The HTTP handler that makes AWS SDK clients use Lockholm's proxy and CA settings. Only CLI commands load
+ * it, because servers load no SDK.
+ */
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { createAgent, type Route } from './outgoing.ts';
 

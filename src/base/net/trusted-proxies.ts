@@ -52,8 +52,8 @@ export const clientOf =
 const UNKNOWN_ADDRESS = 'unknown';
 
 /**
- * Each proxy appends its client's address. Use the last one that is not a trusted proxy: earlier ones may be
- * forged.
+ * Returns the client's address. Each proxy appends its own client's address to X-Forwarded-For, so this takes
+ * the last entry that is not a trusted proxy. Earlier entries may be forged.
  */
 function addressOf(head: HttpHead, isProxy: IsProxy): string {
   const stated = head.all('x-forwarded-for');
@@ -75,16 +75,22 @@ const listOf = (lines: readonly string[]): string[] =>
     .map((item) => item.trim())
     .filter((item) => item !== '');
 
-/** Azure's Application Gateways always add the port of the client, and AWS's load balancers can. */
+/**
+ * Removes the port from an address. Azure's Application Gateways always add the client's port, and AWS's load
+ * balancers can.
+ */
 const withoutPort = (address: string): string =>
   /^\[(.+)\](?::[0-9]+)?$/.exec(address)?.[1] ?? /^([0-9.]+):[0-9]+$/.exec(address)?.[1] ?? address;
 
 /**
- * AWS's Application Load Balancers send this header (user guide, "HTTP headers and Application Load
- * Balancers").
+ * The header in which AWS's Application Load Balancers send the client's TLS version (user guide, "HTTP
+ * headers and Application Load Balancers").
  */
 const VERSION = 'x-amzn-tls-version';
-/** Lower than any real version, so that policies that deny old versions also deny an unknown one. */
+/**
+ * The value for an unknown TLS version. It is lower than any real one, so that policies that deny old
+ * versions deny it too.
+ */
 const UNKNOWN_VERSION = '0';
 
 function tlsVersionOf(head: HttpHead, isProxy: IsProxy): string | undefined {

@@ -1,4 +1,7 @@
-/** Calls functions in a child process, for input and output that may hang. */
+/**
+ * Calls functions in a child process. Use it for I/O that may hang, because a process can be killed and a
+ * thread cannot. The parent uses `CallProcess`, and the child calls `serveCalls`.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { messageOf } from '../errors.ts';
@@ -8,7 +11,7 @@ import { PendingCalls } from '../wire/pending-calls.ts';
 import { hardened } from './hardening.ts';
 
 type Question = readonly [id: number, method: string, args: readonly unknown[]];
-/** An unknown id only reports progress. */
+/** A message from the child. One whose id matches no call only reports progress. */
 type Answer = readonly [id: number, value?: unknown, failure?: string, code?: unknown];
 
 /** A process that has work and is silent for this long is killed. */
@@ -19,17 +22,18 @@ const HUNG_MS = 60_000;
  */
 const LOADING_MS = 20_000;
 
-/** Starts the process at the first call, and again after it has ended. */
+/** The parent's end. It starts the child process at the first call, and again after the child has ended. */
 export class CallProcess {
   readonly #start: () => ChildProcess;
   readonly #calls = new PendingCalls<unknown>();
   #child: ChildProcess | undefined;
   #busySince = 0;
-  /** It lies in the future while the program loads. */
+  /** The time of the last progress. It is set in the future while the program loads. */
   #progressedAt = 0;
 
   /**
-   * `settings` is the first message to the process. Arguments would be visible to all users of the machine.
+   * `settings` is sent as the first message, because command-line arguments would be visible to all users of
+   * the machine.
    */
   constructor(program: string, settings: object) {
     this.#start = () => {

@@ -1,9 +1,12 @@
-/** One child process that is kept running. Closing its IPC channel stops it. */
+/**
+ * Supervises one child process: starts it, restarts it with backoff, and stops it by closing its IPC channel.
+ */
 import type { ChildProcess, Serializable } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Log } from '../wire/process-log.ts';
 import { Backoff, type BackoffOptions } from './backoff.ts';
 
+/** The callbacks with which a `Child` starts its process and reports what happens to it. */
 export interface ChildPlan {
   readonly name: string;
   /**
@@ -13,7 +16,7 @@ export interface ChildPlan {
   spawn(): ChildProcess;
   failed(error: Error): void;
   message(message: unknown): void;
-  /** The process has ended. Returns whether to restart it. */
+  /** Called when the process has ended. Returns whether to restart it. */
   ended(code: number | null): boolean;
   /**
    * Whether the process was ever ready. While this is false, repeated exits go to `failed` and end the
@@ -91,7 +94,7 @@ export class Child {
     if (running !== undefined) await new Promise((resolve) => running.once('exit', resolve));
   }
 
-  /** Stops the child for good by closing its channel; kills it after `graceMs`. */
+  /** Stops the child permanently by closing its channel, and kills it if it still runs after `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#stopped = true;
     clearTimeout(this.#restart);

@@ -2,12 +2,15 @@ import { basename, join } from 'node:path';
 import { programFolder } from '../program-file.ts';
 import { quoteLinesForShell as quote } from '../text/printable.ts';
 
-/** A clone runs its own build (tools/bootstrap/program.mjs), or else its sources. */
+/**
+ * Whether this program runs from a Git clone: from the clone's own build (tools/bootstrap/program.mjs) or its
+ * sources.
+ */
 const isClone = /^(?:src$|dist\.clone-)/.test(basename(programFolder));
 
 /**
- * Nothing puts a clone's `lockholm` on the path. Returns the shell line after which it runs in any folder,
- * for the server on `data`. Returns undefined in an installation.
+ * Returns the shell line that puts a Git clone's `lockholm` command on the PATH, and points it at the data
+ * folder `data`. Returns undefined for an installed program, which needs neither.
  */
 export const cloneExports = (data: string): string | undefined =>
   isClone

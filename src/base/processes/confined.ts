@@ -1,14 +1,20 @@
-/** What a process can find out about its own sandbox. */
+/**
+ * Lets a process inspect the kernel sandbox (Landlock) in which it runs, to explain why it cannot open a
+ * path.
+ */
 import { access, constants, open } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Confinement, RESULT_VARIABLE } from './confinement.ts';
 
 const result = process.env[RESULT_VARIABLE];
-/** It is undefined if this process was started without the launcher. */
+/** The launcher's test results for this process, or undefined if it was started without the launcher. */
 export const ownConfinement = result === undefined ? undefined : (JSON.parse(result) as Confinement);
 
 const WAIT_MS = 500;
-/** There is one attempt at a time for each path, so that a hung mount blocks only one thread of the pool. */
+/**
+ * The running attempt for each path. Callers share it, so that a hung mount blocks only one thread of the
+ * pool.
+ */
 const attempts = new Map<string, Promise<boolean>>();
 
 /** Whether the sandbox keeps this process from opening a file or folder. A path that hangs is not refused. */
@@ -19,7 +25,10 @@ export async function isRefusedBySandbox(path: string): Promise<boolean> {
   return Promise.race([attempt, delay(WAIT_MS, false, { ref: false })]);
 }
 
-/** Landlock does not restrict access(2), which therefore shows whether the file's mode is the cause. */
+/**
+ * Whether opening the path fails although its mode allows reading. Landlock does not restrict access(2), so
+ * that call shows whether the mode is the cause.
+ */
 async function tryOpening(path: string): Promise<boolean> {
   try {
     await (await open(path, constants.O_RDONLY | constants.O_NONBLOCK)).close();

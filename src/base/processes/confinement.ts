@@ -1,6 +1,7 @@
 /**
- * Starts a process in the kernel's sandbox: docs/internals/decisions/confinement.md. The parent describes
- * what the process needs, and launch.ts turns that into rules.
+ * Starts a process in the Linux kernel's Landlock sandbox (docs/internals/decisions/confinement.md). The
+ * parent describes the paths that the process needs. A launcher (launch.ts) turns those into rules, enters
+ * the sandbox, and then executes the program.
  */
 import { type ChildProcess, type IOType, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { programFile } from '../program-file.ts';
 import { hardened } from './hardening.ts';
 
 /**
+ * The kinds of access to a path.
  * - `list`: see the names in a folder.
  * - `file`: read a file, also after it was replaced.
  * - `read`: read and list everything below a folder.
@@ -21,7 +23,7 @@ export type Access = 'list' | 'file' | 'read' | 'run' | 'connect' | 'write';
 export interface Need {
   /** The setting or variable that names the path, for messages. */
   readonly setting: string;
-  /** It is absolute, and need not exist. */
+  /** An absolute path, which need not exist. */
   readonly path: string;
   readonly access: Access;
 }
@@ -30,15 +32,15 @@ export interface LaunchPlan {
   /** What the process needs besides its program and the system's folders. */
   readonly needs: readonly Need[];
   /**
-   * The paths of seals, which need not exist. Each also stands for the files whose paths start with it, such
-   * as earlier generations. No rule for reading covers them unless a need names them.
+   * The paths of seal files, which protect the root key and need not exist. Each also stands for the files
+   * whose paths start with it, such as earlier generations. They are readable only if `needs` names them.
    */
   readonly secrets: readonly string[];
   /** Files that decide what other processes do, and that the process should be unable to write or create. */
   readonly trusted: readonly string[];
 }
 
-/** What the launcher has found by trying, before any code of the confined program ran. */
+/** The results of the launcher's tests of the sandbox, which ran before any code of the confined program. */
 export interface Confinement {
   /** The version of Landlock. It is 0 if the kernel has none, and then nothing was tried. */
   readonly abi: number;
@@ -65,7 +67,7 @@ export interface NodeProgram {
   readonly stdout: 'inherit' | 'ignore';
 }
 
-/** Set once a filter of system calls is known to kill a process that asks for Landlock, as systemd's can. */
+/** Set once a system call filter, such as systemd's, is known to kill any process that calls Landlock. */
 let isLandlockFatal = false;
 
 /** Starts a program with an IPC channel. Without a plan, or outside Linux, it is not confined. */
@@ -108,9 +110,13 @@ const relayTo = (fd: number) => (chunk: Buffer) => {
 export const TRIAL = { before: 'asking\n', after: 'survived\n' } as const;
 
 /**
- * A hostile front can send SIGSYS to itself, and below ABI 6 to any launcher, in order to have its successor
- * started without a sandbox. But only a filter's signal cannot be caught. So this runs a launcher without a
- * plan, which catches the signal, and believes only a death between its two lines.
+ * Tests whether a system call filter kills processes that call Landlock, in which case later ones start
+ * without a sandbox.
+ *
+ * A death by SIGSYS is no proof. A compromised API process can send that signal to itself, and below ABI 6 to
+ * any launcher, to have its successor started without a sandbox. But such a signal can be caught, and a
+ * filter's cannot. So this runs a trial launcher that catches SIGSYS, and returns true only if it dies
+ * between the two lines of TRIAL.
  */
 function isKilledByFilter(args: readonly string[], env: NodeProgram['env']): boolean {
   const { signal, stdout } = spawnSync(process.execPath, hardened(args), { env, encoding: 'utf8' });

@@ -1,7 +1,8 @@
 /**
  * The flags that every Node process gets. `bin/lockholm` passes the same ones to the first process.
  *
- * At SIGUSR1, Node would open a debugger on a port that every user of the machine can connect to.
+ * Without `--disable-sigusr1`, that signal would open a debugger on a port that every user of the machine can
+ * connect to.
  */
 export const HARDENING_FLAGS = ['--disable-sigusr1'] as const;
 

@@ -1,5 +1,6 @@
 /**
- * The system calls of Landlock, with which a process gives up access to files for good: landlock(7).
+ * Wrappers for the system calls of Landlock, with which a Linux process permanently restricts its own access
+ * to files (landlock(7)).
  *
  * A ruleset names the rights that it handles, and denies them except below the files and folders of its
  * rules. A rule belongs to an inode, not to a path. A restricted process also cannot trace a process outside
@@ -9,7 +10,7 @@ import { closeSync } from 'node:fs';
 import { loadFfi } from '../ffi.ts';
 import type { Access } from './confinement.ts';
 
-/** These numbers are the same on x86-64 and arm64. */
+/** The system call numbers, which are the same on x86-64 and arm64. */
 const CREATE_RULESET = 444n;
 const ADD_RULE = 445n;
 const RESTRICT_SELF = 446n;
@@ -32,14 +33,17 @@ const REFER = 1n << 13n;
 const TRUNCATE = 1n << 14n;
 const IOCTL_DEV = 1n << 15n;
 const RESOLVE_UNIX = 1n << 16n;
-/** The kernel refuses other rights in a rule for a single file. */
+/** The access rights that the kernel allows in a rule for a single file. */
 const FILE_RIGHTS = EXECUTE | WRITE_FILE | READ_FILE | TRUNCATE | IOCTL_DEV | RESOLVE_UNIX;
 /** LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET and LANDLOCK_SCOPE_SIGNAL, which exist from ABI 6. */
 const SCOPES = 3n;
 
 const CHANGE_FOLDER = REMOVE_DIR | REMOVE_FILE | MAKE_DIR | MAKE_REG | MAKE_SOCK | REFER;
 
-/** No access includes symbolic links, with which a process could redirect one that is not confined. */
+/**
+ * The Landlock rights for each kind of access. None allows creating symbolic links, with which a confined
+ * process could redirect an unconfined one.
+ */
 const rightsOf: Readonly<Record<Access, bigint>> = {
   list: READ_DIR,
   file: READ_FILE,
@@ -96,7 +100,7 @@ export function restrictThread(rules: readonly Rule[], abi: number): void {
   const { syscall, prctl } = libc();
   const { getRawPointer } = loadFfi();
   const handled = handledRights(abi);
-  // An older kernel accepts a longer structure if the members that it does not know are zero.
+  // An older kernel accepts a longer structure if the fields that it does not support are zero.
   rulesetAttributes.set([handled, 0n, abi >= 6 ? SCOPES : 0n]);
   const size = BigInt(rulesetAttributes.byteLength);
   const ruleset = syscall(CREATE_RULESET, getRawPointer(rulesetAttributes), size, 0n, 0n);

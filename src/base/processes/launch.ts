@@ -1,7 +1,9 @@
 /**
- * Enters the sandbox, measures it, and becomes the program in the arguments. Landlock restricts only the
- * calling thread, and Node has others from its start. `execve` ends those, so every thread of the program is
- * restricted.
+ * The launcher of confined processes. It enters the Landlock sandbox, tests which files it can still open,
+ * and then replaces itself with the program in its arguments.
+ *
+ * The last step is necessary because Landlock restricts only the calling thread, and Node starts other
+ * threads before any script runs. `execve` ends those, so every thread of the program is restricted.
  */
 import { closeSync, constants, existsSync, openSync, rmSync, writeSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
@@ -20,7 +22,10 @@ import { openRules } from './ruleset.ts';
 
 const CHANNEL_FD = 3;
 
-/** Uses Landlock's rights up to this ABI, or none if it is 0. Rejects if the sandbox cannot be entered. */
+/**
+ * Runs the launcher. Rejects if the sandbox cannot be entered.
+ * @param limit The Landlock ABI version to use, or 0 for no sandbox. Default: the kernel's version.
+ */
 export async function launch(limit?: number): Promise<void> {
   const { [PLAN_VARIABLE]: plan, ...env } = process.env;
   if (plan === undefined) return tryAsking();
@@ -36,7 +41,10 @@ export async function launch(limit?: number): Promise<void> {
   );
 }
 
-/** Shows the parent whether a filter kills a process that asks for the ABI. */
+/**
+ * Calls Landlock between two lines of output, so that the parent can see whether a system call filter kills
+ * this process.
+ */
 function tryAsking(): void {
   process.on('SIGSYS', () => undefined);
   writeSync(1, TRIAL.before);
@@ -70,8 +78,8 @@ function canOpen(path: string, flags: number): boolean {
 }
 
 /**
- * A file that is missing or read-only can still be replaced by a process that can write to its folder, or
- * create that folder.
+ * Whether this process can write or replace the file. A file that is missing or read-only can still be
+ * replaced by a process that can write to its folder, or create that folder.
  */
 function canWrite(path: string): boolean {
   if (canOpen(path, constants.O_WRONLY)) return true;

@@ -53,7 +53,7 @@ export class Liveness {
     this.#times = times;
   }
 
-  /** Starts the checks. To be called when the child is started. */
+  /** Starts the checks. Call it when the child is started. */
   watch(): void {
     this.stop();
     this.#stopTicking = repeat(this.#times.everyMs, () => this.#tick());
@@ -97,7 +97,10 @@ export class Liveness {
     this.#silent = 0;
   }
 
-  /** If the CPU time is unknown, only the longer limit applies. */
+  /**
+   * Whether the child has used the CPU since the last check. If that is unknown it counts as busy, so that
+   * only the longer limit applies.
+   */
   #isBusy(): boolean {
     const before = this.#used;
     this.#used = this.#usedNow();

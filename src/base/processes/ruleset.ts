@@ -1,14 +1,15 @@
 /**
- * Chooses the files and folders that get a rule.
+ * Turns the paths that a confined process needs into Landlock rules, without exposing the seal files that
+ * protect the root key.
  *
- * A rule belongs to an inode, and a renewed certificate is a new one. So a file is granted through its
- * folder, and through the folder that its link leads to. But Landlock cannot hide one file of a granted
- * folder. If that folder has a seal, the file alone is granted, and its renewal takes a new process. Likewise
- * a system folder that has a seal is granted entry by entry.
+ * A rule belongs to an inode, and a renewed certificate is a new inode. So access to a file is normally
+ * granted through its folder, and through the folder that its link leads to. But Landlock cannot hide one
+ * file in a granted folder. If the folder contains a seal, only the file itself is granted, and renewing it
+ * requires a new process. Likewise, a system folder that contains a seal is granted entry by entry.
  *
- * The front can disturb the search for seals before its own restart. It can close a folder with chmod(2),
- * which Landlock allows, or delay the search with a million files. So a seal counts as present unless the
- * search shows that it is not.
+ * A compromised API process can disturb the search for seals before its own restart. It can make a folder
+ * unreadable with chmod(2), which Landlock allows, or delay the search with a million files. So a seal counts
+ * as present unless the search proves that it is absent.
  */
 import { openSync, readFileSync } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
@@ -24,10 +25,16 @@ import type { Rule } from './landlock.ts';
 type Place = Pick<Need, 'path' | 'access'>;
 const places = (access: Access, ...paths: readonly string[]) => paths.map((path) => ({ path, access }));
 
-/** A clone's top folder is not granted, because `npm run up` keeps its data there. */
+/**
+ * The parts of the package that are granted. A Git clone's top folder is not, because `npm run up` keeps its
+ * data there.
+ */
 const PACKAGE_PARTS = ['package.json', 'node_modules', 'console'];
 
-/** What Node and the program need. They can only read the compile cache, which other processes load too. */
+/**
+ * Returns the paths that Node and every program need. The compile cache is read-only, because other processes
+ * load it too.
+ */
 function commonPlaces(): readonly Place[] {
   const cache = process.env.NODE_COMPILE_CACHE;
   return [
@@ -35,7 +42,7 @@ function commonPlaces(): readonly Place[] {
     ...places('read', '/etc', '/proc', '/sys', RANDOM_DEVICE, ...(cache ? [resolve(cache)] : [])),
     ...places('read', programFolder, ...PACKAGE_PARTS.map((name) => join(programFolder, '..', name))),
     ...places('write', '/dev/null'),
-    // The C library asks these services for the names of hosts and users.
+    // The C library queries these services to resolve the names of hosts and users.
     ...places('connect', '/run/systemd/resolve', '/run/nscd', '/run/avahi-daemon', '/var/lib/sss/pipes'),
   ];
 }
@@ -66,8 +73,9 @@ async function find({ path, access }: Place): Promise<Found[]> {
 }
 
 /**
- * Returns the real paths of the files whose paths start with this one. They include the path itself unless it
- * is certainly missing. One attempt decides that, because the front could change a mode between two.
+ * Returns the real paths of the files whose paths start with `path`. The result includes `path` itself unless
+ * it is certainly missing. A single attempt decides that, because the API process could change a file mode
+ * between two.
  */
 async function findSecrets(path: string): Promise<readonly string[]> {
   const names = await readdir(dirname(path)).catch(() => []);
@@ -110,7 +118,7 @@ async function withoutSecrets(place: Found, secrets: readonly string[]): Promise
 async function placesFor(need: Need, secrets: readonly string[]): Promise<readonly Found[]> {
   const found = await find(need);
   if (need.access !== 'file') return found;
-  // An init file can be a folder of them.
+  // The setting for init files can name a folder of them.
   if (found[0]?.isFolder) return [{ ...found[0], access: 'list' }];
   // A secret whose search took too long has its links unresolved, so both forms of a path are compared.
   const isSafe = ({ path }: Place) => !hasSecret(path, secrets);
@@ -140,7 +148,8 @@ export async function openRules(plan: LaunchPlan) {
   const needed = await Promise.all(plan.needs.map((need) => orElse(placesFor(need, secrets), [])));
   return {
     rules: [...allowed, ...needed].flat().flatMap(openRule),
-    // The others may be on a mount that hangs, where an attempt to open them would never end.
+    // Leave out secrets whose search timed out. They may be on a hung mount, where opening them would never
+    // end.
     secrets: found,
     granted: plan.needs.filter((_, index) => needed[index]?.length).map(({ path }) => path),
   };

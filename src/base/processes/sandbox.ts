@@ -1,6 +1,8 @@
 /**
- * The sandbox of engines and HSMs: Node's permission model ("Permissions" in its documentation). It allows
- * only reading their own source and opening the kernel's random device, while the program loads.
+ * The sandbox of the processes that hold keys (engines and HSMs), built on Node's permission model
+ * ("Permissions" in its documentation). Such a process may only read its own source and open the kernel's
+ * random device, and only while it loads.
+ *
  * `--no-experimental-sqlite` is necessary because `node:sqlite` opens any path under `--permission`. Never
  * allow workers: a worker can drop the restrictions.
  */
@@ -56,7 +58,7 @@ function sandboxFlags(folders: readonly string[], packages: readonly string[] = 
   return ['--permission', '--no-experimental-sqlite', ...readable.map((path) => `--allow-fs-read=${path}`)];
 }
 
-/** Algorithms that `node:crypto` lacks. */
+/** The packages with algorithms that `node:crypto` lacks. */
 const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];
 
 /** Returns Node's flags that let an engine read only its own source and its cryptographic libraries. */

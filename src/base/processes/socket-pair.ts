@@ -1,6 +1,7 @@
 /**
- * Pairs of connected sockets, to be passed to child processes over IPC. Some carry the root key. They have no
- * name, because any process of the server's user could connect to a listening socket first: socketpair(2).
+ * Creates pairs of connected sockets with socketpair(2), to be passed to child processes over IPC. Some carry
+ * the root key. A listening socket would not be safe, because any process of the server's user could connect
+ * to it first.
  */
 import { Socket } from 'node:net';
 import { loadFfi } from '../ffi.ts';
@@ -26,7 +27,10 @@ export async function makePair(): Promise<readonly [Socket, Socket]> {
   return [openPaused(near), openPaused(far)];
 }
 
-/** Without `pauseOnCreate`, which Node's own servers use, a socket reads into its buffer at once. */
+/**
+ * Wraps a descriptor in a paused socket. Without `pauseOnCreate`, which Node's own servers use, the socket
+ * would start reading at once.
+ */
 function openPaused(fd: number): Socket {
   const options = { fd, readable: true, writable: true, pauseOnCreate: true };
   return new Socket(options);

@@ -1,10 +1,12 @@
 /**
- * Admits calls to a resource of unknown speed, such as a device that takes 20 µs or 200 ms for one.
+ * Limits concurrent calls to a resource of unknown speed, such as a hardware HSM that may take 20 µs or 200
+ * ms for a call.
  *
  * If all calls were sent at once, a slow resource would answer the last ones after their deadline. It would
- * look broken, and would work for callers who have left. So only a few calls run. The others wait here, where
- * parties take turns, and are refused if their turn does not come soon. The number that may run follows the
- * resource, as TCP's congestion window does: it grows by one after a quick call, and halves after a slow one.
+ * look broken, and would waste time on abandoned calls. So only a few calls run at a time. The others wait
+ * here, where callers (*parties*) take turns, and are refused if their turn does not come soon. The
+ * concurrency limit adapts like TCP's congestion window: it grows by one after a quick call, and halves after
+ * a slow one.
  */
 import { RoundRobin } from './fair-queue.ts';
 
@@ -12,11 +14,12 @@ const MAX_RUNNING = 16;
 const SLOW_MS = 250;
 const MAX_WAIT_MS = 2_000;
 /**
- * If calls have begun to expire, more than these would expire too, so they are refused without a wait. A
- * burst to a fast resource may queue more.
+ * The most calls that a party may queue once calls have begun to time out. Further ones would time out too,
+ * so they are refused at once. A burst to a fast resource may queue more.
  */
 const MAX_BACKLOG = 32;
 
+/** A queue with an adaptive concurrency limit. `refusal` creates the error for a call that gets no turn. */
 export class AdaptiveQueue<Party = string> {
   readonly #refusal: () => Error;
   readonly #waiting = new RoundRobin<() => void, Party>();
@@ -68,7 +71,7 @@ export class AdaptiveQueue<Party = string> {
 
   #adapt(tookMs: number): void {
     if (tookMs > SLOW_MS) this.#limit = Math.ceil(this.#limit / 2);
-    // A quick call says nothing about a limit that was not reached.
+    // Raise the limit only if it was reached. Otherwise a quick call is no evidence that more would be quick.
     else if (this.#running >= this.#limit) this.#limit = Math.min(this.#limit + 1, MAX_RUNNING);
   }
 }

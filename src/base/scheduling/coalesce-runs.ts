@@ -1,9 +1,10 @@
 import { asParty, SERVER } from './party.ts';
 
 /**
- * Makes concurrent callers share runs of `work`, such as erasing deleted rows. A call during a run waits for
- * the next run, because the current one may have missed what the caller needs. A run does not wait for the
- * turn of the party that began it.
+ * Returns a function through which concurrent callers share runs of `work`, such as erasing deleted rows. A
+ * call during a run waits for the next run, because the current one may have missed what the caller needs.
+ * Runs are scheduled as the server's own work, so they never wait in the queue of the tenant that triggered
+ * them.
  */
 export function coalesceRuns(work: () => Promise<unknown>): () => Promise<void> {
   let running: Promise<void> = Promise.resolve();

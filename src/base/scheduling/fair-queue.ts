@@ -1,13 +1,14 @@
 /**
- * Parties take turns wherever they wait for something that they share:
- * docs/internals/decisions/taking-turns.md.
+ * Round-robin queues for shared resources. A *party* is a tenant or caller being scheduled (party.ts).
+ * Parties take turns, so that one party's backlog does not delay the others
+ * (docs/internals/decisions/taking-turns.md).
  */
 import type { MaybePromise } from './maybe-promise.ts';
 import { accountOfParty } from './party.ts';
 
 /** Holds the waiting items of each party in order of arrival, and serves the parties in turn. */
 export class RoundRobin<Item, Party = string> {
-  /** The first party has the next turn. No list is empty. */
+  /** The items of each party. The first party in the map has the next turn. No list is empty. */
   readonly #waiting = new Map<Party, Item[]>();
   #size = 0;
 
@@ -50,8 +51,8 @@ export class RoundRobin<Item, Party = string> {
 
 export interface PartyLimits {
   /**
-   * The slots that the parties of one account may hold together. Set it if they can make their tasks last.
-   * Default: all.
+   * The most slots that the parties of one account may hold together. Set it if callers can make their tasks
+   * run for long. Default: all.
    */
   readonly slots?: number;
   /** A party with this many running or waiting tasks gets the error of `refusal` for the next one. */
@@ -59,8 +60,8 @@ export interface PartyLimits {
 }
 
 /**
- * Runs tasks in a limited number of slots. A free slot goes to the next party, however long the backlog of
- * another.
+ * Runs tasks in a limited number of slots. A free slot goes to the next party in turn, regardless of how many
+ * tasks the others have queued.
  */
 export class FairQueue {
   readonly #perParty: PartyLimits;

@@ -1,7 +1,7 @@
 /**
- * Divides a budget of memory among parties. While it lasts, any party may use all of it. Once it is spent,
- * only those who hold more than an equal share are over it, so a party that hoards memory takes none from the
- * others.
+ * Divides a memory budget among parties (tenants or callers). While the budget lasts, any party may use all
+ * of it. Once it is exceeded, only the parties that hold more than an equal share count as over their share.
+ * So a party that hoards memory cannot starve the others.
  */
 export class MemoryShares {
   readonly #budget: number;

@@ -1,7 +1,8 @@
 /**
- * Names the party that the running code works for, so that shared queues can let parties take turns. The
- * asynchronous context carries the name, from a call's authentication to the end of its answer. It only
- * decides who waits for whom, and MUST NOT be used to decide what is allowed.
+ * Tracks the *party* on whose behalf the running code works: the tenant or caller being scheduled. Shared
+ * queues use it to let parties take turns. The asynchronous context carries the party from a call's
+ * authentication to the end of its response. It affects only scheduling, and MUST NOT be used for
+ * authorization.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 
@@ -15,5 +16,8 @@ export const currentParty = (): string => current.getStore() ?? SERVER;
 /** Runs `work`, and everything that it starts, for a party. */
 export const asParty = <T>(party: string, work: () => T): T => current.run(party, work);
 
-/** An account's anonymous callers and web identities are parties of their own, named `<account> (<kind>)`. */
+/**
+ * Returns the account of a party. An account's anonymous callers and web identities are separate parties,
+ * named `<account> (<kind>)`.
+ */
 export const accountOfParty = (party: string): string => party.split(' ', 1)[0] ?? party;

@@ -1,4 +1,4 @@
-/** Periodic work. */
+/** Runs work periodically, on a fixed interval or with a pause between runs. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../errors.ts';
 

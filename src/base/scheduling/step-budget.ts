@@ -1,7 +1,8 @@
 /**
- * Bounds work that is the product of two lists that tenants control
- * (docs/internals/decisions/taking-turns.md#step-budgets). A step costs about as much as comparing one
- * character. Steps are counted instead of time, so a busy machine refuses nothing more.
+ * Limits the CPU work of one API call, where that work is the product of two lists that tenants control, such
+ * as a policy's patterns and a request's values (docs/internals/decisions/taking-turns.md#step-budgets). A
+ * *step* costs about as much as comparing one character. Steps are counted instead of time, so the outcome
+ * does not depend on the machine's load.
  */
 import { ServiceError } from '../errors.ts';
 import { yieldIfDue, yieldNow } from './time-slice.ts';
@@ -14,7 +15,8 @@ const STEPS_PER_CALL = 100_000_000;
 const ITEM_STEPS = 4000;
 
 /**
- * Refuses the whole call. It is not AccessDeniedException, which some operations catch and continue after.
+ * The error for a call that exceeds its budget. It is not an AccessDeniedException, which some operations
+ * catch before they continue.
  */
 export class BudgetExceeded extends ServiceError {
   constructor() {
@@ -35,7 +37,9 @@ export class StepBudget {
     this.#perTurn = STEPS_PER_TURN[kind];
   }
 
-  /** Throws BudgetExceeded if the steps are not available, and then on every later use. */
+  /**
+   * Charges steps to the call. Throws BudgetExceeded if they are not available, and then on every later use.
+   */
   spend(steps: number): void {
     this.#inTurn += steps;
     if (this.#inTurn > this.#perTurn) throw new BudgetExceeded();

@@ -3,8 +3,8 @@ export class TaskQueue {
   readonly #last = new Map<string, Promise<void>>();
 
   /**
-   * Settles as the task does; a task that fails does not stop the next one. Tasks with different keys do not
-   * wait for each other.
+   * Queues a task. Settles as the task does; a task that fails does not stop the next one. Tasks with
+   * different keys do not wait for each other.
    */
   run<T>(task: () => T | Promise<T>, key = ''): Promise<T> {
     const result = this.idle(key).then(task);

@@ -1,13 +1,20 @@
-/** The part of leadership that code without a database needs: docs/internals/decisions/several-nodes.md. */
+/**
+ * The leadership term of a node in a high-availability cluster, as an interface for code that has no access
+ * to the database (docs/internals/decisions/several-nodes.md).
+ */
 
-/** One uninterrupted period in which this node leads. */
+/** One uninterrupted period in which this node is the leader. */
 export interface Term {
   /** Aborts when the term ends, or when the work is stopped. */
   readonly signal: AbortSignal;
   /**
-   * Runs `work` in this term. Only work that an outside event starts, such as a call or a listener, needs it.
+   * Runs `work` in the context of this term. Only work that is started by an outside event, such as an API
+   * call or a listener, needs this.
    */
   run<T>(work: () => T): T;
-  /** Rejects with StoreError if another node leads. Await it just before an effect outside the database. */
+  /**
+   * Rejects with StoreError if another node has become the leader. Await it just before a side effect outside
+   * the database.
+   */
   confirm(): Promise<void>;
 }

@@ -1,25 +1,27 @@
 /**
- * Shares the event loop among parties (docs/internals/decisions/taking-turns.md).
+ * Shares the event loop fairly among *parties*, the tenants or callers being scheduled
+ * (docs/internals/decisions/taking-turns.md).
  *
- * Awaiting a cached row does not yield. So without this, 256 calls of 30 ms each that arrive together would
- * all run in one turn of the loop, and another account's call would wait eight seconds, at each of its own
- * turns.
+ * Awaiting a cached row does not yield to the event loop. Without this module, 256 calls of 30 ms each that
+ * arrive together would all run in one turn of the loop. Another account's call would then wait eight seconds
+ * for each turn that it needs.
  *
- * Work asks before each step whether it may continue. Normally it may, and does not even get a promise. Once
- * the present turn has lasted too long, it waits in the lane of its party, and so does all later work of that
- * lane. From then on, each turn of the loop has one slice, in which the lanes resume one step each in turn. A
- * step that was long makes its lane rest as long again, if other parties are making calls. A call needs
- * several turns, and these fit into the rest.
+ * Code therefore checks before each step whether it may continue. Normally it may, and no promise is created.
+ * Once the current turn has lasted too long, the step waits in a queue of its party, called a *lane*, and so
+ * does all later work of that lane. From then on, each turn of the loop runs one time slice, in which the
+ * lanes take turns to resume one step. If other parties are making calls, a long step makes its lane rest for
+ * as long as the step took. The several turns that another party's call needs fit into that pause.
  *
- * Each party has one lane for calls that begin and one for long work, so that its report does not delay its
- * Encrypt.
+ * Each party has one lane for new calls and one for long work, so that its own report does not delay its
+ * Encrypt calls.
  */
 import { RoundRobin } from './fair-queue.ts';
 import { currentParty, SERVER } from './party.ts';
 
 const SLICE_MS = 5;
 /**
- * Calls begin unqueued until a turn has lasted this long, because cheap ones are fastest in large batches.
+ * New calls start without queuing until a turn has lasted this long, because cheap calls are fastest in large
+ * batches.
  */
 const BATCH_MS = 20;
 const LONG_STEP_MS = 2;
@@ -33,10 +35,16 @@ const turn = { number: -1, began: 0, isSlice: false };
 const recent = { party: SERVER, changed: Number.NEGATIVE_INFINITY };
 let isScheduled = false;
 
-/** Await this between the steps of long work that must not be refused. */
+/**
+ * Yields if the current time slice is used up. Await it between the steps of long work that must not be
+ * refused.
+ */
 export const yieldIfDue = (): Promise<void> | undefined => waitIfDue('work', SLICE_MS);
 
-/** Await this, unless it returns undefined, before a step of a call that its sender can make expensive. */
+/**
+ * Returns a promise if the event loop is busy, and otherwise undefined. Await the promise before a step of a
+ * call that the client can make expensive.
+ */
 export const yieldIfBusy = (): Promise<void> | undefined => waitIfDue('calls', BATCH_MS);
 
 /** Continues long work in a later turn of the event loop. */
@@ -91,7 +99,7 @@ function resumeNext(began: number): void {
   const isOver = began - turn.began >= SLICE_MS;
   const next = isOver ? undefined : waiting.take((lane) => !resting.has(lane));
   if (next === undefined) {
-    // Work that did not wait is not held up for what the slice took.
+    // Start a new measurement, so that the slice's time is not charged to work that did not wait.
     turn.isSlice = false;
     turn.number = -1;
     if (isOver && waiting.size > 0) scheduleSlice();

@@ -4,10 +4,10 @@ export interface Rate {
   readonly perSecond: number;
 }
 
-/** A rate limit with a burst. It starts full. Every `now` is in milliseconds, from the same clock. */
+/** A token-bucket rate limiter, which starts full. Every `now` is in milliseconds, from the same clock. */
 export class TokenBucket {
   readonly #rate: Rate;
-  /** Thousandths of a token, so that whole rates and times cause no rounding. */
+  /** The spent tokens, in thousandths, so that integer rates and times cause no rounding. */
   #spent = 0;
   #at = 0;
 
@@ -22,7 +22,7 @@ export class TokenBucket {
     return true;
   }
 
-  /** Returns the time until there is a token, or 0 if there is one now. */
+  /** Returns the milliseconds until a token is available, or 0 if one is available now. */
   waitMs(now: number): number {
     this.#refill(now);
     const missing = this.#spent - (this.#rate.burst - 1) * 1000;

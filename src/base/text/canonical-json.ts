@@ -1,10 +1,10 @@
 /**
  * Serialises a value as canonical JSON (RFC 8785): object keys sorted by UTF-16 code unit, no white space,
- * strings and numbers as JSON.stringify writes them. Undefined members are omitted. Throws TypeError for
- * values that JSON cannot represent (NaN, infinities, bigints, functions).
+ * strings and numbers as JSON.stringify writes them. Undefined members are omitted.
  *
  * Unlike RFC 8785, it escapes lone surrogates instead of refusing them, so that no request can prevent its
- * own event from being written to the journal.
+ * own event from being written to the audit log.
+ * @throws TypeError for values that JSON cannot represent (NaN, infinities, bigints, functions).
  */
 export function canonicalJson(value: unknown): string {
   // Most values already have sorted keys, so the faster native serialiser can write them.

@@ -6,7 +6,10 @@ export function didYouMean(name: string, known: readonly string[]): string {
   return best === undefined ? '' : ` (did you mean "${best}"?)`;
 }
 
-/** Tenants choose the names on both sides, so one search compares at most this many pairs of characters. */
+/**
+ * The most pairs of characters that one search compares. It is limited because tenants choose the names on
+ * both sides.
+ */
 const MAX_STEPS = 500_000;
 
 /**

@@ -18,14 +18,14 @@ export const printableLines = (text: string): string => text.split('\n').map(pri
 const BLANK = /(?<= ) |[^\S ]|[\p{Default_Ignorable_Code_Point}\u2800]/gu;
 
 /**
- * Like `printable`, but also escapes the blanks with which text could fill a line and appear to begin the
- * next one.
+ * Like `printable`, but also escapes repeated and unusual blanks. An attacker could use them to fill a
+ * terminal line and fake the next one.
  */
 export const unpadded = (text: string): string => printable(text).replace(BLANK, escaped);
 
 /**
- * Returns a name as it is if it is one plain word, and otherwise in quotes. Use it for a name that a client
- * chooses, in a line whose other parts a reader trusts: the name can then imitate none of them.
+ * Returns a name unchanged if it is one plain word, and otherwise in quotes. Use it for a name that a client
+ * chooses, so that the name cannot imitate the trusted parts of the line that shows it.
  */
 export const asWord = (name: string): string =>
   /^[^ ",]+$/.test(name) && unpadded(name) === name ? name : unpadded(JSON.stringify(name));

@@ -1,4 +1,7 @@
-/** Checks values from outside against a TypeBox schema, which is also published as JSON schema. */
+/**
+ * Validates untrusted values against TypeBox schemas, which are also published as JSON Schema, and describes
+ * the errors.
+ */
 import type { Static, TSchema } from 'typebox';
 import { Check, Errors } from 'typebox/value';
 

@@ -1,6 +1,7 @@
 /**
- * The log's key signs checkpoints (c2sp.org/tlog-checkpoint) and statements. See
- * docs/internals/formats/log-tree.md.
+ * Formats and verifies what the audit log's key signs. A *checkpoint* (c2sp.org/tlog-checkpoint) states the
+ * size and root hash of the log's Merkle tree. A *statement* covers another document, such as a custody
+ * report. See docs/internals/formats/log-tree.md.
  */
 import { hash } from 'node:crypto';
 import { TlogError } from './error.ts';
@@ -40,7 +41,10 @@ export function openCheckpoint(signed: string, key: VerifierKey): Checkpoint & {
 export const statementPurposes = ['custody-report'] as const;
 export type StatementPurpose = (typeof statementPurposes)[number];
 
-/** No note has a zero byte, so a statement is never a checkpoint. `digest` is the SHA-256 of the content. */
+/**
+ * Returns the bytes that are signed for a statement. `digest` is the SHA-256 of its content. The message has
+ * a zero byte, which no note has, so it can never be taken for a checkpoint.
+ */
 export const statementMessage = (purpose: StatementPurpose, digest: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from(`lockholm/${purpose}/1\0`), digest]);
 

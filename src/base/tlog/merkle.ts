@@ -21,7 +21,7 @@ const pair = Buffer.alloc(1 + 2 * HASH_SIZE, 1);
 
 export const nodeHash = (left: Uint8Array, right: Uint8Array): Buffer => rootOf(Buffer.concat([left, right]));
 
-/** Returns the root over concatenated hashes. */
+/** Returns the Merkle root of a list of concatenated hashes. */
 export function rootOf(hashes: Uint8Array): Buffer {
   if (hashes.length === 0) return EMPTY_ROOT;
   const level = Buffer.from(hashes);
@@ -40,7 +40,10 @@ export function rootOf(hashes: Uint8Array): Buffer {
   return Buffer.from(level.subarray(0, HASH_SIZE));
 }
 
-/** Returns where the two children of a node meet: after the largest power of two that is below its size. */
+/**
+ * Returns the index that splits a node into its two children. The left child's size is the largest power of
+ * two below the node's size.
+ */
 export function middleOf([from, to]: LeafRange): number {
   let left = 1;
   while (2 * left < to - from) left *= 2;

@@ -1,4 +1,7 @@
-/** Signed notes with Ed25519: c2sp.org/signed-note, and c2sp.org/tlog-cosignature for witnesses. */
+/**
+ * Parses and verifies *signed notes*, the text format in which the audit log's checkpoints are signed with
+ * Ed25519 (c2sp.org/signed-note). Witnesses add their signatures as in c2sp.org/tlog-cosignature.
+ */
 import { createPublicKey, hash, verify } from 'node:crypto';
 import { TlogError } from './error.ts';
 
@@ -8,9 +11,9 @@ type KeyType = keyof typeof keyTypes;
 export interface VerifierKey {
   readonly type: KeyType;
   readonly name: string;
-  /** 4 bytes. */
+  /** The key id (4 bytes). */
   readonly id: Buffer;
-  /** 32 bytes. */
+  /** The Ed25519 public key (32 bytes). */
   readonly publicKey: Buffer;
   /** `NAME+ID+KEY`, the form in which people exchange it. */
   readonly text: string;
@@ -19,7 +22,7 @@ export interface VerifierKey {
 export interface Note {
   /** The signed text, with its last newline. */
   readonly text: string;
-  /** None of them is verified yet. The bytes begin with the key's id. */
+  /** The signatures, which are not verified yet. `bytes` begins with the key id. */
   readonly signatures: readonly { readonly name: string; readonly bytes: Buffer }[];
 }
 
@@ -28,7 +31,9 @@ const SIGNATURES_MAX = 100;
 const ID_SIZE = 4;
 const TIME_SIZE = 8;
 const SIGNATURE_SIZE = 64;
-/** The specification allows more than printable ASCII, but names are printed in terminals. */
+/**
+ * The pattern of a key's name. It is stricter than the specification, because names are printed in terminals.
+ */
 const NAME = /^[!-*,-~]{1,255}$/;
 
 export function verifierKey(type: KeyType, name: string, publicKey: Uint8Array): VerifierKey {

@@ -1,4 +1,7 @@
-/** A Merkle tree as tiles of 256 hashes: c2sp.org/tlog-tiles, "Merkle Tree". */
+/**
+ * Builds and reads the audit log's Merkle tree, which is stored as *tiles* of up to 256 hashes each
+ * (c2sp.org/tlog-tiles, "Merkle Tree"). `TreeEdge` appends leaves, and `TileTree` produces proofs.
+ */
 import { hash } from 'node:crypto';
 import { TlogError } from './error.ts';
 import {
@@ -14,7 +17,7 @@ import {
 
 export const TILE_WIDTH = 256;
 export const TILE_BYTES = TILE_WIDTH * HASH_SIZE;
-/** 256^7 exceeds every safe integer. */
+/** The possible levels of tiles. Seven suffice, because 256^7 exceeds every safe integer. */
 const LEVELS = [0, 1, 2, 3, 4, 5, 6];
 const CACHED_TILES = 64;
 const NONE: Buffer = Buffer.alloc(0);
@@ -36,7 +39,7 @@ const hashesAt = (size: number, level: number): number => Math.floor(size / TILE
 const slice = (hashes: Buffer, at: number, count = 1): Buffer =>
   hashes.subarray(at * HASH_SIZE, (at + count) * HASH_SIZE);
 
-/** The hash of an empty leaf, which stands for an entry that was gone before the tree was built. */
+/** The hash of a *blank* leaf: an empty placeholder for an entry that was gone before the tree was built. */
 const BLANK_LEAF: Buffer = hash('sha256', Buffer.of(0), 'buffer');
 
 /**
@@ -49,7 +52,7 @@ export function blankTile(level: number): Buffer {
   return Buffer.alloc(TILE_BYTES, node);
 }
 
-/** The partial tile of each level, which is all that appending needs. */
+/** The right edge of a tree: the partial tile of each level, which is all that is needed to append leaves. */
 export class TreeEdge implements TreeHead {
   #size: number;
   readonly #partial: Buffer[];
@@ -123,7 +126,10 @@ export class TileTree implements TreeHead {
     this.#read = read;
   }
 
-  /** `blank` is the number of blank leaves that the tree begins with. */
+  /**
+   * Loads the partial tiles and checks them against `head`. `blank` is the number of blank leaves that the
+   * tree begins with.
+   */
   static async open(head: TreeHead, blank: number, read: ReadTile): Promise<TileTree> {
     const tree = new TileTree(head, blank, read);
     tree.#partial = await Array.fromAsync(LEVELS, (level) =>
@@ -171,7 +177,7 @@ export class TileTree implements TreeHead {
     return this.#prove(consistencyPath(oldSize, size), size);
   }
 
-  /** Rejects unless the leaves that were said to be blank are. */
+  /** Rejects unless the tree really begins with the number of blank leaves that was passed to `open`. */
   async requireBlank(): Promise<void> {
     if (!Number.isSafeInteger(this.#blank) || this.#blank < 0)
       throw new TlogError('malformed', 'the first index of the tree is not valid');

@@ -1,9 +1,12 @@
 /**
- * The binary codec of the engine's frames: one field table defines encoder, decoder and types of both sides.
- * Integers are big-endian; bytes and text are prefixed by a u32 length; a list by a u32 count.
- * A decoder MUST consume its input exactly and throws FrameError on anything else.
+ * The binary codec for messages between Lockholm's processes, which the HSM's files use too. One `Field`
+ * definition provides the encoder, the decoder and the TypeScript type.
+ *
+ * Integers are big-endian. Bytes and text are prefixed by a u32 length, and a list by a u32 count. A decoder
+ * MUST consume its input exactly, and throws FrameError otherwise.
  */
 
+/** Thrown if encoded input is malformed. */
 export class FrameError extends Error {
   override readonly name = 'FrameError';
 }
@@ -134,6 +137,7 @@ export class Reader {
   }
 }
 
+/** The encoding of values of type `T`. */
 export interface Field<T> {
   write(writer: Writer, value: T): void;
   read(reader: Reader): T;
@@ -148,7 +152,7 @@ export interface OptionalField<T> extends Field<T | undefined> {
 
 export const u8: Field<number> = { write: (w, v) => w.u8(v), read: (r) => r.u8() };
 export const u32: Field<number> = { write: (w, v) => w.u32(v), read: (r) => r.u32() };
-/** Up to 2^53 - 1. */
+/** An integer of up to 2^53 - 1, in 8 bytes. */
 export const u64: Field<number> = { write: (w, v) => w.u64(v), read: (r) => r.u64() };
 export const bytes: Field<Uint8Array> = { write: (w, v) => w.bytes(v), read: (r) => r.bytes() };
 /**

@@ -49,7 +49,9 @@ export class FrameSocket {
   #count = 0;
   #shrinking: NodeJS.Timeout | undefined;
   #scheduled = false;
-  /** Set while a chunk is parsed. A flush follows that, so none is scheduled. */
+  /**
+   * Set while a chunk is being parsed. No flush is scheduled then, because one follows the parsing anyway.
+   */
   #isReceiving = false;
   #paused = false;
   #held = false;

@@ -4,8 +4,11 @@
  *
  *   u32  length of what follows, 5 to 1 MiB
  *   u32  request id, repeated by the reply
- *   u8   message code, the same in the reply; 0 = error reply: u8 index into engineErrorCodes, text
+ *   u8   message code; 0 marks an error reply, whose body is a u8 error number and a text
  *   n    body
+ *
+ * An engine's reply has the code of its request, and its error numbers index `engineErrorCodes`. For the
+ * other protocols, see link.ts.
  */
 import { FrameError, type Writer } from './codec.ts';
 
@@ -35,7 +38,7 @@ export function writeFrame(writer: Writer, id: number, code: number, body: (writ
   }
 }
 
-/** `start` and `end` bound the body in `buffer`, which nothing else writes to. */
+/** Receives one frame. `start` and `end` bound its body in `buffer`, which nothing else writes to. */
 export type FrameSink = (id: number, code: number, buffer: Buffer, start: number, end: number) => void;
 
 /** Splits a byte stream into frames. A frame that is contained in one chunk is not copied. */
@@ -58,7 +61,10 @@ export class FrameParser {
     if (reuseBuffer) this.#joined = Buffer.alloc(0);
   }
 
-  /** Throws FrameError on a length out of bounds, and whatever the sink throws. */
+  /**
+   * Parses a chunk, and calls the sink for each complete frame. Throws FrameError if a length is out of
+   * bounds, and whatever the sink throws.
+   */
   push(chunk: Buffer): void {
     if (this.#heldSize === 0) {
       this.#parse(chunk);

@@ -63,7 +63,7 @@ export type Handlers<T extends Table> = {
   readonly [N in keyof T]: (request: Asked<T, N>) => Answered<T, N> | Promise<Answered<T, N>>;
 };
 
-/** Returns the handlers by message code. */
+/** Pairs each message in `table` with its handler, and returns the routes indexed by message code. */
 export function routesOf<T extends Table>(table: T, handlers: Handlers<T>): Routes {
   const routes: (Route | undefined)[] = [];
   for (const [name, message] of Object.entries(table)) {
@@ -74,15 +74,15 @@ export function routesOf<T extends Table>(table: T, handlers: Handlers<T>): Rout
 }
 
 /**
- * A link itself fails calls with `refused` if they cannot be encoded, and with `unavailable` if there is no
- * reply.
+ * The error codes that a link produces itself: `refused` if a message cannot be encoded, `internal` if a
+ * handler fails unexpectedly, and `unavailable` if there is no reply.
  */
 type OwnCode = 'refused' | 'internal' | 'unavailable';
 
 /** The errors of one protocol. */
 export interface LinkErrors<Code extends string> {
   readonly type: new (code: Code | OwnCode, message: string) => CodedError<string>;
-  /** The codes that travel, by their numbers on the wire. Any other code is sent as `internal`. */
+  /** The error codes by their numbers on the wire. Any other code is sent as `internal`. */
   readonly codes: ReadonlyMap<number, Code | OwnCode>;
   /** The message that the other end gets for an unexpected error. */
   readonly failed: string;
@@ -99,7 +99,7 @@ export interface LinkOptions {
    * If true, the receive buffer is reused: handlers MUST copy any bytes they keep before their first `await`.
    */
   readonly reuseBuffer?: boolean;
-  /** Called for errors of another class than the protocol's. The other end gets `internal`. */
+  /** Called if a handler throws anything but the protocol's error type. The other end gets `internal`. */
   readonly failed?: (error: unknown) => void;
   /** Called once. `reason` is undefined after a clean close. */
   readonly closed?: (reason: Error | undefined) => void;
@@ -119,7 +119,10 @@ interface Expected {
 const CLOSED = 'the connection is closed';
 const DEADLINE_MS = 30_000;
 const SWEEP_MS = 500;
-/** The other end may be hostile, and its error messages are logged. */
+/**
+ * The length to which received error messages are cut, because they are logged and the other end may be
+ * hostile.
+ */
 const MAX_MESSAGE = 4096;
 
 /** One end of a connection. It sends the requests in `Out` and serves those in `options.routes`. */

@@ -1,6 +1,6 @@
 /**
- * Signals to the process group (Ctrl-C in a terminal, a service manager's stop) also reach the supervisor.
- * Its children ignore them, so that it can stop them in order.
+ * The signals that Ctrl-C or a service manager sends to the whole process group. The supervisor receives them
+ * too. Its children ignore them, so that it can stop the children in order.
  */
 const groupSignals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 

@@ -9,7 +9,10 @@ export interface PendingCall<Reply, Details> {
 /** Ids fit into 32 bits. They are never 0, so that a protocol can use it for messages that answer no call. */
 const MAX_ID = 2 ** 32 - 1;
 
-/** `Details` is what the caller keeps with each call, such as its deadline. */
+/**
+ * The calls that await a reply, by id. `Details` is what the caller keeps with each call, such as its
+ * deadline.
+ */
 export class PendingCalls<Reply, Details = void> {
   readonly #calls = new Map<number, PendingCall<Reply, Details>>();
   #lastId: number;
@@ -24,7 +27,8 @@ export class PendingCalls<Reply, Details = void> {
   }
 
   /**
-   * Has `send` send a request under an unused id, and settles as that call does. Rejects if `send` throws.
+   * Registers a call under an unused id, and calls `send` with that id. The result settles when the call is
+   * resolved or rejected. It also rejects if `send` throws.
    */
   start(send: (id: number) => void, details: Details): Promise<Reply> {
     do this.#lastId = (this.#lastId % MAX_ID) + 1;
@@ -41,7 +45,7 @@ export class PendingCalls<Reply, Details = void> {
     });
   }
 
-  /** Returns undefined unless the call is pending. */
+  /** Returns the details of a call, or undefined if it is not pending. */
   detailsOf(id: number): Details | undefined {
     return this.#calls.get(id)?.details;
   }

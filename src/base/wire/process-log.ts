@@ -1,6 +1,7 @@
 /**
- * The log of engines and supervisor: one JSON line per event on standard error. Never log secrets, or the
- * message of an error from code that handles secrets; use `errorOrigin` instead.
+ * The log of the supervisor and of the processes that handle keys: one JSON line for each event, on standard
+ * error. Never log secrets, or the message of an error from code that handles secrets. Use `errorOrigin`
+ * instead.
  */
 export type Facts = Readonly<Record<string, string | number>>;
 export type Log = (event: string, facts: Facts) => void;

@@ -1,4 +1,7 @@
-/** The files of HSM backups. The HSM encrypted them (docs/internals/formats/hsm-store.md, "Backup"). */
+/**
+ * Stores HSM backups as files in the host's data folder, and restores them into HSMs. The HSM encrypts each
+ * backup, so this code handles only ciphertext (docs/internals/formats/hsm-store.md, "Backup").
+ */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -10,6 +13,7 @@ import { modes } from '../hsm/protocol/values.ts';
 import { hsmBackupsPath } from './files.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 
+/** The number of bytes of a backup that are transferred in one message. */
 export const PART = 256 * 1024;
 
 export interface MadeBackup {
@@ -17,7 +21,7 @@ export interface MadeBackup {
   readonly size: number;
   readonly sha256: Buffer;
   readonly keys: number;
-  /** Whether the host secret opens the backup. */
+  /** Whether the host secret can decrypt the backup, so that a restore needs no unlock code. */
   readonly hostOpens: boolean;
 }
 
@@ -33,7 +37,10 @@ export class BackupFiles {
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
   }
 
-  /** Resolves when the backup is durable. Rejects with HsmError `full`. */
+  /**
+   * Makes a backup and stores it as a file. Resolves when the backup is durable. Rejects with HsmError
+   * `full`.
+   */
   async make(link: HostLink, backupId: string): Promise<MadeBackup> {
     const made = await this.fetch(link);
     await this.write(backupId, made.blob);
@@ -69,7 +76,7 @@ export class BackupFiles {
     return { blob, size, sha256: expected, keys, hostOpens };
   }
 
-  /** Resolves when the file is durable. Rejects with HsmError `full`. */
+  /** Stores a backup as a file. Resolves when the file is durable. Rejects with HsmError `full`. */
   write(backupId: string, blob: Uint8Array): Promise<void> {
     return writeHsmFile(this.#path(backupId), blob);
   }
@@ -109,7 +116,7 @@ export class BackupFiles {
   }
 }
 
-/** Whether the host secret opens what the HSM stores now. */
+/** Whether the host secret can currently decrypt the HSM's store and backups. */
 async function hostCanOpen(link: HostLink): Promise<boolean> {
   const { activated, mode } = await link.call('describe', {});
   return !activated || modes[mode] !== 'attended';

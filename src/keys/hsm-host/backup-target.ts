@@ -1,8 +1,11 @@
-/** Where a host on its own machine sends the images of its clusters: docs/internals/formats/hsm-image.md. */
+/**
+ * The backup target of an HSM host on its own machine: where the host sends its images, which are the HSM
+ * backups that it makes for disaster recovery (docs/internals/formats/hsm-image.md).
+ */
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 
-/** The index is sent to the server. */
+/** The kinds of target. The protocol identifies a kind by its index, so the order must not change. */
 export const backupTargets = ['none', 'recovery-key', 'server', 'folder'] as const;
 export type BackupTargetKind = (typeof backupTargets)[number];
 

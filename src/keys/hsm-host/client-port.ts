@@ -8,7 +8,7 @@ import { listenOptions } from '../../base/net/dual-stack.ts';
 export interface ClientPortOptions {
   readonly address: string;
   readonly port: number;
-  /** The socket is paused. */
+  /** Receives each accepted socket, which is paused. */
   connected(socket: Socket): void;
   /** Called with a message for the tenant if listening fails, and with an empty string once it succeeds. */
   problem(text: string): void;

@@ -1,4 +1,7 @@
-/** A node's connection with one host of HSMs, and the status that the host last reported of each HSM. */
+/**
+ * The server's client for one HSM host, the process that runs HSMs on this or another machine. The client
+ * sends the requests of messages.ts, and caches the last reported status of each HSM.
+ */
 import type { Socket } from 'node:net';
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { Term } from '../../base/scheduling/term.ts';
@@ -18,22 +21,25 @@ export type HostReply<N extends HostMessageName> = FieldType<ToHost[N]['reply']>
 export interface HostClientOptions {
   /** Requests a connection with the host, which is then passed to `attach`, now or later. */
   readonly requestPair: (serverIdentity: string, commits?: Commits) => void;
-  /** The name or address of the host's machine; undefined if it is the server's own machine. */
+  /** The name or address of the host's machine; undefined if the host runs on the server's own machine. */
   readonly machine?: string;
-  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
+  /** The availability zones whose new HSMs go to this host. Default: the zones that no other host lists. */
   readonly zones?: readonly string[] | undefined;
-  /** The only account that may use it. */
+  /** The only account that may use this host. */
   readonly account?: string | undefined;
   /**
    * Set if a tenant added the machine. `id` replaces the id that the host states, and its HSMs get the ports
    * after `port`.
    */
   readonly added?: { readonly id: string; readonly port: number };
-  /** See `RemoteHost.route`. */
+  /** Returns how a peer on another host connects to one of this host's HSMs. See `RemoteHost.route`. */
   readonly route?: (hsmId: string, from: string) => PeerRoute | undefined;
 }
 
-/** `account` is set if the host serves no other. */
+/**
+ * Callbacks for a host's connection and status reports. `account` is set if the host serves only that
+ * account.
+ */
 export interface HostEvents {
   /** The host is connected. It runs no HSM until it is asked to. */
   attached(account?: string): void;
@@ -41,7 +47,7 @@ export interface HostEvents {
   status(status: HsmStatus): void;
 }
 
-/** A backup may be large, and the disk may be busy. */
+/** The timeout of a call. It is long, because a backup may be large and the disk may be busy. */
 const DEADLINE_MS = 120_000;
 /** Another machine may lose power or hang without closing the connection, so it is pinged. */
 const PING_MS = 5_000;
@@ -57,11 +63,11 @@ export class HostClient {
   readonly options: HostClientOptions;
   /** Why the host is not connected, for the tenant; undefined if that is not known. */
   problem: string | undefined;
-  /** Whether the other machine was reached at an address of this machine. */
+  /** Whether the address of the remote host turned out to be an address of this machine. */
   isAtOwnAddress = false;
   /** Where the connected host sends images. `recipient` is the public half of its recovery key, or empty. */
   backupTarget: { readonly kind: BackupTargetKind; readonly recipient: string } = NO_TARGET;
-  /** The ids of machines that were given up. Such a host gets no request but the question for its id. */
+  /** The ids of machines that were marked as lost. Such a host is only asked to identify itself. */
   givenUp: ReadonlySet<string> = new Set();
   readonly #statuses = new Map<string, HsmStatus>();
   /**
@@ -108,7 +114,7 @@ export class HostClient {
     if (this.machine !== undefined) this.#requestPair();
   }
 
-  /** Uses this connection. It replaces an older one. */
+  /** Starts using a new connection to the host, and closes the previous one. */
   attach(socket: Socket): void {
     if (this.#closed) {
       socket.destroy();
@@ -133,38 +139,48 @@ export class HostClient {
     });
     this.#link = link;
     if (this.machine !== undefined) return void this.#identify(link);
-    // The host may have outlasted a front with another state. This precedes every `run`.
+    // The host may still have the setting of an earlier API process, so send the current one before any
+    // `run`.
     this.pauseClients(this.#areClientsPaused).catch(() => undefined);
     this.#events?.attached();
   }
 
-  /** Returns nothing unless the host is on another machine, and is connected. */
+  /** Returns the disk space of a connected remote host, or an empty list for any other host. */
   async measureDisks(): Promise<readonly DiskSpace[]> {
     if (this.#machineId === undefined) return [];
     return (await this.call('measureDisks', {})).disks;
   }
 
-  /** See the message of this name. It also applies to every later connection, and starts no host. */
+  /**
+   * Disconnects and refuses the clients of all HSMs on the host, or lifts that pause. The setting is sent
+   * again on every later connection. This does not start the host.
+   */
   async pauseClients(isPaused: boolean): Promise<void> {
     this.#areClientsPaused = isPaused;
     await this.#link?.call('pauseClients', { isPaused });
   }
 
-  /** Rejects with HsmError: `unavailable` while the host is not connected. A connection is then requested. */
+  /**
+   * Sends a request to the host.
+   * @throws HsmError, with code `unavailable` if the host is not connected. A connection is then requested.
+   */
   async call<N extends HostMessageName>(name: N, request: HostRequest<N>): Promise<HostReply<N>> {
     if (this.#link === undefined) {
       this.#requestPair();
       throw new HsmError('unavailable', 'the host of the HSMs is being started');
     }
-    // The custody reports of all accounts wait for what is read from a tenant's machine.
+    // A tenant's machine gets a short timeout for reads, because the custody reports of all accounts wait for
+    // them.
     const deadlineMs = this.options.added && !leaderMessages.includes(name) ? PING_DEADLINE_MS : DEADLINE_MS;
     return (await this.#link.call(name, request, deadlineMs)) as HostReply<N>;
   }
 
   /**
-   * Sends one of `leaderMessages`. The host obeys the latest claim, and the term is confirmed after the
-   * claim. So the claim of a later leader comes later, and the host then refuses this request, however long
-   * it was delayed.
+   * Sends one of `leaderMessages`, with fencing against a former leader.
+   *
+   * The host accepts such requests only from the connection that made the latest claim. This node makes its
+   * claim first, and then confirms that its leadership term is still valid. Any later leader therefore claims
+   * after this node, and from then on the host refuses this request, however long it was delayed.
    */
   async callAsLeader<N extends HostMessageName>(
     term: Term,
@@ -184,7 +200,9 @@ export class HostClient {
     }
   }
 
-  /** Makes the host refuse the changes of all other nodes. It is sent once for each term and connection. */
+  /**
+   * Makes the host refuse changes from all other nodes. The claim is sent once for each term and connection.
+   */
   claim(term: Term): Promise<unknown> {
     if (this.#claim?.term === term) return this.#claim.made;
     const made = this.call('claim', {});
@@ -211,7 +229,7 @@ export class HostClient {
     this.#link?.close();
   }
 
-  /** Learns the id of the machine, and then repeats the question as a ping until the link is closed. */
+  /** Asks the host for its machine id, and repeats that request as a ping until the link is closed. */
   async #identify(link: HsmLink<ToHost>): Promise<void> {
     if (this.#machineId === undefined) await this.#askForTarget(link);
     const reply = await link.call('identify', {}, PING_DEADLINE_MS).catch(() => undefined);
@@ -228,7 +246,10 @@ export class HostClient {
     this.#events?.attached();
   }
 
-  /** Without an answer the link is closed, because new keys would otherwise not wait for their backup. */
+  /**
+   * Reads the host's backup target. If the host does not answer, the link is closed, because new keys would
+   * otherwise not wait for their backup.
+   */
   async #askForTarget(link: HsmLink<ToHost>): Promise<void> {
     const reply = await link.call('backupTarget', {}, PING_DEADLINE_MS).catch(() => link.close());
     if (reply && this.#link === link)

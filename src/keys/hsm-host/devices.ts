@@ -1,6 +1,6 @@
 /**
- * The file of the setting `devices`: the PKCS #11 tokens that clusters may keep their keys in
- * (docs/kms/hardware-hsms.md).
+ * Parses the file that the setting `devices` names. It lists the PKCS #11 tokens (hardware HSMs) in which
+ * clusters may keep their keys (docs/kms/hardware-hsms.md).
  */
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import type { TokenSettings } from '../pkcs11/token.ts';
 
 export interface Device extends TokenSettings {
   readonly name: string;
-  /** The only account whose clusters may use it. */
+  /** The only account whose clusters may use this token. */
   readonly account: string;
 }
 
@@ -41,8 +41,11 @@ const tokenOf = ({ module, token, parameters, environment = {} }: Device): strin
   JSON.stringify([module, token, parameters, Object.entries(environment).sort()]);
 
 /**
- * Identifies an entry. Under custodians, the front keeps the approved entries when the file changes. It sends
- * their digests, so it can keep the host from loading another module, but can never name one.
+ * Returns a hash that identifies an entry of the file.
+ *
+ * If custodians must approve configuration changes, the API process keeps using the approved entries when the
+ * file changes. It sends the host only their digests. The API process can thus stop the host from loading an
+ * unapproved module, but can never choose a module itself.
  */
 export const deviceDigest = (device: Device): string =>
   hash('sha256', `${tokenOf(device)} ${device.generatesIv === true}`);

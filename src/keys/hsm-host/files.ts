@@ -1,7 +1,7 @@
 /**
- * The files of HSMs (docs/internals/formats/hsm-store.md). The host opens them, because an HSM's sandbox can
- * neither open nor sync a file. Stores and rollback marks are in the folder `home`. Backups are in the data
- * folder, where the front copies them.
+ * Locates, opens and erases the files of HSMs (docs/internals/formats/hsm-store.md). The host opens them,
+ * because an HSM's sandbox can neither open nor sync a file. Stores and rollback marks are in the folder
+ * `home` (see home.ts). Backups are in the data folder, from which the API process copies them.
  */
 import {
   closeSync,
@@ -26,7 +26,8 @@ export const hsmsPath = (home: string): string => join(home, 'hsm');
 export const hsmMarksPath = (home: string): string => join(home, 'hsm-marks');
 export const HSM_BACKUPS_FOLDER = 'hsm-backups';
 /**
- * The id of a backup that is copied into a backup of the server and then removed. Tenants cannot restore it.
+ * The id of the temporary HSM backup that is copied into a backup of the server and then removed. Tenants
+ * cannot restore it.
  */
 export const IMAGE_BACKUP_ID = 'backup-imageinprogress';
 /** Returns the folder that contains one file for each backup, named by its id. */

@@ -1,13 +1,13 @@
 /**
- * The *home* of the server's own HSMs: the folder with their stores and rollback marks. The sandbox cannot
- * hide a part of the data folder from the front, so the home is outside it, if possible
- * (docs/internals/decisions/confinement.md).
+ * Locates the *home* of the server's own HSMs: the folder with their stores and rollback marks. The API
+ * process must not have access to these files, and its sandbox cannot hide a part of the data folder. So the
+ * home is outside the data folder where possible (docs/internals/decisions/confinement.md).
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hsmsPath } from './files.ts';
 
-/** The server's settings of these names. */
+/** The server settings that determine the home. */
 interface Places {
   readonly data: string;
   readonly hsmFiles: string | null;
@@ -16,18 +16,26 @@ interface Places {
 
 const besideData = (data: string): string => `${data}-hsm-files`;
 
-/** Returns where the home belongs. A node has no HSMs of its own. */
+/**
+ * Returns the configured home. A node of a high-availability cluster runs no HSMs, and gets the data folder.
+ */
 export const wantedHsmHome = ({ data, hsmFiles, store }: Places): string =>
   store === null ? (hsmFiles ?? besideData(data)) : data;
 
-/** Returns where the home is now. Nothing that the front can write has a part in that. */
+/**
+ * Returns the folder that currently is the home. The result depends on nothing that the API process can
+ * write.
+ */
 export function findHsmHome(places: Places): string {
   const { data } = places;
   const wanted = wantedHsmHome(places);
   return wanted === data ? data : ([wanted, besideData(data)].find(isHome) ?? data);
 }
 
-/** The front can change modes, so a folder that cannot be searched counts as a home. */
+/**
+ * Whether the folder holds HSM stores. A folder that cannot be searched counts as a home, because the API
+ * process can change file modes.
+ */
 function isHome(folder: string): boolean {
   try {
     statSync(hsmsPath(folder));
@@ -37,7 +45,10 @@ function isHome(folder: string): boolean {
   }
 }
 
-/** Returns the file by which the sandbox excludes a separate home, and measures access to it. */
+/**
+ * Returns the path of a file in the home, which the sandbox uses to exclude the home and to test that access
+ * is denied. The list is empty if the home is the data folder.
+ */
 export function hsmHomeProbes(places: Places): readonly string[] {
   const home = findHsmHome(places);
   return home === places.data ? [] : [join(home, 'VERSION')];

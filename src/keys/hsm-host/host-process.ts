@@ -1,6 +1,8 @@
 /**
- * Runs the HSM host as a child process. The host never sees the host secret: the secret is written into a
- * socket pair, and the host passes the other end to the HSM without reading it.
+ * Runs the HSM host as a child process.
+ *
+ * Each HSM needs a *host secret*, a key that is derived from the server's seal. The host process never sees
+ * that secret: this code writes it into a socket pair, and the host passes the other end to the HSM unread.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,21 +24,24 @@ export interface HostProcessOptions {
   readonly data: string;
   /** The folder of the HSMs' stores and rollback marks. Default: `data`. */
   readonly home?: string | undefined;
-  /** Returns the family's secret, which is then erased. If that fails, the host asks again later. */
+  /**
+   * Returns the host secret of a family (a cluster and the clusters restored from its backups). The buffer is
+   * erased after use. If this fails, the host asks again later.
+   */
   hostSecret(family: string): Buffer | Promise<Buffer>;
   readonly machine?: OwnMachine;
   /** The only devices whose modules the host loads. */
   readonly devices?: readonly Device[] | undefined;
   /** Takes the server's end of each new pair, which is paused. */
   onPair(socket: Socket): void;
-  /** The host cannot run, so the server must stop. */
+  /** Called if the host cannot run. The server must then stop. */
   onFatal(message: string): void;
   readonly log: Log;
   readonly backoff: BackoffOptions;
 }
 
 const MAIN = programFile('keys/hsm-host/main');
-/** HSMs write their counts of key uses when they stop. */
+/** The time that HSMs get to stop, in which they write their counts of key uses. */
 const GRACE_MS = 5_000;
 
 /**
@@ -87,8 +92,8 @@ export class HostProcess {
   }
 
   /**
-   * Resolves with a socket that leads to an HSM for its peer `from`, or with undefined if the host does not
-   * run.
+   * Opens a connection to the HSM `hsmId` on behalf of its peer `from` on another host. Resolves with
+   * undefined if the host is not running.
    */
   async connectPeer(hsmId: string, from: string): Promise<Socket | undefined> {
     const pair = this.#ready ? await this.#makePair() : undefined;

@@ -30,9 +30,9 @@ import { RollbackMarks } from './rollback-marks.ts';
 /** The settings of a host that runs on a machine of its own. */
 export interface OwnMachine {
   readonly id: string;
-  /** All HSMs listen on it, each on its own port. */
+  /** The address on which all HSMs listen, each on its own port. */
   readonly address: string;
-  /** Default: none. */
+  /** Where the host sends backups for disaster recovery. Default: nowhere. */
   readonly backupTarget?: BackupTarget;
 }
 
@@ -67,7 +67,9 @@ export class Host {
   readonly #approvalPolls = new Map<string, NodeJS.Timeout>();
   /** The fingerprint of the identity that this host last approved for an HSM. */
   readonly #approved = new WeakMap<HostedHsm, string>();
-  /** Keyed by cluster. Its HSMs share a broker, so that a PIN is tried once for all of them. */
+  /**
+   * The broker of each cluster that uses a hardware HSM. Members share it, so that a PIN is tried only once.
+   */
   readonly #brokers = new Map<string, BrokerProcess>();
   /**
    * The ids of removed HSMs. A `run` that was sent before the server recorded the removal must not start one
@@ -76,7 +78,7 @@ export class Host {
   readonly #removed = new Set<string>();
   /** The connections of the server's nodes. */
   readonly #nodes = new Set<HsmLink<typeof toFront>>();
-  /** The one that made the latest claim. */
+  /** The connection that made the latest `claim`. */
   #leader: HsmLink<typeof toFront> | undefined;
   #areClientsPaused = false;
 
@@ -121,7 +123,7 @@ export class Host {
         const { changes } = await hsm.link().call('describe', {});
         const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
         await this.#images.copyToFolder(blob);
-        // An image must not let DeleteHsm skip its last backup.
+        // This backup is temporary. Recording it in the mark would let DeleteHsm skip its final backup.
         if (backupId === IMAGE_BACKUP_ID) return made;
         await this.#marks.set(hsmId, { saved: changes });
         this.#changed(hsm);
@@ -203,7 +205,10 @@ export class Host {
     return broker.connect(device);
   }
 
-  /** A module is code, so the front, which may be hostile, never chooses one. */
+  /**
+   * Finds the requested hardware HSM in the host's own configuration. A PKCS #11 module is code, so the API
+   * process, which may be compromised, must never supply its path.
+   */
   #deviceOf({ device }: RunRequest): Device {
     const { devices = [], machine } = this.#options;
     const found = devices.find(({ name, account }) => name === device?.name && account === device.account);
@@ -223,13 +228,14 @@ export class Host {
   #run(asked: RunRequest): Record<string, never> {
     if (this.#removed.has(asked.hsmId)) return {};
     const { machine } = this.#options;
-    // No cluster spans the server's machine and another. A route would only let the front pose as a member.
+    // No cluster spans the server's machine and another. A route to a peer would only let the API process
+    // pose as a member.
     const request = machine === undefined ? { ...asked, peers: [] } : { ...asked, address: machine.address };
     const running = this.#hsms.get(request.hsmId);
     if (running !== undefined) {
       if (request.clusterId !== running.request.clusterId)
         throw new HsmError('refused', `${request.hsmId} belongs to another cluster`);
-      // The HSM would send the PIN of its device to the other one.
+      // Otherwise the HSM would send the PIN of its token to a different token.
       if (request.device?.name !== running.request.device?.name)
         throw new HsmError('refused', `${request.hsmId} has another device`);
       running.request = request;
@@ -323,7 +329,7 @@ export class Host {
   }
 
   /**
-   * Removes deleted members from the cluster. In unattended mode it also approves those that join on this
+   * Removes deleted members from the cluster. With automatic unlock it also approves those that join on this
    * host. It never approves one on another host, because a hostile server could name an HSM of its own.
    */
   async #updateMembers(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
@@ -357,7 +363,8 @@ export class Host {
 }
 
 /**
- * A node that does not answer is disconnected, so that it asks again instead of keeping an outdated status.
+ * Sends a status report to a node. A node that does not answer is disconnected, so that it asks again instead
+ * of keeping an outdated status.
  */
 function sendStatus(node: HsmLink<typeof toFront>, status: HsmStatus): void {
   node.call('status', status).catch(() => node.close());

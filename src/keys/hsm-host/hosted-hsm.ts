@@ -39,7 +39,7 @@ export interface HostedHsmParts {
   areClientsPaused(): boolean;
   /** Returns the size of the files of an account's HSMs on this host. */
   bytesOf(account: string): number;
-  /** The status has changed. */
+  /** Called when the HSM's status has changed. */
   changed(hsm: HostedHsm): void;
   peerLost(hsmId: string, otherId: string): void;
   /** Resolves with a socket to the broker of the HSM's cluster. Rejects with HsmError `device`. */
@@ -54,10 +54,13 @@ const START_MS = 600_000;
 
 type Description = HostReply<'describe'>;
 
-/** The constructor opens the HSM's port and requests the secret, whose arrival starts the process. */
+/**
+ * One supervised HSM. The constructor opens the HSM's port and requests the host secret. The process starts
+ * when the secret arrives.
+ */
 export class HostedHsm {
   request: RunRequest;
-  /** The size of its files at the last health check. */
+  /** The size of the HSM's files at the last health check, in bytes. */
   fileBytes: number;
   readonly remotePeers = new RemotePeers(this, () => this.#parts.changed(this));
   readonly #parts: HostedHsmParts;
@@ -142,12 +145,16 @@ export class HostedHsm {
     };
   }
 
-  /** Whether the HSM is locked, halted or zeroized. That matters more than a full disk, and hides it. */
+  /**
+   * Whether the HSM is locked, halted or zeroized. The status then reports that state instead of a full disk.
+   */
   get #isIdle(): boolean {
     return this.state === 'locked' || this.state === 'halted' || this.state === 'zeroized';
   }
 
-  /** Starts the process at once, so that only the HSM can read from the socket. */
+  /**
+   * Starts the HSM's process. This is synchronous, so that only the HSM can read the secret from the socket.
+   */
   start(secret: Socket): void {
     const startedAt = performance.now();
     if (this.#stopped || this.#child !== undefined) {
@@ -180,7 +187,10 @@ export class HostedHsm {
     }
   }
 
-  /** A server that was restored from a backup lists HSMs whose files do not exist. */
+  /**
+   * Throws if the HSM once had a store and its files are missing, as after the server was restored from a
+   * backup.
+   */
   #requireStore(): void {
     if (!this.request.made || hasHsmStore(this.#parts.home, this.id)) return;
     throw new Error(
@@ -188,7 +198,7 @@ export class HostedHsm {
     );
   }
 
-  /** Retries later. Logs each reason once. */
+  /** Reports a failed start and schedules a retry. Each reason is logged once. */
   startFailed(problem: string): void {
     const { log, home } = this.#parts;
     if (problem !== this.#problem) log('hsm-not-started', { hsm: this.id, folder: home, reason: problem });
@@ -196,7 +206,7 @@ export class HostedHsm {
     this.#restartAfter(this.#backoff.next(0));
   }
 
-  /** Throws HsmError `unavailable` while the HSM does not run. */
+  /** Returns the link to the HSM. Throws HsmError `unavailable` while the HSM does not run. */
   link(): HostLink {
     if (this.#link === undefined) throw new HsmError('unavailable', `the HSM ${this.id} does not run now`);
     return this.#link;
@@ -248,19 +258,27 @@ export class HostedHsm {
     this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its output.');
   }
 
-  /** The HSM erases itself after tampering only if another copy of its keys exists. */
+  /**
+   * Reports to the HSM whether another copy of its keys exists. By default, the HSM erases itself after
+   * tampering only if there is one.
+   */
   async setHasReplica(hasReplica: boolean): Promise<void> {
     if (this.#hasReplica === hasReplica || this.#link === undefined) return;
     this.#hasReplica = hasReplica;
     await this.#link.call('setHasReplica', { hasReplica });
   }
 
-  /** Keeps an HSM from staying `behind` for ever if a member is deleted or its host lost after the start. */
+  /**
+   * Sends an HSM in state `behind` the current member list. Otherwise it would wait for ever for a member
+   * that was deleted, or whose host was lost, after the start.
+   */
   async stopWaitingForLostMembers(): Promise<void> {
     if (this.state === 'behind') await this.link().call('recheckOthers', { others: this.#others() });
   }
 
-  /** An HSM that does not run has no clients, and gets none during a pause. */
+  /**
+   * Pauses or resumes the HSM's clients. If the HSM is not running, `#admitClient` alone enforces the pause.
+   */
   async pauseClients(isPaused: boolean): Promise<void> {
     const link = this.#link;
     await link?.call('pauseClients', { isPaused }).catch((error: unknown) => {
@@ -268,7 +286,7 @@ export class HostedHsm {
     });
   }
 
-  /** Stops the HSM for good. */
+  /** Stops the HSM permanently. */
   async stop(): Promise<void> {
     this.#stopped = true;
     clearTimeout(this.#restart);
@@ -279,7 +297,10 @@ export class HostedHsm {
     await this.#child?.stop(GRACE_MS);
   }
 
-  /** Like a security group, this decides when a connection is made. The HSM never sees a refused one. */
+  /**
+   * Passes a new client connection to the HSM, or closes it if its address is not allowed or clients are
+   * paused. As with a security group, addresses are checked only when a connection is made.
+   */
   #admitClient(socket: Socket): void {
     const { clientNetworks } = this.request;
     const isAllowed = clientNetworks.length === 0 || addressMatcher(clientNetworks)(peerAddress(socket));
@@ -378,7 +399,7 @@ export class HostedHsm {
     this.#restartAfter(waitMs);
   }
 
-  /** Each start needs the host secret again. */
+  /** Schedules a restart, which begins by requesting the host secret again. */
   #restartAfter(waitMs: number): void {
     if (this.#stopped) return;
     this.#restart = setTimeout(() => this.#parts.requestSecret(this.id, this.request.family), waitMs);

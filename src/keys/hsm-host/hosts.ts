@@ -1,4 +1,7 @@
-/** All hosts of a server's HSMs, as one node sees them (docs/internals/decisions/hsm-hosts.md). */
+/**
+ * The set of HSM hosts that a server node uses: the local one and those on other machines. It places new HSMs
+ * and routes requests (docs/internals/decisions/hsm-hosts.md).
+ */
 
 import type { Term } from '../../base/scheduling/term.ts';
 import type { Commits } from '../hosts/last-commit.ts';
@@ -9,7 +12,7 @@ import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } 
 import { type HsmStatus, leaderMessages } from './messages.ts';
 import { isOwnAddress } from './own-address.ts';
 
-/** Where an HSM or a backup file of an account is. */
+/** The host on which an account's HSM or backup file is stored. */
 export interface Location {
   readonly account: string;
   /** The id of the machine, or undefined for the server's own. */
@@ -20,9 +23,9 @@ export interface Location {
 export class HsmHosts {
   /** The host on the server's own machine. Undefined if HSMs do not run there. */
   readonly local: HostClient | undefined;
-  /** The port of every HSM of that host. */
+  /** The port on which every HSM of the local host listens. */
   readonly localPort: number;
-  /** The ids of the machines that their owners have given up. */
+  /** The ids of the machines that their owners have marked as lost. */
   readonly givenUp = new Set<string>();
   #all: readonly HostClient[];
   readonly #locations = new Map<string, Location>();
@@ -45,7 +48,10 @@ export class HsmHosts {
     return this.#term !== undefined;
   }
 
-  /** No host is connected or started before this. `serverIdentity` is the same on all nodes. */
+  /**
+   * Allows connections to the hosts; none is connected or started earlier. `serverIdentity` is the same on
+   * all nodes.
+   */
   open(serverIdentity: string, commits?: Commits): void {
     this.#opened = [serverIdentity, commits];
     for (const host of this.#all) host.open(serverIdentity, commits);
@@ -69,7 +75,7 @@ export class HsmHosts {
     if (this.#opened) host.open(...this.#opened);
   }
 
-  /** Disconnects a host for good. */
+  /** Disconnects a host permanently. */
   remove(host: HostClient): void {
     const wasConnected = host.machineId !== undefined;
     this.#all = this.#all.filter((each) => each !== host);
@@ -78,7 +84,8 @@ export class HsmHosts {
   }
 
   /**
-   * Allows this node to change the hosts during a term, and locks former leaders out. Undefined ends that.
+   * Lets this node send changes to the hosts during its term as leader, and locks former leaders out. Pass
+   * undefined when the term ends.
    */
   lead(term: Term | undefined): void {
     this.#term = term;
@@ -93,7 +100,8 @@ export class HsmHosts {
   }
 
   /**
-   * Whether an IP address is this node's, or one that the settings give a host. Their names are not resolved.
+   * Whether an IP address belongs to this node or to a host in the configuration. Host names are not
+   * resolved.
    */
   isServerAddress(address: string): boolean {
     return (
@@ -101,7 +109,10 @@ export class HsmHosts {
     );
   }
 
-  /** Returns the host for new HSMs in a zone. An account for which any host is reserved gets no other. */
+  /**
+   * Returns the host for an account's new HSMs in a zone. If the account has reserved hosts, only those are
+   * considered.
+   */
   forZone(account: string, zone: string): HostClient | undefined {
     const usable = this.usableBy(account);
     if (usable.length === 0) return this.local;
@@ -114,8 +125,8 @@ export class HsmHosts {
   }
 
   /**
-   * Returns the host at a location, if it is connected or local. If two hosts state one id, neither is
-   * trusted.
+   * Returns the host at a location, if it is connected or local. If two hosts report the same machine id,
+   * neither is trusted.
    */
   find({ account, machine }: Location): HostClient | undefined {
     if (machine === undefined) return this.local;
@@ -130,7 +141,7 @@ export class HsmHosts {
     this.find(location)?.follow(hsmId);
   }
 
-  /** Sends a request to the host of an HSM that is followed. Rejects with HsmError. */
+  /** Sends a request to the host of an HSM that was registered with `follow`. Rejects with HsmError. */
   call<N extends HostMessageName>(
     name: N,
     request: HostRequest<N> & { readonly hsmId: string },
@@ -139,8 +150,9 @@ export class HsmHosts {
   }
 
   /**
-   * Rejects with HsmError: `unavailable` if the host is not connected, or if a change is requested outside a
-   * term.
+   * Sends a request to the host at a location.
+   * @throws HsmError, with code `unavailable` if the host is not connected, or if the request is a change and
+   *   this node is not the leader.
    */
   async callAt<N extends HostMessageName>(
     location: Location | undefined,
@@ -160,7 +172,7 @@ export class HsmHosts {
     return location && this.find(location)?.status(hsmId);
   }
 
-  /** Undefined while the state is not known. */
+  /** Returns the HSM's last reported state, or undefined if it is not known. */
   state(hsmId: string): HsmState | undefined {
     const status = this.status(hsmId);
     return status?.running ? hsmStates[status.state] : undefined;

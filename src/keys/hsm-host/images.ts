@@ -1,7 +1,7 @@
 /**
- * The images that a host makes for the server's repository (docs/internals/formats/hsm-image.md). The server
- * may be hostile, so only the host's own settings decide whether an image leaves the machine, and who can
- * decrypt it.
+ * Makes *images*: the HSM backups that a host on its own machine provides for the server's backup repository
+ * (docs/internals/formats/hsm-image.md). The server may be compromised, so only the host's own settings
+ * decide whether an image leaves the machine, and who can decrypt it.
  */
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -18,6 +18,7 @@ import type { HostReply, HostRequest } from './client.ts';
 import type { HostedHsm } from './hosted-hsm.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 
+/** Handles the host's messages about images, according to its backup target. */
 export class Images {
   readonly #target: BackupTarget;
   readonly #backups: BackupFiles;
@@ -41,7 +42,9 @@ export class Images {
     };
   }
 
-  /** See the message `makeImage`. */
+  /**
+   * Makes an image of an HSM and keeps it for `read`. Rejects with `not-allowed` if the host has no target.
+   */
   async make(hsm: HostedHsm): Promise<HostReply<'makeImage'>> {
     const target = this.#target;
     if (target.kind === 'none') throw new HsmError('not-allowed', 'this machine sends no images');
@@ -55,10 +58,11 @@ export class Images {
   }
 
   /**
-   * If the target is a folder, durably replaces the file of the backup's cluster there. The server chooses
-   * the ids of clusters, and could create an empty one under the id of another. It cannot give that one the
-   * other's first certificate, so a file is replaced only by a backup with the same certificate. Rejects with
-   * HsmError `refused` if not.
+   * If the target is a folder, durably replaces the cluster's backup file there.
+   *
+   * The server chooses cluster ids, so it could overwrite a good backup by creating an empty cluster with the
+   * same id. But it cannot give the new cluster the original's first certificate. So a file is replaced only
+   * by a backup with the same certificate. Any other is rejected with HsmError `refused`.
    */
   async copyToFolder(backup: Buffer): Promise<void> {
     if (this.#target.kind !== 'folder') return;
@@ -76,7 +80,7 @@ export class Images {
     });
   }
 
-  /** See the message `readImage`. */
+  /** Returns the next part of an HSM's image, and discards the image after its last part. */
   read({ hsmId, offset }: HostRequest<'readImage'>): HostReply<'readImage'> {
     const image = this.#unread.get(hsmId);
     if (image === undefined) throw new HsmError('not-found', `there is no image of ${hsmId}`);
@@ -84,7 +88,7 @@ export class Images {
     return { part: image.subarray(offset, offset + PART) };
   }
 
-  /** See the message `writeBackup`. */
+  /** Accepts one part of a backup from the server, and writes the file after the last part. */
   async receive({ backupId, size, offset, part }: HostRequest<'writeBackup'>): Promise<void> {
     if (this.#target.kind !== 'server')
       throw new HsmError('not-allowed', 'it was not started with --backup-to-server');

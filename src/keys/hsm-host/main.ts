@@ -1,7 +1,7 @@
 /**
- * The host of the HSMs: a process that opens files and accepts connections for the HSMs, which their sandbox
- * forbids, and passes them the descriptors and sockets. It holds no key. Its argument is the data folder.
- * The variable SETTINGS has its other options as JSON.
+ * The entry point of the HSM host. The sandbox of an HSM forbids opening files and accepting connections, so
+ * this process does both and passes on the descriptors and sockets. It holds no key. Its argument is the data
+ * folder, and the environment variable SETTINGS has its other options as JSON.
  */
 import type { Socket } from 'node:net';
 import { exitWithParent } from '../../base/wire/parent.ts';

@@ -1,7 +1,7 @@
 /**
  * Every message between a server and its HSM host, defined once for both (base/wire/link.ts). The host
  * manages files and processes, but the list of HSMs is in the server's database, so the server repeats its
- * `run` requests on each new connection. No message contains key material in the clear.
+ * `run` requests on each new connection. No message contains key material in plaintext.
  */
 
 import { diskReport } from '../../base/files/disk-gauge.ts';
@@ -28,8 +28,8 @@ import { quorumStatus } from '../hsm/protocol/values.ts';
 import { backupTargets } from './backup-target.ts';
 
 /**
- * The host uses ids as names of files and folders, so it verifies them: the server may be on another machine,
- * and hostile.
+ * Defines a field for the id of an HSM, cluster or backup. The host uses ids as file names, so it validates
+ * them: the server may be on another machine, and hostile.
  */
 const id = (kind: 'hsm' | 'cluster' | 'backup', orNone = false): Field<string> => {
   const form = /^([a-z]+)-[2-7a-zA-Z]{11,16}$/;
@@ -43,7 +43,7 @@ const port = checked(u32, 'port', (value) => value >= 1 && value <= 65_535);
 const network = checked(text, 'network', isNetwork);
 
 // The server stores the following values, and a tenant's host may be hostile.
-/** The limit leaves room for other line breaks than those that the tenant sent. */
+/** Defines a field for `count` PEM blocks. The limit allows for line breaks that differ from the tenant's. */
 const pem = (count = 1) => checked(text, 'PEM', ({ length }) => length <= count * 2 * MAX_PEM_LENGTH);
 const sha256 = checked(bytes, 'SHA-256', ({ length }) => length === 32);
 
@@ -98,30 +98,33 @@ const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;
 
 /**
- * The listener of another host, and the pre-shared key for one pair of HSMs (hosts/tls.ts, `peerKey`).
+ * How to reach a peer: the address of its host, and the pre-shared key for this pair of HSMs (hosts/tls.ts,
+ * `peerKey`).
  */
 const route = struct({ host: text, port, key: bytes });
 export type PeerRoute = FieldType<typeof route>;
 
-/** Requests of the server. */
+/** The requests that the server sends to the host. */
 export const toHost = {
   /**
    * Starts the HSM, or updates the parameters of a running one.
-   * - `bootstrap` and `mode` index bootstraps and modes. They apply only if the store is empty.
+   * - `bootstrap` and `mode` are indexes into `bootstraps` and `modes`. They apply only if the store is
+   *   empty.
    * - `family` selects the host secret.
    * - `members`: the HSMs of the cluster on this host, including this one.
-   * - `peers`: those on other hosts, with the number of changes that each has made, or 0 if that is unknown.
-   *   Of two HSMs, the one with a `route` connects.
-   * - `removed`: members that were deleted. They are named, because an outdated request lacks new members.
+   * - `peers`: the members on other hosts, with the number of changes that each has made, or 0 if that is
+   *   unknown. In each pair of HSMs, the one with a `route` opens the connection.
+   * - `removed`: members that were deleted. Absence from `members` does not imply deletion, because an
+   *   outdated request lacks new members.
    * - `clientNetworks`: the networks from which clients may connect. Empty means all.
    * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new
    *   ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
-   * - `device`: the device that holds the cluster's keys, and the cluster's account. The host finds it in its
-   *   own setting `devices`. `digest` is only for the server's own host: see `deviceDigest`.
-   * - `limit`: present if the account has a storage limit. The HSM's files grow only by a daily allowance
-   *   while that `isReached`. With `isShare`, so do they while the account's HSMs exceed the default share of
-   *   this host's disk.
+   * - `device`: the hardware HSM that holds the cluster's keys, and the cluster's account. The host looks it
+   *   up in its own setting `devices`. `digest` is only for the server's own host: see `deviceDigest`.
+   * - `limit`: present if the account has a storage limit. While `isReached`, the HSM's files may grow only
+   *   by a daily allowance. With `isShare`, the allowance also applies while the account's HSMs exceed the
+   *   default share of this host's disk.
    */
   run: define(
     1,
@@ -155,7 +158,7 @@ export const toHost = {
    * true if the host secret can open it too.
    */
   backup: define(5, struct({ ...hsm, ...backup }), struct({ size: u32, sha256, keys: u32, hostOpens: flag })),
-  /** Succeeds if the backup was removed before. */
+  /** Deletes a backup file. Succeeds if it was already deleted. */
   removeBackup: define(6, struct(backup), empty),
   /** Forwarded to the HSM (keys/hsm/protocol/host-messages.ts). */
   exports: define(7, struct({ ...hsm, after: text }), exportList),
@@ -173,12 +176,15 @@ export const toHost = {
   /** Durably copies the file of the backup `sourceId` on this host. `not-found`: it has no such file. */
   copyBackup: define(13, struct({ ...backup, sourceId: id('backup') }), empty),
   /**
-   * Disconnects and refuses the clients of all HSMs, also of later ones, or ends that. Only a local host gets
-   * it.
+   * Disconnects and refuses the clients of all current and future HSMs, or lifts that pause. Only the local
+   * host receives this request.
    */
   pauseClients: define(15, struct({ isPaused: flag }), empty),
 
-  /** `kind` indexes backupTargets. `recipient` is the public half of the recovery key, or empty. */
+  /**
+   * Returns the host's backup target. `kind` indexes backupTargets. `recipient` is the public half of the
+   * recovery key, or empty.
+   */
   backupTarget: define(16, empty, target),
   /**
    * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's last one.
@@ -210,7 +216,7 @@ export const leaderMessages: readonly (keyof typeof toHost)[] = [
   'copyBackup',
 ];
 
-/** Requests of the host. */
+/** The requests that the host sends to the API process. */
 export const toFront = {
   status: define(1, statusOf, empty),
 } as const;

@@ -1,4 +1,7 @@
-/** Connects the HSMs of a cluster by pairs of sockets. Each HSM authenticates the other one over them. */
+/**
+ * Connects the members of an HSM cluster that run on the same host, with one socket pair for every two
+ * members. The HSMs authenticate each other over these sockets.
+ */
 
 import { makePair } from '../../base/processes/socket-pair.ts';
 import type { HsmState } from '../hsm/protocol/values.ts';
@@ -63,7 +66,7 @@ export class PeerSockets {
   }
 }
 
-/** An HSM that joins must have been approved first. */
+/** Whether two HSMs are ready to be connected. A joining HSM must first have been approved by the other. */
 function canConnect(one: HostedHsm, other: HostedHsm): boolean {
   if (one.state === 'joining') return connecting.includes(other.state) && hasApproved(other, one);
   if (other.state === 'joining') return connecting.includes(one.state) && hasApproved(one, other);
@@ -73,7 +76,10 @@ function canConnect(one: HostedHsm, other: HostedHsm): boolean {
 const hasApproved = (member: HostedHsm, joining: HostedHsm): boolean =>
   member.described?.members.includes(joining.id) ?? false;
 
-/** The HSM that joins is the TLS client (docs/internals/formats/hsm-protocol.md, "Members"). */
+/**
+ * Gives each HSM one end of a new socket pair. The HSM that joins is the TLS client
+ * (docs/internals/formats/hsm-protocol.md, "Members").
+ */
 async function connect(one: HostedHsm, other: HostedHsm): Promise<void> {
   const isOneClient = one.state === 'joining' || (other.state !== 'joining' && one.id > other.id);
   const [server, client] = isOneClient ? [other, one] : [one, other];

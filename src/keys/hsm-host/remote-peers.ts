@@ -20,7 +20,10 @@ export interface LocalHsm {
   sendSocket(message: ToHsm, socket: Socket): void;
 }
 
-/** The first byte that the accepting host sends. An HSM that joins is the TLS client. */
+/**
+ * The greeting: the first byte that the accepting host sends. It decides the TLS roles, because a joining HSM
+ * must be the client.
+ */
 const MEMBER = 1;
 const JOINING = 2;
 const greetings: Partial<Record<HsmState, number>> = { behind: MEMBER, active: MEMBER, joining: JOINING };
@@ -43,7 +46,7 @@ export class RemotePeers {
     this.#changed = changed;
   }
 
-  /** Call it after a change of the HSM's state or request. */
+  /** Starts connecting to any new peers. Call it after the HSM's state or `run` request has changed. */
   update(): void {
     for (const { hsmId } of this.#hsm.request.peers)
       if (!this.#dialled.has(hsmId)) void this.#keepConnected(hsmId);
@@ -65,13 +68,13 @@ export class RemotePeers {
     this.#closed = true;
   }
 
-  /** Undefined while the HSM accepts no members. */
+  /** The greeting for the HSM's state, or undefined while the HSM accepts no members. */
   get #greeting(): number | undefined {
     const { state } = this.#hsm;
     return this.#closed || state === undefined ? undefined : greetings[state];
   }
 
-  /** Undefined if this end is not to connect now. */
+  /** Returns the route to a peer, or undefined if this end should not connect now. */
   #routeTo(peer: string): PeerRoute | undefined {
     if (this.#greeting === undefined) return undefined;
     return this.#hsm.request.peers.find(({ hsmId }) => hsmId === peer)?.route;
@@ -99,7 +102,7 @@ export class RemotePeers {
     return socket;
   }
 
-  /** Resolves when the connection has ended. */
+  /** Reads the greeting and passes the connection to the HSM. Resolves when the connection has ended. */
   async #relay(peer: string, socket: Socket): Promise<void> {
     const closed = new Promise((resolve) => socket.once('close', resolve));
     try {

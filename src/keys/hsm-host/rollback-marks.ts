@@ -40,7 +40,7 @@ export class RollbackMarks {
     return known;
   }
 
-  /** Resolves when the mark is durable. Rejects with HsmError `full`. */
+  /** Updates the HSM's mark. Resolves when the mark is durable. Rejects with HsmError `full`. */
   set(hsmId: string, change: Partial<StoredMark>): Promise<void> {
     const mark = { ...this.get(hsmId), ...change };
     this.#known.set(hsmId, mark);

@@ -1,12 +1,16 @@
 import { hash } from 'node:crypto';
 import type { AccountId } from '../../base/ids.ts';
 
-/** No host can state an id with an underscore. */
+/**
+ * The prefix of the ids of machines that tenants add. It has an underscore, which a host's own id cannot
+ * have.
+ */
 export const TENANT_MACHINE_PREFIX = 'machine_';
 
 /**
- * Derives a machine's id from the one in its data folder. No API shows that one, so a stolen credential
- * cannot take the place of a machine, and no account can choose the id of another's.
+ * Derives the public id of a tenant's machine from the account and the host id in the machine's data folder.
+ * No API shows the host id, so an attacker with a stolen credential cannot impersonate the machine. Because
+ * the account is hashed too, no account can choose the id of another account's machine.
  */
 export const tenantMachineId = (account: AccountId, hostId: string): string =>
   TENANT_MACHINE_PREFIX + hash('sha256', `${account}/${hostId}`).slice(0, 24);

@@ -1,6 +1,7 @@
 /**
- * How a store is created: for the first HSM of a cluster, for one that joins, and from a backup.
- * Initialization and activation also rewrite it.
+ * Sets up an HSM's encrypted store: for the first HSM of a cluster, for an HSM that joins one, or from a
+ * backup. This file also rewrites the store when the cluster is initialized or activated, or when its
+ * credentials change.
  */
 
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
@@ -130,8 +131,8 @@ export function createCluster(vault: Vault, ids: HsmIds, mode: number, hostSecre
 }
 
 /**
- * Stores the cluster's certificate. Throws `refused` unless it matches the cluster's key and the trust
- * anchor.
+ * Stores the certificate that the tenant's CA issued for the cluster. Throws `refused` unless it matches the
+ * cluster's key and the trust anchor.
  */
 export function initialize(
   hsm: UnlockedHsm,
@@ -158,8 +159,8 @@ export function initialize(
 }
 
 /**
- * Creates the first administrator and returns the new unlock code. It also replaces this HSM's secrets and
- * the cluster's key, because the host secret could open them until now.
+ * Creates the first administrator and returns the new unlock code. This also replaces the HSM's secrets and
+ * the cluster's key, because the host secret could decrypt them until now.
  */
 export async function activate(
   hsm: UnlockedHsm,
@@ -197,9 +198,11 @@ export async function activate(
 }
 
 /**
- * Creates the store from the objects that the member with the identity `sponsor` sent. Throws `refused`
- * unless the cluster approved this HSM. The peer chose the credentials of this store, so `approvedKey` MUST
- * NOT get into it.
+ * Creates the store of a joining HSM from the objects that an existing member, `sponsor`, has sent. Throws
+ * `refused` unless that cluster approved this HSM.
+ *
+ * `approvedKey` MUST NOT be written to the store, because the peer chose the credentials that open it
+ * (members/approval.ts).
  */
 export function joinCluster(
   vault: Vault,
@@ -234,9 +237,9 @@ export function joinCluster(
  * Creates the store from the objects of a backup, with this HSM as the only member. Calls `load` once the
  * objects are in the vault. Throws `refused` unless the backup contains an activated cluster.
  *
- * The server chooses the backup, and can forge one. So the HSM gets a new identity, because another cluster
- * may have approved the one that it has shown. And a cluster that is not activated is refused, because a
- * tenant would activate it as a new one, with the forger's users in it.
+ * The server chooses the backup and can forge one, which calls for two precautions. The HSM gets a new
+ * identity key, because another cluster may have approved its current one. And a cluster that is not
+ * activated is refused, because a tenant would activate it as a new one, with the forger's users in it.
  */
 export function restoreFromBackup(
   vault: Vault,
@@ -265,7 +268,10 @@ export function recordIdentity({ identity, audit }: UnlockedHsm): void {
   audit.write('IDENTITY', { details: { identity: spkiOfKey(identity.key).toString('base64') } });
 }
 
-/** Neither a peer nor a backup may supply an object of a local kind, such as this HSM's identity. */
+/**
+ * Adds received objects to the vault in memory. Refuses objects that are never replicated, such as this HSM's
+ * identity: neither a peer nor a backup may supply those.
+ */
 function draftShared(vault: Vault, changes: readonly Change[]): void {
   for (const change of changes) {
     if (change.kind >= OWN_KINDS) throw new HsmError('refused', 'a change has an unknown kind');

@@ -140,7 +140,7 @@ function issueUnder(
   });
 }
 
-/** RFC 5280, section 4.2.1.6. */
+/** Returns a subjectAltName extension with one URI (RFC 5280, section 4.2.1.6). */
 function alternativeName(uri: string): Extension {
   const names = new SubjectAlternativeName([new GeneralName({ uniformResourceIdentifier: uri })]);
   return new Extension({
@@ -174,9 +174,9 @@ export function checkClusterCertificate(key: KeyObject, certificate: string, tru
 }
 
 /**
- * Returns the certificates without any text around them. Throws `refused` unless both are valid now, and the
- * CA has certified the key and the subject of `first`, the certificate with which the cluster was
- * initialized.
+ * Validates a renewed cluster certificate and its CA, and returns both without any surrounding text. Throws
+ * `refused` unless both are valid now, and the new certificate has the same key and subject as `first`, the
+ * certificate with which the cluster was initialized.
  */
 export function checkRenewal(first: string, given: Certification): Certification {
   const refuse = (message: string): HsmError => new HsmError('refused', message);
@@ -200,8 +200,8 @@ export function checkRenewal(first: string, given: Certification): Certification
 }
 
 /**
- * Throws unless a client would find `cluster` in a handshake, as the issuer of the certificates that were
- * issued under `first`. Otherwise no client could connect again, not even to replace it.
+ * Throws unless `cluster` works in a TLS handshake as the issuer of the HSM certificates that were issued
+ * under `first`. With an unusable certificate no client could connect again, not even to replace it.
  */
 function requireUsableInTls(first: string, cluster: X509Certificate): void {
   const key = newKey();

@@ -119,7 +119,7 @@ export class ClientConnections {
     }
   }
 
-  /** A pause closes all connections, and refuses new ones. */
+  /** Pauses or resumes clients. A pause closes all connections and refuses new ones. */
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused;
     if (isPaused) for (const socket of this.#open) socket.destroy();

@@ -1,4 +1,8 @@
-/** Replacing the cluster's key (docs/internals/decisions/cluster-key.md). */
+/**
+ * Replaces the cluster's key, which signs the certificates of the cluster's HSMs, and builds the resulting
+ * certificate chains. Each key certifies its successor, so the chain still leads to the certificate that the
+ * tenant's CA signed (docs/internals/decisions/cluster-key.md).
+ */
 import type { KeyObject } from 'node:crypto';
 import { type CertificateSubject, hsmCertificate, newKey, successorCertificate } from './certificates.ts';
 import type { ValueOf } from './files/objects.ts';
@@ -32,8 +36,8 @@ export const certify = (
   successionOf(cluster);
 
 /**
- * Returns the certificates that clients see. The first ones stay in the cluster object, and name the family
- * in backups.
+ * Returns the cluster and CA certificates that clients see: the renewed ones, if any. The original ones stay
+ * in the cluster object, because backups are identified by them.
  */
 export const certificationOf = (cluster: ClusterIdentity): Certification => cluster.renewal ?? cluster;
 
@@ -47,8 +51,8 @@ export function isCurrent(chain: string, cluster: ClusterIdentity): boolean {
 }
 
 /**
- * Returns the members of the cluster object that replace its key. Throws `refused` if the chain is at its
- * limit.
+ * Generates a new cluster key, and returns the fields of the cluster object that change. Throws `refused` if
+ * the key was already replaced the maximum number of times.
  */
 export function newClusterKey(
   cluster: ClusterIdentity,

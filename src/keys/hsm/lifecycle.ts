@@ -1,6 +1,6 @@
 /**
- * The states of an HSM (protocol/values.ts, hsmStates) and the data it holds in each. Only `open` holds keys,
- * so leaving it drops them.
+ * The states of an HSM (protocol/values.ts, `hsmStates`) and the data that it holds in each. Only states of
+ * the kind `open` hold keys, so a transition to any other kind drops the keys from memory.
  */
 import type { Socket } from 'node:net';
 import type { HostRequest, RollbackMark } from './client/host-link.ts';
@@ -64,14 +64,17 @@ export interface HostHooks {
   /** Sends a rollback mark to the host. */
   mark(mark: RollbackMark): Promise<unknown>;
   changed(state: HsmState): void;
-  /** The status has changed, but not the state. */
+  /** Called when the status has changed, but not the state. */
   statusChanged?(): void;
   /** Resolves with a socket to the broker of the cluster's device. */
   connectBroker(): Promise<Socket>;
 }
 
 export interface LifecycleHooks extends HostHooks {
-  /** Another program changed `what`. `isRollback`: the files were replaced by older copies. */
+  /**
+   * Responds to another program's change of the file `what`. `isRollback` is true if the files were replaced
+   * by older copies.
+   */
   tampered(what: string, isRollback: boolean): HsmError;
 }
 
@@ -104,7 +107,7 @@ export class Lifecycle {
   get open(): Hsm | undefined {
     return this.#current.kind === 'open' ? this.#current.hsm : undefined;
   }
-  /** Undefined before the start, and if the files cannot be read. */
+  /** The HSM's components. Undefined before the start, and if the files cannot be read. */
   get parts(): HsmParts | undefined {
     return 'parts' in this.#current ? this.#current.parts : undefined;
   }

@@ -1,6 +1,7 @@
 /**
- * A virtual HSM. Its host starts it in the sandbox of base/processes/sandbox.ts with the descriptors of
- * protocol/ipc.ts. Once all code is loaded, the HSM gives up reading files too.
+ * The entry point of a software HSM process. Its host starts it in the sandbox of base/processes/sandbox.ts,
+ * with the open files listed in protocol/ipc.ts. Once all code is loaded, the HSM drops its permission to
+ * read files too, and then serves the sockets that the host passes to it.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { closeSync, readSync } from 'node:fs';
@@ -28,7 +29,7 @@ run(log, readHostSecret());
 
 function run(log: Log, hostSecret: KeyObject): void {
   let host: HsmLink<typeof toHost> | undefined;
-  /** Those who wait for a socket to the broker. Any of the sockets will do. */
+  /** The callers that are waiting for a socket to the broker. The sockets are interchangeable. */
   const wantBroker = new Set<(socket: Socket) => void>();
   // Fails if the host has ended; this process then ends too.
   const report = (state: HsmState): void =>

@@ -1,4 +1,7 @@
-/** Assembles the parts of an unlocked HSM, and closes them. */
+/**
+ * Creates the services of an HSM that has just been unlocked (users, keys, quorum and others), and shuts them
+ * down when it drops its keys.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { signWith } from './certificates.ts';
@@ -61,7 +64,10 @@ export function openHsm(vault: Vault, { mark, device, quorumChanged, ...parts }:
   };
 }
 
-/** Updates what the HSM reports while it is locked. Returns whether that was outdated. */
+/**
+ * Copies the quorum's status to the superblock, where a locked HSM can read it. Returns whether the copy was
+ * outdated.
+ */
 function copyQuorumToSuperblock(vault: Vault): boolean {
   const quorum = quorumStatusOf(vault);
   if (quorum === undefined || isDeepStrictEqual(quorum, vault.store.facts?.quorum)) return false;
@@ -74,7 +80,9 @@ function copyQuorumToSuperblock(vault: Vault): boolean {
   return true;
 }
 
-/** Writes the counts that are only in memory to the audit log, and leaves the device. */
+/**
+ * Writes the counts that are only in memory to the audit log, and disconnects from the hardware HSM, if any.
+ */
 export function closeHsm({ hsm, users, device }: Hsm): void {
   device.close();
   hsm.uses.close();

@@ -1,6 +1,7 @@
 /**
- * Runs the requests of applications in short slices, so that key stores are served between them. While a key
- * store is busy, applications get a fifth of the main thread. Sessions take turns.
+ * Keeps PKCS #11 applications from slowing down the custom key stores that use the same HSM. Application
+ * requests run in short time slices, so that key stores are served between them. While a key store is busy,
+ * applications get a fifth of the main thread. Sessions take turns.
  */
 import { RoundRobin } from '../../base/scheduling/fair-queue.ts';
 import { HsmError } from './protocol/errors.ts';
@@ -20,6 +21,7 @@ const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 const OVERHEAD = 256;
 const MAX_LIST = 1024;
 
+/** Queues application requests by session, and tracks whether a key store is busy. */
 export class Scheduler {
   readonly #jobs = new RoundRobin<() => void, object>();
   #queuedBytes = 0;

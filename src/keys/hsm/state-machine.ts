@@ -1,7 +1,10 @@
 /**
- * Takes one HSM from state to state (lifecycle.ts). Altered or outdated files could bring back a deleted key
- * or password. So the HSM becomes active only after it has authenticated its store, and compared it with the
- * host's rollback mark. A rollback halts it. Tampering halts or erases it, as the tenant has chosen.
+ * Decides the state transitions of one HSM (lifecycle.ts): start, unlock, activation, restore, halt and
+ * erasure.
+ *
+ * Altered or outdated files could bring back a deleted key or password. So the HSM becomes active only after
+ * it has authenticated its store, and compared the store with the host's rollback mark. A rollback halts the
+ * HSM. Tampering halts or erases it, as the tenant has chosen.
  */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -55,6 +58,9 @@ const HOW_TO_RECOVER =
 const WAITS_FOR_SPACE = `${DISK_FULL}. The HSM starts automatically once there is free space.`;
 const DISK_RETRY_MS = 1_000;
 
+/**
+ * The top-level object of an HSM process. Requests from the host, clients and peers reach the HSM through it.
+ */
 export class HsmStateMachine {
   readonly backups = new BackupTransfer();
   readonly exports = new ExportReceipts();
@@ -104,7 +110,10 @@ export class HsmStateMachine {
     return this.#lifecycle.open?.hsm.identity.key ?? this.#temporaryKey;
   }
 
-  /** Throws `state` while no keys are in memory, and `tampered` if another program changed the files. */
+  /**
+   * The services of the unlocked HSM. Throws `state` while no keys are in memory, and `tampered` if another
+   * program changed the files.
+   */
   get unlocked(): Hsm {
     this.#lifecycle.watch.check();
     const { open, state } = this.#lifecycle;
@@ -112,7 +121,7 @@ export class HsmStateMachine {
     return open;
   }
 
-  /** Throws `state`, `tampered`. */
+  /** Like `unlocked`, but also throws `state` unless the HSM is active. */
   get active(): Hsm {
     this.#lifecycle.require('active');
     return this.unlocked;
@@ -246,7 +255,7 @@ export class HsmStateMachine {
     this.#lifecycle.close('halted', 'stopped');
   }
 
-  /** While the disk is full, the start is retried every second. */
+  /** Starts the HSM. While the disk is full, the start is retried every second. */
   #startOrRetry(): void {
     if (this.#stopped) return;
     try {
@@ -291,7 +300,10 @@ export class HsmStateMachine {
     this.#lifecycle.enter('uninitialized');
   }
 
-  /** Does not throw on tampering, because `#open` has already responded and no client is waiting. */
+  /**
+   * Opens the store with a key that the host secret unwrapped. Does not throw on tampering, because `#open`
+   * has already responded and no client is waiting.
+   */
   #openAtStart(key: KeyObject): void {
     try {
       this.#open(key, ({ wraps }) => openWithHostSecret(wraps, this.#options.hostSecret) !== undefined);
@@ -300,7 +312,10 @@ export class HsmStateMachine {
     }
   }
 
-  /** Throws `tampered`, or `state` with the HSM halted, zeroized or locked. */
+  /**
+   * Opens the store and loads its keys. On failure it throws `tampered` or `state`, and leaves the HSM
+   * halted, zeroized or locked.
+   */
   #open(storageKey: KeyObject, opens: (facts: Superblock) => boolean): void {
     const { start, store, audit } = this.#lifecycle.requireParts();
     const opened = openStore(start.hsmId, store, storageKey, audit, start.mark, this.#options.log);
@@ -315,8 +330,8 @@ export class HsmStateMachine {
   }
 
   /**
-   * If a change of credentials was interrupted, a revoked one may just have opened the store. It must not
-   * unlock the HSM.
+   * Completes an interrupted change of credentials, and throws `state` if the credential that has just opened
+   * the store was revoked by that change.
    */
   #requireCurrent(opens: (facts: Superblock) => boolean): void {
     try {

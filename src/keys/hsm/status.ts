@@ -27,7 +27,7 @@ interface StatusSources {
   readonly parts: HsmParts | undefined;
 }
 
-/** The server reads the receipts whenever this number changes. */
+/** Returns the `exports` count of the status. The server reads the export receipts whenever it changes. */
 const toRecord = ({ hsm: { vault }, receipts }: Hsm): number =>
   vault.count('export') +
   vault.removed('export').length +

@@ -10,7 +10,7 @@ import type { CertificateUse } from './protocol/chain.ts';
 import { openFromHost } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 
-/** `self`: the certificate is self-signed. */
+/** A TLS server key with its certificates. `use` is `self` if the certificate is self-signed. */
 export interface TlsIdentity {
   readonly key: KeyObject;
   /** PEM: the HSM's certificate, then the cluster's. */

@@ -1,6 +1,6 @@
 /**
- * An HSM whose keys are in memory: the operations work on it. Once nothing refers to it, its keys are gone
- * from memory.
+ * The core of an unlocked HSM, through which request handlers read its objects and commit changes to the
+ * cluster. The keys stay in memory only as long as this object is referenced.
  */
 import type { KeyObject } from 'node:crypto';
 import { canonicalJson } from '../../base/text/canonical-json.ts';

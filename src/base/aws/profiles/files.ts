@@ -11,7 +11,9 @@ export type Section = Readonly<Record<string, string | undefined>>;
 
 export type AwsFiles = readonly [config: string, credentials: string];
 
-/** The content of both files. A profile's section has the profile's name, and others are `services.NAME`. */
+/**
+ * The sections of both files by name. A profile's section has the profile's name; others are `services.NAME`.
+ */
 export interface Profiles {
   readonly files: AwsFiles;
   readonly config: ReadonlyMap<string, Section>;
@@ -50,7 +52,10 @@ export async function readProfiles(files: AwsFiles): Promise<Profiles> {
 const exists = async (file: string): Promise<boolean> =>
   (await access(file, constants.R_OK).then(() => true, ignoreMissing)) ?? false;
 
-/** The `aws` command ignores the case of a setting's name, but the SDK's parser preserves it. */
+/**
+ * Converts the names of settings to lower case. The `aws` command ignores their case, but the SDK's parser
+ * preserves it.
+ */
 const sectionsIn = (file: Readonly<Record<string, Section>>): ReadonlyMap<string, Section> =>
   new Map(
     Object.entries(file).map(([name, section]) => [

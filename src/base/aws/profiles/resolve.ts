@@ -23,7 +23,7 @@ export interface ResolvedProfile {
   readonly caBundle: string | undefined;
   readonly usesFips: boolean;
   readonly usesDualStack: boolean;
-  /** Whether `ignore_configured_endpoint_urls` is in force. */
+  /** Whether `ignore_configured_endpoint_urls` is set. */
   readonly ignoresEndpoints: boolean;
   /**
    * Returns the configured endpoint of a service, or undefined if there is none. `service` is the SDK's
@@ -31,11 +31,18 @@ export interface ResolvedProfile {
    * `services` section that does not exist.
    */
   endpointOf(service: string): string | undefined;
-  /** Returns undefined if no source is configured. Throws a ProfileError if its settings are invalid. */
+  /**
+   * Returns the source of the profile's credentials, or undefined if none is configured. Throws a
+   * ProfileError if the source's settings are invalid.
+   */
   findSource(): CredentialSource | undefined;
 }
 
-/** `named` is the value of `--profile`. Throws a ProfileError if a named profile does not exist. */
+/**
+ * Resolves the selected profile.
+ * @param named The value of `--profile`, if it was given.
+ * @throws ProfileError if a profile other than `default` is selected and does not exist.
+ */
 export function resolveProfile(
   profiles: Profiles,
   named: string | undefined,

@@ -1,4 +1,7 @@
-/** Gets credentials from their source, and renews them before they expire. */
+/**
+ * Obtains credentials from the source that an AWS profile names (source.ts), and renews them before they
+ * expire.
+ */
 import { exec } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
@@ -11,7 +14,7 @@ import type { CredentialSource, Role, SdkSource } from './source.ts';
 
 export interface Session {
   readonly credentials: AwsCredentials;
-  /** In milliseconds since the epoch. It is absent if the credentials do not expire. */
+  /** When the credentials expire, in milliseconds since the epoch. Absent if they do not. */
   readonly expires?: number;
 }
 
@@ -98,7 +101,7 @@ async function runProcess(profile: string, command: string, env: Environment): P
   const running = promisify(exec)(command, { env });
   running.child.stdin?.end();
   const { stdout } = await running.catch(({ stderr = '' }: { readonly stderr?: string }) => {
-    // The sentence of `lockholm login --credentials` needs no introduction.
+    // The error message of `lockholm login --credentials` is complete, so pass it on without a prefix.
     const [, own] = stderr.split('lockholm: ');
     throw failed(own?.trim() ?? `The credential_process of ${profile} failed. ${stderr}`.trim());
   });

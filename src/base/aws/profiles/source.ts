@@ -56,7 +56,9 @@ export function findSource(
   return keyInEnvironment(name, env) ?? sourceOfProfile(profiles, name, [], env) ?? roleOfPod(env);
 }
 
-/** `users` are the profiles whose `source_profile` settings have led to this one. */
+/**
+ * Returns the source of one profile. `users` lists the profiles whose `source_profile` settings led to it.
+ */
 function sourceOfProfile(
   profiles: Profiles,
   profile: string,
@@ -115,7 +117,10 @@ const roleIn = (RoleArn: string, settings: Section): Role => ({
   SerialNumber: settings.mfa_serial,
 });
 
-/** All parts of a key come from one file, so a session token never belongs to another file's key. */
+/**
+ * Returns the access key in one section. All parts come from the same file, so a session token is never
+ * combined with another file's key.
+ */
 function keyIn(profile: string, section: Section = {}): FirstSource | undefined {
   const { aws_access_key_id: accessKeyId, aws_secret_access_key: secretAccessKey } = section;
   if (!accessKeyId) return undefined;

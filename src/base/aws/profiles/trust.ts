@@ -5,9 +5,10 @@ import type { ResolvedProfile } from './resolve.ts';
 import { firstSourceOf } from './source.ts';
 
 /**
- * Rejects with a ProfileError if a file of the profile is in the data folder `data`, and the credentials are
- * not an access key. The server can write that file, and could make the command run a program or send a
- * token.
+ * Protects a command from an AWS profile that the server can write. A compromised server could use such a
+ * profile to make the command run a program or send a token.
+ * @param data The server's data folder.
+ * @throws ProfileError if a file of the profile is in that folder, and the credentials are not an access key.
  */
 export async function requireTrustedFiles(profile: ResolvedProfile, data: string): Promise<void> {
   const source = profile.findSource();

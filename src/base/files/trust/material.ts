@@ -1,8 +1,9 @@
 /**
- * Trust material: a certificate with its key, or certificates to trust. All of it expires, and a process that
- * reads it only at its start fails months later, although the files were renewed in time. So it is read again
- * every two seconds. A new version is used for new connections if it is valid. Otherwise the previous one
- * stays, and `rejection` says why.
+ * Reloads TLS *trust material*: a certificate with its key, or a list of CAs. Certificates expire, so a
+ * process that read them only at startup would fail months later, even if the files were renewed in time.
+ *
+ * The files are therefore read every two seconds. A valid new version is used for new connections. If the new
+ * version is invalid, the previous one stays in use, and `rejection` gives the reason.
  */
 import { createPublicKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -26,9 +27,13 @@ export interface TrustSource<T> {
   check(value: T): Validity;
 }
 
-/** Polling follows symbolic links, which Kubernetes swaps to renew a certificate. */
+/**
+ * The polling interval. Unlike a file watch, polling follows the symbolic links that Kubernetes swaps to
+ * renew a certificate.
+ */
 const POLL_MS = 2000;
 
+/** Holds the last valid version of a `TrustSource`, and polls for new ones. */
 export class TrustMaterial<T> {
   /** Why the present version of the source is not in use, or undefined if it is. */
   rejection: string | undefined;
@@ -47,7 +52,7 @@ export class TrustMaterial<T> {
     return this.#source.name;
   }
 
-  /** Throws TlsError if no version could be read so far. */
+  /** The version in use. Throws TlsError if no version could be read so far. */
   get current(): T {
     if (this.#inUse === undefined) throw new TlsError(this.rejection);
     return this.#inUse.value;
@@ -84,8 +89,8 @@ export class TrustMaterial<T> {
   }
 
   /**
-   * The first version is used even if it has expired. Stopping the server instead would also lock its
-   * attended HSMs.
+   * Starts using a version, or throws if it must not replace the current one. The first version is used even
+   * if it has expired, because stopping the server would also lock the HSMs that need a manual unlock.
    */
   #adopt(value: T): void {
     if (this.#inUse !== undefined && isDeepStrictEqual(value, this.#inUse.value)) return;
@@ -97,7 +102,7 @@ export class TrustMaterial<T> {
 }
 
 /**
- * The source of certificates to trust, in PEM. It refuses an empty list, with which Node would trust the
+ * Returns a source of CA certificates in PEM. An empty list is refused, because Node would then trust the
  * public CAs.
  */
 export const authorities = (name: string, read: () => string): TrustSource<string> => ({
@@ -124,7 +129,7 @@ export function followExtraAuthorities(extra: TrustMaterial<string> | undefined)
   });
 }
 
-/** The source of a certificate with its chain, and its key. */
+/** Returns a source that reads a certificate chain and its key from two files. */
 export const certificateFiles = (
   name: string,
   certPath: string,

@@ -1,8 +1,11 @@
-/** Checks certificates for the faults that make every peer refuse them. */
+/**
+ * Checks TLS certificates for problems that would make every peer refuse them, such as expiry or a wrong key
+ * usage.
+ */
 import { X509Certificate } from 'node:crypto';
 import { DAY_MS } from '../../clock.ts';
 
-/** PEM. */
+/** A certificate chain and its private key, in PEM. */
 export interface TlsCertificate {
   readonly cert: string;
   readonly key: string;
@@ -12,10 +15,13 @@ export interface TlsCertificate {
 const USAGES = { servers: '1.3.6.1.5.5.7.3.1', clients: '1.3.6.1.5.5.7.3.2' } as const;
 const ANY_USAGE = '2.5.29.37.0';
 const NOTICE_MS = 14 * DAY_MS;
-/** A new CA must reach other machines, which takes longer. */
+/** The warning period for a CA. It is longer, because a new CA must be distributed to other machines. */
 const AUTHORITY_NOTICE_MS = 90 * DAY_MS;
 
-/** `servers`, `clients`: a certificate with its chain. `authorities`: certificates to trust. */
+/**
+ * What a PEM file is for. With `servers` or `clients` it has a certificate with its chain, and with
+ * `authorities` it has CAs to trust.
+ */
 export type Purpose = keyof typeof USAGES | 'authorities';
 
 /** Splits a PEM file into its certificates. Throws if one is malformed. */
@@ -27,7 +33,7 @@ export const certificatesIn = (pem: string): readonly X509Certificate[] =>
 
 const iso = (time: number): string => new Date(time).toISOString();
 
-/** All times are in milliseconds since the epoch. */
+/** The validity period and purpose of a certificate file. All times are in milliseconds since the epoch. */
 export class Validity {
   readonly expires: number;
   readonly #begins: number;
@@ -35,9 +41,9 @@ export class Validity {
   readonly #purpose: Purpose;
 
   /**
-   * Of a chain, only the leaf and its issuer count, because peers may find another path from there. Of
-   * authorities, the one that expires last counts, because a file has the old and the new one during a
-   * change. Throws if `pem` is malformed.
+   * Parses a PEM file, or throws if it is malformed. In a chain, only the leaf and its issuer count, because
+   * peers may find another path from there. In a list of CAs, the one that expires last counts, because the
+   * file has both the old and the new CA during a rotation.
    */
   constructor(pem: string, purpose: Purpose = 'servers') {
     const all = certificatesIn(pem);
@@ -56,7 +62,7 @@ export class Validity {
   /** Returns why peers refuse the certificate, or undefined. */
   problem(now: number): string | undefined {
     if (now > this.expires) return `the certificate or its issuer expired at ${iso(this.expires)}`;
-    // A file of authorities may have the next one before its time.
+    // A list of CAs may contain the next CA before it is valid.
     if (this.#purpose === 'authorities') return undefined;
     if (now < this.#begins) return `the certificate is not valid before ${iso(this.#begins)}`;
     const allowed: readonly string[] = [USAGES[this.#purpose], ANY_USAGE];

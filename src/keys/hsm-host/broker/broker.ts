@@ -1,4 +1,7 @@
-/** One session with a token, shared by the HSMs of a cluster, and opened again after every failure. */
+/**
+ * The request handlers of the broker, the process through which a cluster's HSMs use a PKCS #11 token
+ * (hardware HSM). The HSMs share one session with the token, which is reopened after a failure.
+ */
 
 import { type Routes, routesOf } from '../../../base/wire/link.ts';
 import { constructions, toBroker } from '../../hsm/protocol/broker-messages.ts';
@@ -37,8 +40,8 @@ export class Broker {
   routes(): Routes {
     let pin: string | undefined;
     const run = <T>(work: (login: Login) => T): T => this.#guarded(() => work(this.#loginWith(pin)), pin);
-    // A session whose token was removed may find no keys, and one whose PIN was changed cannot be restarted.
-    // So keys are generated and destroyed only in a new session.
+    // If the token was removed, an old session may find no keys. If the PIN was changed, a new session cannot
+    // be opened. So keys are generated and destroyed only in a fresh session.
     const runInNewSession = (work: (session: TokenSession) => unknown) => {
       run(() => this.close());
       run(({ session }) => work(session));
@@ -85,7 +88,10 @@ export class Broker {
     this.#login = undefined;
   }
 
-  /** Converts the errors of the token. After most, the state of the session is unknown, so it is closed. */
+  /**
+   * Runs `work` and converts the token's errors to HsmError. Most errors leave the session in an unknown
+   * state, so the session is then closed.
+   */
   #guarded<T>(work: () => T, pin?: string): T {
     try {
       return work();
@@ -106,7 +112,10 @@ export class Broker {
     return NEEDED.filter((name) => !this.#open().offers(name));
   }
 
-  /** A PIN is accepted only by the token, or if it equals the one that opened the session. */
+  /**
+   * Returns a session that is logged in with `pin`. The token verifies the PIN, unless it equals the PIN of
+   * the open session.
+   */
   #loginWith(pin: string | undefined): Login {
     if (pin === undefined) throw new HsmError('not-allowed', 'log in first');
     if (this.#login?.pin === pin) return this.#login;
@@ -115,7 +124,7 @@ export class Broker {
     if (this.#failure !== undefined && performance.now() < this.#failure.until) throw this.#failure.error;
     this.close();
     try {
-      // With AES-GCM alone, it still serves the keys of 0.4.0.
+      // A token that offers only AES-GCM can still use the keys that version 0.4.0 created.
       if (!this.#open().offers('AES_CBC') && !this.#open().offers('AES_GCM')) throw lacksMechanism('AES_CBC');
       const session = this.#open().login(Buffer.from(pin));
       this.#login = { pin, session, since: performance.now() };

@@ -1,7 +1,7 @@
 /**
- * The broker: the only process that loads the PKCS #11 module of a cluster's device. It gets no secret but
- * the PIN and the data of calls. It exits once no HSM is connected, so that a locked cluster leaves no PIN
- * and no session behind.
+ * The entry point of the broker: the only process that loads the vendor's PKCS #11 module for a cluster's
+ * hardware HSM. The only secrets that it receives are the PIN and the data of calls. The broker exits once no
+ * HSM is connected, so that a locked cluster leaves no PIN and no session behind.
  */
 import type { Socket } from 'node:net';
 import { exitWithParent } from '../../../base/wire/parent.ts';

@@ -1,4 +1,4 @@
-/** Runs a broker (main.ts) while it is needed. */
+/** Starts and supervises a broker (main.ts), the child process that loads a vendor's PKCS #11 module. */
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { defaultBackoff } from '../../../base/processes/backoff.ts';
@@ -10,7 +10,10 @@ import { programFile } from '../../../base/program-file.ts';
 import type { Log } from '../../../base/wire/process-log.ts';
 import type { TokenSettings } from '../../pkcs11/token.ts';
 
-/** `connect` carries a socket. The answer to `ping` is the broker's only message. */
+/**
+ * The IPC messages to a broker. `connect` carries a socket. The answer to `ping` is the broker's only
+ * message.
+ */
 export type ToBroker =
   | { readonly type: 'connect'; readonly settings: TokenSettings }
   | { readonly type: 'ping' };
@@ -19,7 +22,7 @@ const FLAGS = ['--disable-warning=ExperimentalWarning'];
 /** A module that blocks for 8 s, or spins for 30 s, counts as hung. */
 const LIVENESS: LivenessTimes = { everyMs: 2_000, silentTurns: 4, busyTurns: 15 };
 
-/** The first `connect` after the broker has ended starts another. A broker that hangs is killed. */
+/** Runs one broker on demand. A broker that hangs is killed, and the next `connect` starts a new one. */
 export class BrokerProcess {
   readonly #name: string;
   readonly #log: Log;
@@ -49,7 +52,7 @@ export class BrokerProcess {
     const child = new Child(
       {
         name: this.#name,
-        // Node's sandbox does not apply to native code, so none is pretended.
+        // The broker is not sandboxed, because Node's sandbox does not apply to native code.
         spawn: () =>
           spawn(process.execPath, hardened([...FLAGS, programFile('keys/hsm-host/broker/main')]), {
             cwd: '/',

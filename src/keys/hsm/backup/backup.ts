@@ -1,7 +1,10 @@
 /**
- * Backups (docs/internals/formats/hsm-store.md, "Backup"): all objects except the members, encrypted under a
- * key that is wrapped like the storage key. Removed objects are not included, because a restored cluster has
- * no members with older changes.
+ * Creates and decrypts HSM backups (docs/internals/formats/hsm-store.md, "Backup"). A backup has all
+ * replicated objects except the member list. It is encrypted under a new key, which is wrapped for the same
+ * credentials as the key of the HSM's store.
+ *
+ * Deletion markers are left out, because a restored cluster has no other members that could bring a deleted
+ * object back.
  */
 import type { KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';

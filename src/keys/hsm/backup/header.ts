@@ -1,6 +1,7 @@
 /**
- * The header of a backup (docs/internals/formats/hsm-store.md, "Backup"). A client that restores the backup
- * needs only the header to open its key, and the MAC proves that the key belongs to this backup.
+ * The header of an HSM backup (docs/internals/formats/hsm-store.md, "Backup"). It contains the wrapped backup
+ * key, so a client that restores the backup needs only the header. A MAC proves that the key belongs to this
+ * backup.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
@@ -81,8 +82,8 @@ export function headerOfBackup(start: Buffer): Buffer | undefined {
 }
 
 /**
- * Returns the cluster that a backup names, unverified, or undefined if the bytes are not the start of a
- * backup.
+ * Returns the cluster id and certificate in a backup's header, without verifying them. Returns undefined if
+ * the bytes are not the start of a backup.
  */
 export function originOfBackup(start: Buffer): Pick<Signed, 'clusterId' | 'clusterCertificate'> | undefined {
   const whole = headerOfBackup(start);

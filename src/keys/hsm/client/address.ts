@@ -1,7 +1,10 @@
-/** Addresses of HSMs in messages and commands. */
+/** Formats the addresses of HSMs, and the CLI commands that error messages suggest to users. */
 import type { HsmAddress } from './connection.ts';
 
-/** CloudHSM's port. An address without a port means this one, so the server shows any other. */
+/**
+ * CloudHSM's port, which is the default for an address without one. The server shows a port only if it
+ * differs.
+ */
 export const CLOUDHSM_PORT = 2223;
 
 /** Returns `host:port`, with an IPv6 address in brackets. */
@@ -10,18 +13,18 @@ export const addressText = ({ host, port }: HsmAddress): string =>
 
 export const UNLOCK_COMMAND = 'lockholm hsm unlock';
 
-/** The command that unlocks HSMs. It asks for the unlock code. */
+/** Returns the command that unlocks these HSMs. The command prompts for the unlock code. */
 export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
   [UNLOCK_COMMAND, ...addresses.map((address) => `--hsm ${addressText(address)}`)].join(' ');
 
 /**
- * The command with which a tenant opens the HSMs of a key store. It finds their addresses, and asks for
- * missing secrets.
+ * Returns the command with which a tenant unlocks the HSMs of a key store. The command finds their addresses,
+ * and prompts for missing secrets.
  */
 export const openStoreCommand = (clusterId: string, region: string): string =>
   `lockholm key-store restore ${clusterId} --region ${region}`;
 
-/** The same after a restore of the server, for a machine without a saved profile. */
+/** Like `openStoreCommand`, for use after a restore of the server, on a machine without a saved profile. */
 export const restoreCommand = (clusterId: string, region: string): string =>
   `${openStoreCommand(clusterId, region)} --secrets FOLDER`;
 

@@ -1,2 +1,4 @@
-/** The server and the hosts read the header of an image, and need nothing else of a backup's format. */
+/**
+ * The parts of the HSM backup format that the server and the hosts may use. They only read a backup's header.
+ */
 export { headerOfBackup, originOfBackup } from '../backup/header.ts';

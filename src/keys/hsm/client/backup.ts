@@ -1,6 +1,6 @@
 /**
- * Checks a backup outside an HSM, for its owner: before a restore, and in a rehearsal. It returns no key
- * material.
+ * Verifies an HSM backup on its owner's machine, using the unlock code. The CLI does this before a restore
+ * and in a restore drill. No function here returns key material.
  */
 import { openBackup, parseBackup } from '../backup/backup.ts';
 import { readBackupHeader } from '../backup/header.ts';

@@ -1,5 +1,6 @@
 /**
- * A connection to one HSM. TLS 1.3 ends in the HSM, which authenticates itself before anything is sent to it.
+ * A client's connection to one HSM. TLS 1.3 terminates inside the HSM, and the client verifies the HSM's
+ * identity before it sends any request.
  */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';

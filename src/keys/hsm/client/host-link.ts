@@ -12,7 +12,7 @@ export type HostReply<N extends HostMessageName> = FieldType<ToHsmMessages[N]['r
 export type RollbackMark = FieldType<(typeof toHost)['mark']['request']>;
 
 export interface HostLinkEvents {
-  /** MUST resolve only when the mark is durable. */
+  /** Stores the HSM's rollback mark. It MUST resolve only when the mark is durable. */
   mark(mark: RollbackMark): Promise<void>;
   /** Called when the HSM changes state. `state` indexes hsmStates. */
   changed(state: number): void;
@@ -50,7 +50,7 @@ export class HostLink {
     });
   }
 
-  /** Rejects with HsmError. */
+  /** Sends a request to the HSM. Rejects with HsmError. */
   call<N extends HostMessageName>(
     name: N,
     request: HostRequest<N>,

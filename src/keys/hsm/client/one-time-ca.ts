@@ -1,5 +1,6 @@
 /**
- * A customer's CA that signs one cluster. Its key is never stored, so it cannot certify an impostor later.
+ * Creates a single-use customer CA that signs one HSM cluster's certificate. The CA's private key is never
+ * stored, so it cannot certify an impostor later.
  */
 import { X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';
@@ -12,7 +13,7 @@ import { newKey, spkiOfKey } from '../certificates.ts';
 /** This CA cannot sign again, so its certificates have no expiry (RFC 5280, section 4.1.2.5). */
 const NO_EXPIRY = new Date('9999-12-31T23:59:59Z');
 
-/** Returns the certificates of a new CA and of the cluster. They and the signing request are PEM. */
+/** Creates a CA and signs the cluster's signing request with it. The request and both results are PEM. */
 export function certifyCluster(clusterId: string, csr: string): { anchor: string; certificate: string } {
   const der = Buffer.from(csr.replaceAll(/-----[^-]+-----|\s/g, ''), 'base64');
   const { subject, subjectPKInfo } = AsnConvert.parse(der, CertificationRequest).certificationRequestInfo;

@@ -1,4 +1,7 @@
 import { randomBytes } from '../../../base/crypto/random.ts';
 
-/** Returns 32 random characters. Failed logins of other clients never delay a password of this length. */
+/**
+ * Returns a random HSM password of 32 characters. An HSM checks passwords of this length without rate
+ * limiting, so the failed logins of other clients never delay it.
+ */
 export const randomPassword = (): string => randomBytes(16).toString('hex');

@@ -47,9 +47,14 @@ export interface HsmPeer {
   readonly hsmId: string;
   readonly clusterId: string;
   readonly locked: boolean;
-  /** Whether a certificate is not valid now. Only `allowExpired` admits such an HSM. */
+  /**
+   * Whether a certificate is outside its validity period. Such an HSM is accepted only with `allowExpired`.
+   */
   readonly isExpired: boolean;
-  /** In PEM. All clusters of a family have the same key in it. Empty if only the identity is known. */
+  /**
+   * The cluster's certificate in PEM, or empty if only the identity is known. All clusters of a family (a
+   * cluster and those restored from its backups) have the same key in it.
+   */
   readonly clusterCertificate: string;
   /**
    * Fingerprints of the cluster's key and its predecessors, newest first. Empty if only the identity is

@@ -18,7 +18,10 @@ export interface UnlockOptions {
   readonly seen?: number;
 }
 
-/** An HSM whose store has outdated credentials rewrites it once, and then needs another attempt. */
+/**
+ * The number of attempts. An HSM whose store has outdated credentials rewrites it, and must be unlocked
+ * again.
+ */
 const TRIES = 3;
 
 /**

@@ -1,7 +1,8 @@
 /**
- * The audit log file. Its hash chain is verified at startup, and each entry is durable before the request is
- * answered. Signatures are left to external readers, because verifying them here would take minutes. The
- * chain suffices: an attacker who edits the file cannot make it end in the hash recorded in the store.
+ * The HSM's audit log file. Its hash chain is verified at startup, and each entry is durable before the
+ * request is answered. Signatures are left to external readers, because verifying them here would take
+ * minutes. The chain suffices: an attacker who edits the file cannot make it end in the hash recorded in the
+ * store.
  */
 import { createHash, hash } from 'node:crypto';
 import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
@@ -26,17 +27,18 @@ const MAX_READ = 512 * 1024;
 /** The offset of every 64th line is kept in memory as a sparse index. */
 const STEP = 64;
 /**
- * Each purpose may add 1 MiB a day to the files if the disk is nearly full, or the account is at its limit.
+ * The rate limit of each `Purpose` while the disk is nearly full or the account is at its storage limit: the
+ * HSM's files may grow by 1 MiB a day.
  */
 const RATION = { burst: 2 ** 20, perSecond: 2 ** 20 / 86_400 };
 /**
- * The most of the ration that one growth of the keys' file takes, so that a rewrite does not stop other
- * changes.
+ * The most that one growth of the key file is charged to a purpose, so that a rewrite of the store does not
+ * block other changes.
  */
 const MAX_GROWTH = RATION.burst / 4;
 /**
- * These append all keys again. So does the confirmation of an unlock code, but only once, and it revokes the
- * former.
+ * The operations that rewrite the store, which appends all keys to the key file again. Confirming an unlock
+ * code does so too, but is not listed: it happens only once for each code, and revokes the former code.
  */
 const REWRITING: readonly Opcode[] = [
   'REPLACE_UNLOCK_CODE',
@@ -46,11 +48,11 @@ const REWRITING: readonly Opcode[] = [
 ];
 
 /**
- * Each purpose has a ration of its own, so that neither new keys nor a stranger's wrong passwords can keep
- * users from logging in and revoking, or the server from making a backup.
+ * The categories of entries, each with its own rate limit. Thus neither new keys nor an attacker's wrong
+ * passwords can keep users from logging in and revoking access, or the server from making a backup.
  */
 type Purpose = 'change' | 'revocation' | 'login' | 'count' | 'backup' | 'failure';
-/** Any other opcode is a change. */
+/** The purpose of each opcode. An opcode that is not listed counts as `change`. */
 const PURPOSES: Partial<Record<Opcode, Purpose>> = {
   DELETE_USER: 'revocation',
   CHANGE_PASSWORD: 'revocation',
@@ -79,14 +81,17 @@ export class AuditLog {
   readonly #offsets: number[] = [];
   readonly #uses = new Map<string, number>();
   readonly #rations = new Map<Purpose, TokenBucket>();
-  /** The keys' file grows after the entry of a change, so the purpose of the last one pays for that. */
-  #payer: Purpose = 'change';
-  /** Pays for the whole growth of the keys' file. Its debt refuses only further rewrites. */
-  readonly #rewrites = new TokenBucket(RATION);
   /**
-   * Present while the log is rationed. `counted` is the size of the keys' file up to which the ration was
-   * spent.
+   * The purpose to which growth of the key file is charged. That file grows after a change's audit entry is
+   * written, so this is the purpose of the last change.
    */
+  #payer: Purpose = 'change';
+  /**
+   * A separate limit that is charged the full growth of the key file. Exceeding it blocks only further
+   * rewrites.
+   */
+  readonly #rewrites = new TokenBucket(RATION);
+  /** Set while the rate limits apply. `counted` is the size of the key file that has already been charged. */
   #rationed: { readonly keys: Pick<StoreFile, 'size'>; counted: number } | undefined;
   #lines = 0;
   #end = 0;
@@ -119,7 +124,7 @@ export class AuditLog {
     this.#hasStart = true;
   }
 
-  /** Uses of a key that earlier starts recorded. */
+  /** Returns the number of uses of a key that earlier runs of the HSM recorded. */
   usesBefore(handle: string): number {
     return this.#uses.get(handle) ?? 0;
   }
@@ -130,17 +135,19 @@ export class AuditLog {
   }
 
   /**
-   * Keeps the tenant's logins and changes from taking the last of a disk that other accounts need too. The
-   * growth of the file of `keys` counts as well, because a change with one short entry can append all keys to
-   * it again.
+   * Turns the rate limits on or off. They keep a tenant's logins and changes from filling a disk that other
+   * accounts need too. Growth of the key file, `keys`, is charged as well, because a change with one short
+   * audit entry can append all keys to that file again.
    */
   setRationed(isRationed: boolean, keys: Pick<StoreFile, 'size'>): void {
     this.#rationed = isRationed ? (this.#rationed ?? { keys, counted: keys.size }) : undefined;
   }
 
   /**
-   * Durably appends an entry and returns its number. Throws `full`, or `state` if there is no key to sign it.
-   * No ration applies if `isRare`, which means that a client cannot cause many such entries.
+   * Durably appends an entry and returns its number.
+   * @param isRare Exempts the entry from the rate limits. Use it only if clients cannot cause many such
+   *   entries.
+   * @throws HsmError `full`, or `state` if there is no key to sign the entry.
    */
   write(opcode: Opcode, { result = 'ok', ...facts }: AuditFacts = {}, isRare = needsNoKey(opcode)): number {
     if (this.#sign === undefined && !needsNoKey(opcode))
@@ -178,7 +185,7 @@ export class AuditLog {
     return !this.file.isGone && digest.digest().equals(this.#digest.copy().digest());
   }
 
-  /** Lines from entry `first` on. */
+  /** Returns up to `limit` lines, starting at entry number `first`. */
   read(first: number, limit: number): readonly string[] {
     const skip = (Math.max(first, 1) - 1) % STEP;
     const start = this.#offsets[(Math.max(first, 1) - 1 - skip) / STEP];
@@ -227,7 +234,8 @@ export class AuditLog {
 }
 
 /**
- * Every whole line, without its newline. The log grows for years, so it is read in parts. Throws `tampered`.
+ * Yields every complete line without its newline. The log grows for years, so it is read in chunks. Throws
+ * `tampered` if a line is too long.
  */
 function* linesOf(file: StoreFile): Generator<Buffer> {
   let rest: Buffer = Buffer.alloc(0);

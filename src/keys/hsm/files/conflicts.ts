@@ -16,6 +16,7 @@ import { HsmError } from '../protocol/errors.ts';
 import type { KindName } from './objects.ts';
 
 /**
+ * The priority of a change in a conflict.
  * - `ordinary`: any change that revokes nothing. That includes a user's change of their own password.
  * - `discard`: a user invalidates their own password. This wins over the user's concurrent password changes.
  *   It cannot be repeated to overtake a revocation, because the user can no longer log in.

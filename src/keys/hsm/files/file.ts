@@ -40,7 +40,7 @@ export class StoreFile {
     this.#changed = this.#stat().ctimeNs;
   }
 
-  /** Returns fewer bytes at the end of the file. */
+  /** Reads `size` bytes at `offset`, or fewer at the end of the file. */
   read(offset: number, size: number): Buffer {
     const out = Buffer.alloc(size);
     let at = 0;
@@ -64,7 +64,10 @@ export class StoreFile {
     }
   }
 
-  /** Throws `full` if the disk is full. The write may then be partial, so a retry must repeat all of it. */
+  /**
+   * Durably writes `data` at `offset`. Throws `full` if the disk is full. The write may then be partial, so a
+   * retry must repeat all of it.
+   */
   write(offset: number, data: Uint8Array): void {
     this.#change(() => {
       let at = 0;

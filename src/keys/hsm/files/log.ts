@@ -1,6 +1,7 @@
 /**
- * The log: a chain of encrypted records (docs/internals/formats/hsm-store.md, "Log"). Records are only
- * appended. The one exception: the record of a deleted key is overwritten.
+ * The append-only log in which an HSM stores its keys, users and other objects, as a chain of encrypted
+ * records (docs/internals/formats/hsm-store.md, "Log"). The only exception to appending is erasure: the
+ * record of a deleted key is overwritten with zeros.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
@@ -35,8 +36,8 @@ export interface LogEnd {
 export interface LogRecord {
   readonly ref: RecordRef;
   /**
-   * Undefined if the record is zeroed. An attacker can zero records too, so the vault checks that it was
-   * erased.
+   * The plaintext, or undefined if the record is zeroed. An attacker can zero records too, so the vault
+   * checks that the HSM itself erased this one.
    */
   readonly content: Buffer | undefined;
 }
@@ -162,7 +163,7 @@ export class Log {
     return isLong ? this.#file.read(this.#end, needed) : part;
   }
 
-  /** Undefined if no valid record follows. */
+  /** Parses and authenticates the next record. Returns undefined if no valid record follows. */
   #next(rest: Buffer, namedEnd: number): LogRecord | undefined {
     if (rest.length < OVERHEAD) return undefined;
     const size = rest.readUInt32BE(0);
@@ -194,6 +195,8 @@ export class Log {
 const associated = (record: Buffer, previous: Buffer): Buffer =>
   Buffer.concat([record.subarray(0, HEADER_SIZE), previous]);
 
-/** The first record's number need not be known before: it is authenticated as associated data. */
+/**
+ * Reads the number of the first record. It can be taken from the file, because decryption authenticates it.
+ */
 const firstNumber = (bytes: Buffer): number =>
   bytes.length < HEADER_SIZE ? 1 : Number(bytes.readBigUInt64BE(4));

@@ -1,7 +1,7 @@
 /**
- * The objects in a store. Kinds below 128 are replicated to every member
- * (docs/internals/formats/hsm-protocol.md, "Members"); the others are local. Secrets are held as KeyObjects,
- * and serialized only for the store, a member or a backup.
+ * The kinds of object in an HSM's store (keys, users, members and others), and their binary encoding. Kinds
+ * below 128 are replicated to every member (docs/internals/formats/hsm-protocol.md, "Members"); the others
+ * are local. Secrets are held as KeyObjects, and serialized only for the store, a member or a backup.
  */
 
 import { createPrivateKey, createPublicKey, createSecretKey, type KeyObject } from 'node:crypto';
@@ -39,14 +39,17 @@ const privateKey: Field<KeyObject> = {
   },
 };
 
-/** A key that a device holds under this label. */
+/** A reference to a key that a hardware HSM (PKCS #11 token) holds under this label. */
 export interface DeviceKey extends TokenKey {
   readonly type: 'device';
 }
-/** Certificates and data objects have no material. Their content is an attribute. */
+/** The key material of an object. Certificates and data objects have none: their content is an attribute. */
 export type Material = KeyObject | DeviceKey | { readonly type: 'none' };
 
-/** The index is stored. A key in a device has that of its construction. */
+/**
+ * The types of material, which are stored by index. A key in a hardware HSM is stored with the type of its
+ * cipher construction.
+ */
 const materialTypes = ['public', 'secret', 'aes-gcm', 'private', 'none', 'xaes-256-gcm'] as const;
 
 const material: Field<Material> = {
@@ -75,9 +78,9 @@ const material: Field<Material> = {
 };
 
 /**
- * `original`: in a copy, the handle of the first object of its lineage. The quorums are reserved for the
- * number of approvals that managing and using the key needs; this version writes 0, and refuses a key with
- * other values.
+ * The optional fields of a key record. In a copy, `original` is the handle of the key from which the first
+ * copy was made. The quorum fields are reserved for the number of approvals needed to manage and to use the
+ * key. This version writes 0, and refuses a key with other values.
  */
 const extensionFields = struct({
   attributes: template,
@@ -89,9 +92,10 @@ const extensionFields = struct({
 const extension = trailing(extensionFields);
 
 /**
- * `certificates`: one for each replacement of the cluster's key (PEM), newest first. `members`: the
- * identities (fingerprints) of the HSMs that were connected at the last one, which may still have
- * certificates from the former key.
+ * The history of the cluster's key.
+ * - `certificates`: one for each replacement of the key (PEM), newest first.
+ * - `members`: the identity fingerprints of the HSMs that were connected at the last replacement. They may
+ *   still have certificates from the former key.
  */
 const succession = trailing(struct({ certificates: text, members: list(text) }));
 /**
@@ -100,7 +104,7 @@ const succession = trailing(struct({ certificates: text, members: list(text) }))
  */
 const renewal = trailing(struct({ certificate: text, trustAnchor: text }));
 
-/** The numbers are part of the format. */
+/** Every kind of object, with its encoding. The numbers are part of the stored format. */
 export const kinds = {
   /**
    * One object with id `cluster`. Certificates are empty until initialization, the unlock key (X25519) until
@@ -187,7 +191,7 @@ const byNumber = new Map<number, KindName>(
 /** Returns the name of a kind, or undefined for an unknown number. */
 export const kindOf = (number: number): KindName | undefined => byNumber.get(number);
 
-/** Serializes an object. The result may contain key material in the clear. */
+/** Serializes an object. The result may contain key material in plaintext. */
 export function encodeValue<K extends KindName>(kind: K, value: ValueOf<K>): Buffer {
   const writer = new Writer();
   (kinds[kind].value as Field<unknown>).write(writer, value);

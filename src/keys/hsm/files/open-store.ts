@@ -45,7 +45,10 @@ export function openStore(
 
 type OpenState = 'uninitialized' | 'initialized' | 'behind' | 'active';
 
-/** The state of an HSM whose store was opened. `others`: the last changes of the other members. */
+/**
+ * Returns the state that an HSM enters after opening its store. `others` has the number of changes that each
+ * other member is known to have made.
+ */
 export function stateAfterOpening(
   hsm: UnlockedHsm,
   others: Parameters<UnlockedHsm['isBehind']>[0],

@@ -1,4 +1,8 @@
-/** The store of an HSM: a log and a superblock. `append` returns once both are durable. */
+/**
+ * An HSM's encrypted store on disk. It consists of a log of records (log.ts) and a superblock
+ * (superblock.ts), which records where the log ends and is written alternately to two slot files. A change is
+ * durable once both the record and the superblock are written.
+ */
 import type { KeyObject } from 'node:crypto';
 import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { CHANGE_SPACE, HsmError } from '../protocol/errors.ts';
@@ -18,8 +22,8 @@ export interface AuditHead {
 export type Facts = Omit<Superblock, 'mac' | 'version' | 'generation' | 'log' | 'audit'>;
 
 /**
- * Until `open` or `rewrite` provides the storage key, only the superblock can be read, and it is
- * unauthenticated.
+ * Reads and writes the files of one store. Until `open` or `rewrite` provides the storage key, only the
+ * superblock can be read, and it is unauthenticated.
  */
 export class HsmStore {
   /** The files of log and slots, for the tamper watch. */
@@ -57,7 +61,7 @@ export class HsmStore {
     return this.#authentic;
   }
 
-  /** Throws `state`. */
+  /** The open log. Throws `state` if the store is not open. */
   get log(): Log {
     this.requireOpen();
     return this.#log as Log;
@@ -70,7 +74,7 @@ export class HsmStore {
     this.files[0].requireSpace(CHANGE_SPACE);
   }
 
-  /** Throws `state`. */
+  /** Throws `state` unless the store is open. */
   requireOpen(): void {
     if (this.#log === undefined) throw new HsmError('state', 'the store is not open');
   }
@@ -98,7 +102,7 @@ export class HsmStore {
     this.#log = undefined;
   }
 
-  /** Verifies the files in steps. Returns what was altered. */
+  /** Verifies the files in small steps. Returns the name of the part that was altered, if any. */
   *verify(): Generator<undefined, 'the log' | 'the superblock' | undefined> {
     const { log } = this;
     if (this.files.some(({ isGone }) => isGone)) return 'the log';

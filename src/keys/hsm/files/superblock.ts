@@ -1,6 +1,6 @@
 /**
- * The superblock (docs/internals/formats/hsm-store.md): the metadata that is readable without the storage
- * key.
+ * The superblock of an HSM's store: the metadata that is readable without the storage key, such as the
+ * wrapped copies of that key and the end of the log (docs/internals/formats/hsm-store.md).
  */
 
 import { createHash, createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
@@ -28,7 +28,10 @@ const superblock = struct({
   clusterId: text,
   hsmId: text,
   mode: u8,
-  /** Indexes tamperAnswers. Once the HSM is zeroized: 1 if that was its answer to tampering, otherwise 0. */
+  /**
+   * An index into `tamperAnswers`. In a zeroized HSM it is 1 if tampering caused the erasure, and otherwise
+   * 0.
+   */
   tamperAnswer: u8,
   zeroized: flag,
   /** Private key of the certificate that a locked HSM uses, encrypted under the host secret. */
@@ -73,7 +76,7 @@ export class SuperblockSlot {
     this.#content = file.read(0, MAX_SLOT);
   }
 
-  /** Undefined if the slot is empty or damaged. */
+  /** The parsed superblock, or undefined if the slot is empty or damaged. */
   get block(): Superblock | undefined {
     return readSuperblock(this.#content);
   }

@@ -1,7 +1,7 @@
 /**
  * Detects changes that another program makes to an HSM's files while its keys are in memory. Before each use
- * and each write it compares their ctime (keys/hsm/files/file.ts), and verifies all files if one differs. It
- * also verifies the store once a minute.
+ * of a key and each write, the HSM compares the files' ctime with the expected one (keys/hsm/files/file.ts),
+ * and verifies all files if one differs. It also verifies the store once a minute.
  */
 
 import { repeat } from '../../../base/scheduling/repeat.ts';
@@ -96,7 +96,7 @@ export class TamperWatch {
     else if (value !== undefined) this.#reportTampering(value, store);
   }
 
-  /** Ends the watch first: the reaction itself writes to the files. */
+  /** Reports tampering. The watch is ended first, because the response itself writes to the files. */
   #reportTampering(altered: string, store: HsmStore): HsmError {
     const { isRolledBack } = store;
     this.end();

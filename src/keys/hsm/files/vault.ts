@@ -55,7 +55,10 @@ export class Vault {
   readonly #sequences = new Map<string, number>();
   /** Records of deleted keys and replaced PINs, which are still to be overwritten. */
   readonly #toErase: RecordRef[] = [];
-  /** Whether one of those records may be the only trace of its origin's position. */
+  /**
+   * Whether the replication positions must be saved before erasing, because a record in `#toErase` may be the
+   * only evidence of one.
+   */
   #mustSaveSequences = false;
   /** The greatest clock of any change. */
   #clock = 0;
@@ -104,7 +107,9 @@ export class Vault {
     return [...this.#objectsOf(kind)].flatMap(([id, { value }]) => (value === undefined ? id : []));
   }
 
-  /** The last change of an HSM that is stored here. */
+  /**
+   * Returns the replication position of the HSM `origin`: the sequence number of its last change stored here.
+   */
   sequence(origin: string): number {
     return this.#sequences.get(origin) ?? 0;
   }
@@ -214,7 +219,7 @@ export class Vault {
     this.#apply(received, undefined);
   }
 
-  /** Stores all objects under a new storage key (Store.rewrite). */
+  /** Stores all objects under a new storage key (`HsmStore.rewrite`). */
   rewrite(facts: Omit<Facts, 'wraps'>, wrapsOf: Parameters<HsmStore['rewrite']>[1]): void {
     this.#objectsOf('erased').clear();
     this.draft('sequences', 'held', { clock: this.#clock, held: this.sequences });
@@ -255,8 +260,8 @@ export class Vault {
   #write(made: Change): void {
     // Read the value first: a record that cannot be read would look like tampering at the next start.
     const value = readValue(made);
-    // Version 0.3.0 would take this record for tampering, and might erase the HSM. So both slots of the
-    // superblock first get the field that makes it halt before it reads the log.
+    // Version 0.3.0 would mistake this record for tampering, and might erase the HSM. So first add a field to
+    // both superblock slots that makes that version halt before it reads the log.
     if (made.kind === kinds.quorum.number)
       this.store.update({ quorum: this.store.facts?.quorum ?? { size: 1, since: 0, givenPasswords: 0 } });
     const encoded = encodeChange(made);
@@ -267,9 +272,9 @@ export class Vault {
   }
 
   /**
-   * Records which record will be overwritten, then overwrites it; after an interruption the next start
-   * repeats both. If the disk is full, the deletion is still valid, and a later change or the next start
-   * erases the key.
+   * Erases the records of deleted keys. Each erasure is logged before the record is overwritten, and after an
+   * interruption the next start repeats both steps. If the disk is full, the deletion is still valid, and a
+   * later change or the next start erases the key.
    */
   #erase(): void {
     try {

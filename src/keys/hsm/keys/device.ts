@@ -1,7 +1,7 @@
 /**
- * The keys of a cluster that stands in front of a device (docs/internals/decisions/pkcs11.md). The device
- * generates and uses them. The HSM stores their labels and the PIN, and reaches the device through a broker,
- * which its host starts.
+ * Key operations for a cluster whose keys are kept in a hardware HSM, called the *device* here
+ * (docs/internals/decisions/pkcs11.md). The device generates and uses the keys. This HSM stores only their
+ * labels and the PIN, and reaches the device through a broker process that its host starts.
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -19,7 +19,7 @@ export interface DeviceHooks {
   readonly name: string | undefined;
   /** Asks the host for a socket to the broker. Rejects with HsmError. */
   connect(): Promise<Socket>;
-  /** `problem` has changed. */
+  /** Called when `DeviceClient.problem` has changed. */
   changed(): void;
 }
 
@@ -40,20 +40,21 @@ const PROBE_MS = 2_000;
  * a loop.
  */
 const RETRY_MS = 500;
-/** With AES-GCM in the token, this precedes plaintext and associated data, which must not be empty. */
+/** A prefix for the plaintext and the associated data. With AES-GCM in the token, neither may be empty. */
 const headers = { 'aes-gcm': Buffer.from([0, 0, 0, 1]), 'xaes-256-gcm': Buffer.alloc(0) } as const;
 const NO_PIN = 'it has no valid PIN. An administrator enters it with: lockholm hsm device login';
 
 /**
- * All methods that reach the device reject with HsmError `device` if it cannot be used, and with `busy` if it
- * is only slow. `encrypt`, `decrypt` and `random` MUST be called within `inTurn`.
+ * The HSM's client for its device. All methods that reach the device reject with HsmError `device` if it
+ * cannot be used, and with `busy` if it is only slow. `encrypt`, `decrypt` and `random` MUST be called within
+ * `inTurn`.
  */
 export class DeviceClient {
   readonly #hsm: UnlockedHsm;
   readonly #hooks: DeviceHooks;
   readonly #stopProbing = repeat(PROBE_MS, () => this.#probe());
   readonly #queue = new AdaptiveQueue<object>(() => this.#refusal());
-  /** A generation may take seconds on a device that encrypts quickly, so it has a limit of its own too. */
+  /** A separate queue for key generation, which may take seconds even on a device that encrypts quickly. */
   readonly #generations = new AdaptiveQueue<object>(() => this.#refusal());
   #connection: Connection | undefined;
   /** A PIN that the token refused. It is also removed from the store, unless the disk is full. */
@@ -68,7 +69,8 @@ export class DeviceClient {
   }
 
   /**
-   * Undefined if the cluster keeps its keys in software. Once a PIN was stored, the host cannot change that.
+   * The name of the device, or undefined if the cluster keeps its keys in software. Once a PIN is stored, the
+   * host can no longer change the name.
    */
   get name(): string | undefined {
     return this.#stored?.name ?? this.#hooks.name;
@@ -83,7 +85,7 @@ export class DeviceClient {
 
   /**
    * Tries the PIN once, and stores it on all members if the token accepts it. Rejects with `wrong-credential`
-   * too.
+   * if the token does not.
    */
   async login(pin: string, user: string): Promise<void> {
     const { name } = this;
@@ -110,7 +112,7 @@ export class DeviceClient {
     await this.#hsm.commit(() => vault.put('device', 'device', { name, pin }));
   }
 
-  /** Runs all calls of one request in the session's turn, so that no request is refused halfway. */
+  /** Queues `work`, which makes all device calls of one request, so that no request is throttled halfway. */
   inTurn<T>(session: object, work: () => T | Promise<T>): Promise<T> {
     return this.#queue.run(session, () => {
       if (this.#isClosed) throw droppedKeys();
@@ -138,7 +140,10 @@ export class DeviceClient {
     }
   }
 
-  /** Rejects with `invalid-ciphertext` too. The caller erases the result. */
+  /**
+   * Reverses `encrypt`. The caller erases the result. Rejects with `invalid-ciphertext` if authentication
+   * fails.
+   */
   async decrypt(key: DeviceKey, sealed: Uint8Array, aad: Uint8Array): Promise<Uint8Array> {
     const { plaintext } = await this.#call('decrypt', { ...nameOf(key), sealed, aad: withHeader(key, aad) });
     return plaintext.subarray(headers[key.construction].length);
@@ -166,7 +171,10 @@ export class DeviceClient {
     return { type: 'device', label, construction: 'xaes-256-gcm' };
   }
 
-  /** A call that gets no turn is throttled, unless the device is known to have failed. */
+  /**
+   * Returns the error for a call that was not served in time: `device` if the device has failed, otherwise
+   * `busy`.
+   */
   #refusal(): HsmError {
     return this.#failure === ''
       ? new HsmError('busy', `the device ${this.name} is busy`)
@@ -232,7 +240,8 @@ export class DeviceClient {
       if (this.#isClosed) throw droppedKeys();
       return link;
     } catch (error) {
-      // An absent token keeps its broker, which remembers refused PINs, until the next attempt has connected.
+      // If the token is absent, keep the link open until the next attempt has connected. Otherwise the broker
+      // would exit, and lose its list of refused PINs.
       const isPassing = !isEntered && !this.#isClosed;
       setTimeout(() => link.close(), isPassing ? 2 * PROBE_MS : 0).unref();
       throw error;
@@ -248,8 +257,8 @@ export class DeviceClient {
   }
 
   /**
-   * Devices lock or erase themselves after a few wrong PINs, so no member and no restart may try this one
-   * again.
+   * Removes a refused PIN from the store. Devices lock or erase themselves after a few wrong PINs, so no
+   * member may try this PIN again, even after a restart.
    */
   #discard(pin: string | undefined): void {
     const stored = this.#stored;
@@ -263,7 +272,7 @@ export class DeviceClient {
     this.#hooks.changed();
   }
 
-  /** Finds a failed device even if no key is used. */
+  /** Checks the device's health, so that a failure is detected even if no key is used. */
   async #probe(): Promise<void> {
     if (this.#pin === undefined) this.#disconnect();
     if (this.#pin === undefined || this.#isProbing) return;

@@ -1,9 +1,11 @@
 /**
- * Reads the rules that commit 3af76ff0 learned from the use of keys (docs/internals/formats/hsm-store.md,
- * "Keys"). Nothing writes them any more. They are converted when a key is read, so members and backups of
- * both versions agree without a migration. So a store that 0.5.0 has served still has them, and without this
- * its keys would lose their protection. A start cannot convert them, because only an unlocked HSM can read
- * its store.
+ * Backward compatibility for key restrictions that an earlier version (commit 3af76ff0) derived from how keys
+ * were used (docs/internals/formats/hsm-store.md, "Keys"). Nothing writes these rules any more, but a store
+ * that 0.5.0 has served can still contain them. Ignoring them would remove the protection of its keys.
+ *
+ * The rules are converted to PKCS #11 templates whenever a key is read, so members and backups of both
+ * versions agree without a migration. They cannot be converted at startup, because only an unlocked HSM can
+ * read its store.
  */
 import { createHash, type KeyObject } from 'node:crypto';
 import { TEMPORARY_KEY_SIZE } from '../../algorithms/key-wrap.ts';
@@ -15,7 +17,7 @@ import type { HsmObject } from '../objects/object.ts';
 import { encodeTemplate } from '../protocol/attributes.ts';
 import { keyUsages } from '../protocol/values.ts';
 
-/** The strictest comes first, and implies the others. */
+/** The protections that a rule can require, strictest first. Each implies the later ones. */
 const protections = [
   ['not-extractable', { EXTRACTABLE: false }],
   ['wrap-with-trusted', { WRAP_WITH_TRUSTED: true }],
@@ -24,8 +26,9 @@ const protections = [
 const ruleNames = [...keyUsages, 'rsa-aes'];
 
 /**
- * Returns the template that replaces the protection which a key required of the keys that it unwrapped or
- * derived. The rules of RSA keys are not converted, because any user could add one through the public key.
+ * Converts a key's rules into an unwrap or derive template, which imposes the same protection on the keys
+ * that it unwraps or derives. The rules of RSA keys are not converted, because any user could add one through
+ * the public key.
  */
 export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
   const material = secretOf(vault, key);
@@ -39,8 +42,8 @@ export function convertedTemplate(vault: Vault, key: HsmObject): Attributes {
 }
 
 /**
- * Whether the key may have lost a rule: it had one, or it can unwrap a key that had one. Every rule included
- * a usage, which no template replaces.
+ * Whether the conversion may have dropped a restriction of this key: the key had a rule, or can unwrap a key
+ * that had one. Every rule also restricted usage, which a template does not replace.
  */
 export function hasLostRule(vault: Vault, key: HsmObject): boolean {
   const material = secretOf(vault, key);
@@ -50,16 +53,16 @@ export function hasLostRule(vault: Vault, key: HsmObject): boolean {
 }
 
 /**
- * Whether this OAEP ciphertext is the start of an RSA-AES blob of that commit, whose temporary key has no
- * mark.
+ * Whether this OAEP ciphertext is the first part of an RSA-AES blob that the earlier version made. The
+ * temporary AES key in such a blob is not marked as temporary.
  */
 export const isEarlierHead = (vault: Vault, ciphertext: Uint8Array): boolean =>
   vault.get('restriction', `${hashOfBytes('head', ciphertext)}/head/rsa-aes`) !== undefined;
 
 /**
- * Whether `key` may be the temporary key of an earlier RSA-AES blob under `pair`. For the blob of a session
- * key, which may be a copy of a stored key, that commit marked only the pair. A key with rules of its own was
- * a stored key.
+ * Whether `key` may be the temporary AES key of an RSA-AES blob that the earlier version made under `pair`.
+ * When that version wrapped a session key, which may be a copy of a stored key, it recorded a rule only for
+ * the pair. A key with rules of its own was a stored key, and so is not a temporary one.
  */
 export const mayBeEarlierTemporaryKey = (vault: Vault, pair: KeyObject, key: KeyObject): boolean =>
   key.symmetricKeySize === TEMPORARY_KEY_SIZE &&

@@ -1,6 +1,6 @@
 /**
- * Receipts of exported keys, for the host. They contain no secret, so a zeroized HSM still returns them until
- * its process exits, in case the host has not read them yet.
+ * Serves the signed receipts of key exports to the host. They contain no secret, so a zeroized HSM still
+ * returns them until its process exits, in case the host has not read them yet.
  */
 import type { Hsm } from '../operations/operation.ts';
 import { EXPORTS_PAGE } from '../protocol/host-messages.ts';
@@ -20,7 +20,10 @@ export class ExportReceipts {
     return this.#kept?.length ?? 0;
   }
 
-  /** A page in the order of ids, which starts after the id `after`. Throws `state`. */
+  /**
+   * Returns the page of receipts that follows the id `after`, in the order of ids. Throws `state` if the HSM
+   * is locked.
+   */
   page(after: string, unlocked: () => Hsm): readonly ExportReceipt[] {
     const all = this.#kept ?? unlocked().keys.everyExport();
     return all.filter(({ id }) => id > after).slice(0, EXPORTS_PAGE);

@@ -1,4 +1,8 @@
-/** Keys and other objects: who may use them, and what the HSM reports about them. */
+/**
+ * Access control for the keys and other PKCS #11 objects in an HSM: which objects a user may see, use and
+ * manage, and what the HSM reports about them. An object is either stored in the vault or belongs to one
+ * session.
+ */
 import { createCipheriv, createHash, type KeyObject } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { CKA, CKK, CKO } from '../../pkcs11/constants.ts';
@@ -43,7 +47,10 @@ export class Keys {
     this.#hsm = hsm;
   }
 
-  /** MUST be called when an object of kind `attribute` has changed. */
+  /**
+   * Invalidates the cached attributes of a key. It MUST be called when an object of kind `attribute` has
+   * changed.
+   */
   attributeChanged(id: string): void {
     const key = this.#hsm.vault.get('key', id.slice(0, 2 * HANDLE_SIZE));
     if (key !== undefined) this.#resolved.delete(key);
@@ -122,7 +129,8 @@ export class Keys {
   }
 
   /**
-   * Returns what is promised about a secret or private key. An attribute that was set later promises nothing.
+   * Returns the protection that the HSM guarantees for a secret or private key. Only the attributes that the
+   * key was created with count.
    */
   protectionOf(key: HsmObject): KeyProtection {
     if (key.neverExtractable) return 'never-leaves';
@@ -177,7 +185,10 @@ export class Keys {
     ].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
-  /** Returns stored keys for which `wasOutside` holds, in the order of their handles, after the given one. */
+  /**
+   * Returns one page of the stored keys for which `wasOutside` is true, in handle order, starting after
+   * `after`.
+   */
   fromOutside(after: string) {
     return [...this.#hsm.vault.entries('key')]
       .filter(([handle, key]) => handle > after && wasOutside(key))
@@ -218,8 +229,8 @@ export class Keys {
   }
 
   /**
-   * "Public keys are visible to all" (CloudHSM user guide). So are certificates, unless either has
-   * CKA_PRIVATE.
+   * Whether the user owns the object, was given a share of it, or may see it because it is public. "Public
+   * keys are visible to all" (CloudHSM user guide). So are certificates, unless either has CKA_PRIVATE.
    */
   #mayUse(key: HsmObject, user: string): boolean {
     if (key.owner === user) return true;
@@ -235,13 +246,16 @@ export class Keys {
 
 const byHandle = (a: { handle: string }, b: { handle: string }): number => (a.handle < b.handle ? -1 : 1);
 
-/** Keys of key stores cannot be shared: a share would still be valid after the key store is disconnected. */
+/**
+ * Whether a key may be shared with other users. The keys of a custom key store may not, because a share would
+ * still be valid after the key store is disconnected.
+ */
 export const isShareable = ({ usage }: Key): boolean => keyUsages[usage] !== 'kms';
 
 /** Whether the object is in the vault, and not in a session. */
 export const isStored = ({ attributes }: HsmObject): boolean => isSet(attributes, 'TOKEN');
 
-/** Whether others may know a secret or private key although no receipt says so. */
+/** Whether a secret or private key may be known outside the HSMs even without an export receipt. */
 export const wasOutside = (key: Key): boolean => hasSecret(key) && keyOrigins[key.origin] !== 'generated';
 
 /** Returns the start of the ids of a key's receipts. A key and its copies share their receipts. */
@@ -279,7 +293,8 @@ export function keyOf(owner: string, { usage, origin, ...rest }: NewKey): Key {
 }
 
 /**
- * PKCS #11 v3.1, section 4.10.2 (CKA_CHECK_VALUE) for secret keys. Both halves of a pair have the same value.
+ * Computes CKA_CHECK_VALUE, as in PKCS #11 v3.1, section 4.10.2, for secret keys. Both halves of a key pair
+ * have the same value.
  */
 function checkValue(material: Material, keyType: number): Buffer {
   if (material.type === 'device' || material.type === 'none') return Buffer.alloc(0);

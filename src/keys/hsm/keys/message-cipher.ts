@@ -1,7 +1,7 @@
 /**
- * Encryption with keys of an HSM (docs/internals/formats/hsm-protocol.md). For KMS each message has a derived
- * key of its own, so a key can encrypt 2^48 messages. Data keys use AES-GCM with random IVs, which SP
- * 800-38D, section 8.3, limits to 2^32 messages a key.
+ * Encrypts messages with an HSM's AES keys (docs/internals/formats/hsm-protocol.md). Keys with usage `kms`
+ * derive a separate key for each message, so one key can encrypt 2^48 messages. Keys with usage `data` use
+ * AES-GCM with random IVs, which SP 800-38D, section 8.3, limits to 2^32 messages for each key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
@@ -24,7 +24,9 @@ function outputOf(size: number): Buffer {
   return memory.subarray(0, size);
 }
 
-/** Returns nonce || ciphertext || tag, which is valid until the next call. */
+/**
+ * Encrypts under a derived key. Returns nonce || ciphertext || tag, in a buffer that the next call may reuse.
+ */
 export function sealMessage(material: KeyObject, plaintext: Uint8Array, aad: Uint8Array): Buffer {
   const out = outputOf(NONCE_SIZE + plaintext.length + GCM_TAG_SIZE);
   fillRandom(out, 0, NONCE_SIZE);
@@ -34,7 +36,10 @@ export function sealMessage(material: KeyObject, plaintext: Uint8Array, aad: Uin
   return out;
 }
 
-/** Returns the plaintext, which the caller erases; undefined if it does not authenticate. */
+/**
+ * Reverses `sealMessage`. Returns the plaintext, which the caller erases, or undefined if authentication
+ * fails.
+ */
 export function openMessage(material: KeyObject, sealed: Uint8Array, aad: Uint8Array): Buffer | undefined {
   if (sealed.length < NONCE_SIZE + GCM_TAG_SIZE) return undefined;
   const key = derive(material, label, sealed.subarray(0, NONCE_SIZE));

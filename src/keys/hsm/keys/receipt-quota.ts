@@ -1,9 +1,11 @@
 /**
- * Limits the stored receipts, because a cluster must fit into a backup. The room is divided in advance, so
- * that users cannot take it from each other: every stored key has room for its first two recipients, and the
- * rest is split equally among the crypto users. A user frees its quota by deleting keys. The evidence is
- * moved rather than erased: a receipt is removed only after the server has recorded it for the custody
- * report, and the audit log gets its statement.
+ * Quotas for export receipts, the signed records that an HSM stores when a key is exported. Their number is
+ * limited, because a cluster must fit into a backup.
+ *
+ * The capacity is divided in advance, so that users cannot take it from each other. Every stored key has
+ * reserved space for the receipts of its first two recipients, and the rest is split equally among the crypto
+ * users. A user frees quota by deleting keys. No evidence is lost by that: a receipt is removed only after
+ * the server has recorded it for the custody report, and its statement is copied to the audit log.
  */
 import type { HsmObject } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -49,9 +51,9 @@ export class ReceiptQuota {
   }
 
   /**
-   * Whether to store the receipt of an export. Applications wrap session keys, or one key for one recipient,
-   * without end. Such receipts change no custody report, so only the first ones are stored. The audit log has
-   * them all.
+   * Whether to store the receipt of an export. Applications may wrap session keys, or the same key for the
+   * same recipient, any number of times. Such receipts do not change the custody report, so only the first
+   * few are stored. The audit log records every export.
    */
   isToStore(key: HsmObject, to: Recipient): boolean {
     const earlier = this.#keys.exports(receiptPrefix(key));
@@ -65,8 +67,9 @@ export class ReceiptQuota {
   }
 
   /**
-   * Throws `full`. Quotas can be overdrawn: they shrink when an administrator adds users, and the reserved
-   * receipts of a deleted key count until they are removed. So the totals are checked too.
+   * Throws `full` unless there is space for another receipt of this key. The cluster's totals are checked
+   * too, because users can be over their quotas: quotas shrink when an administrator adds users, and the
+   * reserved receipts of a deleted key count until they are removed.
    */
   requireRoom(key: HsmObject): void {
     const earlier = this.#keys.exports(receiptPrefix(key));
@@ -103,7 +106,7 @@ export class ReceiptQuota {
     );
   }
 
-  /** Removes the `removable` ones among the receipts that the server has recorded. */
+  /** Removes the receipts that the server has recorded, if they are `removable`. */
   async release(recorded: readonly string[]): Promise<void> {
     const removable = this.removable();
     const ids = [...new Set(recorded)].filter((id) => removable.has(id));

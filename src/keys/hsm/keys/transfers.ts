@@ -1,6 +1,6 @@
 /**
- * Every way in which key material enters or leaves a cluster. Nothing else adds a key, or exports one to a
- * client. Under a quorum, every export needs its approval.
+ * Every path by which key material enters or leaves an HSM cluster. No other code adds a key, or exports one
+ * to a client. If the cluster has a quorum of administrators, every export needs their approval.
  */
 
 import { createHash, type KeyObject } from 'node:crypto';
@@ -155,8 +155,10 @@ export async function wrap(
 }
 
 /**
- * Returns the secret values of a key, or undefined if the user may not read them. A session key without a
- * stored copy needs no receipt if its client supplied it, or created it as readable: that equals asking for
+ * Returns the secret attributes of a key in plaintext, or undefined if the user may not read them.
+ *
+ * Reading a key is an export, and produces a receipt. The exception is a session key without a stored copy
+ * that the client imported, derived or generated as readable. Reading it reveals no more than asking for
  * random bytes or a shared secret.
  */
 export async function reveal(
@@ -242,8 +244,8 @@ const isEarlierOaepRisk = ({ hsm }: Hsm, half: HsmObject, { type }: Mechanism, k
   type === CKM.RSA_PKCS_OAEP && mayBeEarlierTemporaryKey(hsm.vault, inSoftware(half), key);
 
 /**
- * Any other unwrapping key yields the content of a whole blob as a readable key, so splitting the blob gains
- * nothing.
+ * Whether the unwrapping key restricts the keys that it unwraps. If it does not, the user can unwrap a whole
+ * RSA-AES blob as a readable key anyway, and gains nothing by splitting the blob.
  */
 const imposesAttributes = ({ keys }: Hsm, unwrapping: HsmObject): boolean =>
   nested(unwrapping.attributes, 'UNWRAP_TEMPLATE').size > 0 || keys.wasEverTrusted(unwrapping);

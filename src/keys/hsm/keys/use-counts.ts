@@ -8,7 +8,10 @@ import { repeat } from '../../../base/scheduling/repeat.ts';
 import type { AuditLog } from '../files/audit-log.ts';
 import { HsmError } from '../protocol/errors.ts';
 
-/** An HSM reads its whole log when it starts, so the log must stay short. */
+/**
+ * The interval between reports. It is long to keep the audit log short, because an HSM reads all of it at
+ * startup.
+ */
 const REPORT_MS = 3_600_000;
 /**
  * A count is also written after this many uses, so that a kill loses only a small part of the 2^28 uses
@@ -58,7 +61,10 @@ export class UseCounts {
     this.#reportIfPossible();
   }
 
-  /** If the disk is full, the next report may succeed. `count` refuses uses if too many are unreported. */
+  /**
+   * Writes the unreported counts. If the disk is full, they wait for the next report, and `count` refuses
+   * further uses once too many are unreported.
+   */
   #reportIfPossible(handles: Iterable<string> = this.#counts.keys()): void {
     try {
       for (const handle of handles) {
@@ -72,7 +78,7 @@ export class UseCounts {
 
   #report(handle: string, count: Count): void {
     const { session, total, reported } = count;
-    // The hourly counts of many keys can use up the ration, which must not stop a busy key.
+    // The hourly counts of many keys can use up the audit log's rate limit, which must not stop a busy key.
     const isRare = total - reported >= REPORT_USES;
     this.#audit.write('KEY_USES', { key: handle, details: { session, total } }, isRare);
     count.reported = total;

@@ -1,16 +1,20 @@
 /**
- * An approval admits one identity to one cluster, once (docs/internals/formats/hsm-protocol.md, "Joining").
+ * Ensures that the approval of a joining HSM can be used only once, and only for the approving cluster
+ * (docs/internals/formats/hsm-protocol.md, "Joining").
  *
- * The server chooses the peers of a joining HSM, so it can lead an approved HSM into a cluster of its own. If
- * the HSM stored the approved key there, that cluster's unlock code would reveal it, and with it the way into
- * the cluster that approved it. So the approved key is never stored. At the join, the HSM creates a new key,
- * signs a *handover* to it with the approved one, and forgets the approved one. The handover names the key of
- * the cluster that was joined, and the *sponsor*: the member that sent the cluster. So no other cluster
- * accepts it. The key alone would not do, because a copy that is restored from a backup has the same one.
+ * A cluster approves an HSM by its public key. The server chooses the peers of a joining HSM, so a hostile
+ * server can make an approved HSM join the attacker's cluster instead. If the HSM stored its approved private
+ * key there, the attacker could read the key with that cluster's unlock code, and use it to join the real
+ * cluster.
  *
- * The HSM then replaces the identity in its member object, which spends the approval. A crash can come
- * between the two steps, and a member can miss the second. So the handover is stored in the new key's
- * certificate, and admits the HSM wherever its member object still has the approved identity.
+ * So the approved key is never stored. When the HSM joins, it creates a new key, signs a *handover* to the
+ * new key with the approved one, and discards the approved one. The handover names the key of the cluster
+ * that was joined, and the *sponsor*: the member that sent the cluster's data. No other cluster accepts it.
+ * The cluster's key alone would not be enough, because a cluster restored from a backup has the same key.
+ *
+ * The HSM then writes its new key to its entry in the member list, which uses up the approval. The HSM can
+ * crash before that step, and another member can miss the update. So the handover is stored in the new key's
+ * certificate, and any member whose list still has the approved key accepts the handover instead.
  */
 import { createPublicKey, type KeyObject, verify, type X509Certificate } from 'node:crypto';
 import { signWith, spkiOfKey } from '../certificates.ts';
@@ -19,11 +23,17 @@ import type { UnlockedHsm } from '../unlocked-hsm.ts';
 
 const PREFIX = Buffer.from('lockholm-hsm-handover-v1\0');
 
-/** A key in DER states its own length, so the concatenation is unambiguous. */
+/**
+ * Returns the bytes that a handover signs. A key in DER states its own length, so the concatenation is
+ * unambiguous.
+ */
 const statement = (clusterKey: KeyObject, sponsor: Uint8Array, identity: Uint8Array): Buffer =>
   Buffer.concat([PREFIX, spkiOfKey(clusterKey), sponsor, identity]);
 
-/** Returns the URI for the certificate of `next`, by which `approved` hands its place in the cluster over. */
+/**
+ * Signs a handover from the key `approved` to the key `next`. Returns it as a URI for the certificate of
+ * `next`.
+ */
 export function signHandover(
   approved: KeyObject,
   clusterKey: KeyObject,
@@ -51,8 +61,9 @@ export function hasHandover(
 }
 
 /**
- * Puts this HSM's own identity into its member object, if that has another. That can be necessary again,
- * because two members can record the same approval, and the later record can win. Throws `full`.
+ * Uses up the approval by writing this HSM's current public key to its entry in the member list, if the entry
+ * differs. This may have to be repeated, because two members can record the same approval, and the later
+ * record can win. Throws `full`.
  */
 export function spendApproval({ vault, identity, parts }: UnlockedHsm): void {
   const member = vault.get('member', vault.hsmId);

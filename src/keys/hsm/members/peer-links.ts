@@ -81,10 +81,11 @@ export interface PeerLinkHandlers {
    */
   receive(changes: readonly Change[], from: Sender): Promise<void>;
   /**
-   * The other end has sent every change that this HSM did not have. Throws `refused` if it is not a member.
+   * Called when the peer has sent every change that this HSM lacked. Throws `refused` if the peer is not a
+   * member.
    */
   caughtUp(held: ReplicationPositions, from: Sender): Promise<void>;
-  /** The link is closed. */
+  /** Called when the link has closed. */
   gone(from: Sender): void;
   /** Called when the peer has changes made by this HSM that this HSM has lost. */
   rolledBack(): void;
@@ -98,7 +99,7 @@ interface Peer extends Sender {
   readonly link: PeerLink;
   /** Whether this HSM was joining when the link opened, and so showed no certificate of the cluster. */
   readonly wasJoining: boolean;
-  /** New changes are sent as soon as they are made. */
+  /** Whether new changes are sent to this peer as soon as they are made. */
   following: boolean;
   /** The revision up to which changes were sent. */
   lastSent: number;
@@ -113,7 +114,10 @@ interface Peer extends Sender {
 
 /** Maintains one mutually authenticated TLS link to each member, and replicates changes over it. */
 export class PeerLinks {
-  /** The answer to the members' question of this name. */
+  /**
+   * Whether this HSM is making an exclusive change (`UnlockedHsm.exclusively`). Other members query this
+   * flag.
+   */
   isExclusive = false;
   readonly #handlers: PeerLinkHandlers;
   readonly #log: Log;
@@ -188,7 +192,7 @@ export class PeerLinks {
   async #tls(socket: Socket, server: boolean): Promise<TLSSocket> {
     const wasJoining = this.#handlers.joining();
     const secured = await secure(socket, this.#handlers.identity(), server);
-    // The server can delay a handshake. The approved identity must not speak for the cluster that was joined.
+    // The server can delay a handshake until after the join. The approved key must not be used after that.
     if (wasJoining && !this.#handlers.joining()) throw new Error('this HSM has joined during the handshake');
     return secured;
   }
@@ -258,7 +262,10 @@ export class PeerLinks {
     this.#meet(peer);
   }
 
-  /** Tells the peer which changes this HSM has. The peer then sends the others, and `caughtUp`. */
+  /**
+   * Sends the peer this HSM's replication positions. The peer answers with the missing changes and
+   * `caughtUp`.
+   */
   #meet({ link, wasJoining: joining }: Peer): void {
     const { clusterId, hsmId } = this.#handlers;
     link
@@ -285,8 +292,8 @@ export class PeerLinks {
   }
 
   /**
-   * A change that fails closes the link at once, because later changes must not be applied without it. The
-   * member reconnects.
+   * Applies a peer's changes. A failure closes the link at once, because later changes must not be applied
+   * without the failed one. The member then reconnects.
    */
   #applyOrClose(peer: Peer, apply: () => Promise<void>): Promise<void> {
     try {
@@ -304,14 +311,15 @@ export class PeerLinks {
     try {
       return this.#handlers.caughtUp(held, peer);
     } finally {
-      // The other ends were told that this HSM has no cluster, and must now check which one it has joined. A
-      // hostile peer can cause an error after the join.
+      // The other links were opened while this HSM had no cluster. Close them, so that those peers check
+      // which cluster it has joined. This is in `finally`, because a hostile peer can cause an error after
+      // the join.
       if (joining && !this.#handlers.joining())
         for (const other of [...this.#peers.values()]) if (other !== peer) other.link.close();
     }
   }
 
-  /** Changes are sent in order on each link: first the missing ones, then new ones. */
+  /** Starts replicating to a peer. Changes are sent in order: first the missing ones, then new ones. */
   #follow(peer: Peer, held: ReadonlyMap<string, number>, version: number): void {
     if (!this.#handlers.joining() && !this.#handlers.isApproved(peer)) {
       peer.link.close();
@@ -320,7 +328,7 @@ export class PeerLinks {
     peer.following = true;
     const missing = this.#handlers.joining() ? [] : this.#handlers.changesMissingFrom(held);
     const sent = this.#send(peer, missing, CATCH_UP_MS);
-    // A joining HSM stores all batches only now, which gets as much time again.
+    // A joining HSM stores all batches only when it receives `caughtUp`, so allow twice the time.
     const deadlineMs = CATCH_UP_MS * (2 * batches(missing).length + 1);
     const caughtUp = peer.link.call('caughtUp', { held: this.#handlers.held() }, deadlineMs);
     Promise.all([sent, caughtUp])
@@ -381,7 +389,10 @@ export class PeerLinks {
   }
 }
 
-/** A member that lacks its own changes was rolled back. Sending them would hide that from `#check`. */
+/**
+ * Filters out the peer's own changes. If a member lacks those, it was rolled back, and sending them would
+ * hide the rollback from `#check`.
+ */
 const notMadeBy = ({ hsmId }: Peer, changes: readonly Change[]): readonly Change[] =>
   changes.filter(({ origin }) => origin !== hsmId);
 

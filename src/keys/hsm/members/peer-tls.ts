@@ -1,4 +1,4 @@
-/** The TLS handshake between two members. */
+/** The mutual TLS handshake between two members of an HSM cluster. */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';

@@ -1,5 +1,6 @@
 /**
- * Replication with the other members: what this HSM sends of its state, and how it applies what they send.
+ * Connects an HSM's replication links (peer-links.ts) to its vault: decides which peers are members, provides
+ * the changes to send, and validates and applies the changes that arrive.
  */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { selfSigned } from '../certificates.ts';
@@ -13,8 +14,8 @@ import { hasHandover, spendApproval } from './approval.ts';
 import type { PeerLinkHandlers, Sender } from './peer-links.ts';
 
 /**
- * The limit in bytes for all links together. It equals the maximum size of a log (keys/hsm/files/log.ts,
- * MAX_CHAIN).
+ * The most bytes that a joining HSM buffers, over all links. It equals the maximum size of a log
+ * (keys/hsm/files/log.ts, MAX_CHAIN).
  */
 const MAX_INBOX = 256 * 1024 * 1024;
 
@@ -25,9 +26,9 @@ export interface ReplicaHooks {
   readonly hsm: () => UnlockedHsm | undefined;
   /** Adopts a whole cluster from the member with the identity `sponsor`. Throws `refused`. */
   join(changes: readonly Change[], sponsor: Uint8Array): void;
-  /** Changes were applied. The cluster object may be among them. */
+  /** Called after changes were applied. They may include the cluster object. */
   received(): void;
-  /** A member has sent every change that this HSM did not have. */
+  /** Called when a member has sent every change that this HSM lacked. */
   caughtUp(): void;
   rolledBack(): void;
   lost(hsmId: string): void;
@@ -54,7 +55,8 @@ export function createPeerLinkHandlers(hooks: ReplicaHooks): PeerLinkHandlers {
       return identity.equals(approved) || hasHandover(certificate, approved, hsm);
     },
     identityAfter(changes, from) {
-      // Until the join, the sender is not known to be a member, and so may not speak for one.
+      // Before the join, the sender is not known to be a member, so its changes of member identities are
+      // ignored.
       const own = hooks.isJoining() ? [] : changes.filter(({ origin }) => origin === from.hsmId);
       return Buffer.from(identityIn(own, from.hsmId) ?? from.identity);
     },
@@ -145,7 +147,7 @@ export class JoinInbox {
   readonly #byLink = new Map<object, Change[]>();
   #size = 0;
 
-  /** Throws `full`. */
+  /** Buffers changes from one link. Throws `full` if the total would exceed MAX_INBOX. */
   add(from: object, changes: readonly Change[]): void {
     const size = sizeOf(changes);
     if (this.#size + size > MAX_INBOX)

@@ -1,4 +1,7 @@
-/** Parses templates, and reads the attributes in them. */
+/**
+ * Validates and reads PKCS #11 templates: the lists of attributes with which clients describe keys and other
+ * objects.
+ */
 import { isUtf8 } from 'node:buffer';
 import { CKA } from '../../pkcs11/constants.ts';
 import {
@@ -28,8 +31,8 @@ export const isSame = (a: Uint8Array | undefined, b: Uint8Array): boolean =>
   a !== undefined && Buffer.compare(a, b) === 0;
 
 /**
- * Validates a client's template. The values alias it. Throws `attribute-type`, `attribute-value`,
- * `template-inconsistent`.
+ * Validates a client's template and returns its attributes by name. The values share memory with the
+ * template. Throws `attribute-type`, `attribute-value` or `template-inconsistent`.
  */
 export function parseTemplate(template: Template, isNested = false): Map<AttributeName, Uint8Array> {
   requireSize(template);
@@ -95,17 +98,17 @@ export const toTemplate = (attributes: Attributes): Template =>
 
 export const attributesOf = (values: AttributeValues): Attributes => fromTemplate(templateOf(values));
 
-/** An absent flag is false. */
+/** Whether a boolean attribute is true. An absent attribute counts as false. */
 export const isSet = (attributes: Attributes, name: FlagName): boolean => attributes.get(name)?.[0] === 1;
 
-/** Throws `template-incomplete` if the attribute is absent. */
+/** Returns an attribute's value. Throws `template-incomplete` if it is absent. */
 export function required(attributes: Attributes, name: AttributeName): Uint8Array {
   const value = attributes.get(name);
   if (value === undefined) throw attributeError('template-incomplete', name, 'is missing');
   return value;
 }
 
-/** Throws `template-incomplete` if the attribute is absent. */
+/** Returns a numeric attribute's value. Throws `template-incomplete` if it is absent. */
 export const numberOf = (attributes: Attributes, name: AttributeName): number =>
   decodeNumber(required(attributes, name));
 

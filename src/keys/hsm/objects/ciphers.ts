@@ -113,7 +113,8 @@ function gcm(
   use: KeyFunction,
 ): Cipher {
   requireParameter(iv.length >= 1 && iv.length <= MAX_IV, 'an IV has 1 to 128 bytes');
-  // Programs for AWS CloudHSM send zeros and expect the HSM to replace them, so they would repeat this IV.
+  // Programs for AWS CloudHSM send a zero IV and expect the HSM to replace it. Accepting it would reuse the
+  // IV.
   requireParameter(
     use === 'DECRYPT' || iv.some((byte) => byte !== 0),
     'the caller chooses the IV, which must not be all zeros',
@@ -156,7 +157,10 @@ function unauthenticated(permitted: Permitted, { iv = NOTHING, counterBits = 0 }
   };
 }
 
-/** The counter must not overflow, because OpenSSL would carry into the nonce. */
+/**
+ * Returns a test of whether a message of some length fits into the CTR counter. The counter must not
+ * overflow, because OpenSSL would carry into the nonce.
+ */
 function fitsCounter(block: Uint8Array, bits: number): (length: number) => boolean {
   requireParameter(bits >= 1 && bits <= 8 * BLOCK, 'a counter has 1 to 128 bits');
   const values = 1n << BigInt(bits);

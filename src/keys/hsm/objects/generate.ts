@@ -1,4 +1,4 @@
-/** Generates the material that a template describes. */
+/** Generates secret keys and key pairs from the attributes of a PKCS #11 template. */
 import { generateKeyPair, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
@@ -10,14 +10,14 @@ import { keySizes } from '../protocol/mechanisms.ts';
 import { type Attributes, numberOf, required } from './attributes.ts';
 import { integerOf, isSecretSize, parseCurve } from './material.ts';
 
-/** A shorter key could be found by trying all values, whatever its attributes say. */
+/** The minimum size of a generated secret, in bytes. A shorter one could be found by brute force. */
 export const MIN_SECRET_SIZE = 16;
-/** FIPS 186-5, section 5.4. */
+/** The smallest RSA public exponent (FIPS 186-5, section 5.4). */
 const MIN_EXPONENT = 65_537n;
 const MODULUS_STEP = 256;
 const MAX_WAITING = 8;
 
-/** Throws `template-incomplete`, `key-size`. */
+/** Generates a secret key of CKA_VALUE_LEN bytes. Throws `template-incomplete` or `key-size`. */
 export function generateSecret(keyType: number, given: Attributes): KeyObject {
   const size = numberOf(given, 'VALUE_LEN');
   if (size < MIN_SECRET_SIZE || !isSecretSize(keyType, size))
@@ -25,7 +25,9 @@ export function generateSecret(keyType: number, given: Attributes): KeyObject {
   return newAesKey(size);
 }
 
-/** Returns the private key. Throws `template-incomplete`, `curve`. */
+/**
+ * Generates an elliptic-curve key pair and returns its private key. Throws `template-incomplete` or `curve`.
+ */
 export function generateOnCurve(keyType: number, given: Attributes): KeyObject {
   const namedCurve = parseCurve(keyType, required(given, 'EC_PARAMS'));
   return (
@@ -76,7 +78,7 @@ export class RsaGenerator {
       .finally(() => {
         this.#waiting -= 1;
       });
-    // A small machine has no spare core, so the generator then works only half of the time.
+    // A small machine has no spare core, so while a key store is busy, rest as long as the generation took.
     const rest = () => this.#isKeyStoreBusy() && wait(performance.now() - began, undefined, { ref: false });
     this.#last = key.then(rest, rest);
     return key;

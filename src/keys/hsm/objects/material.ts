@@ -99,7 +99,7 @@ export function isSecretSize(keyType: number, size: number): boolean {
     : keyType === CKK.GENERIC_SECRET && size >= min && size <= max;
 }
 
-/** Throws `attribute-value`. */
+/** Imports a secret key. Throws `attribute-value` if its size is wrong for its type. */
 export function importSecret(keyType: number, value: Uint8Array): KeyObject {
   if (!isSecretSize(keyType, value.length))
     throw new HsmError(
@@ -124,8 +124,8 @@ export function importAsymmetric(type: 'public' | 'private', keyType: number, gi
 }
 
 /**
- * Parses an unwrapped private key, which gets the same checks as one in clear. Returns undefined if it is
- * invalid.
+ * Parses an unwrapped private key, with the same checks as for a key imported in plaintext. Returns undefined
+ * if it is invalid.
  */
 export function importPkcs8(keyType: number, der: Buffer): KeyObject | undefined {
   try {
@@ -144,7 +144,7 @@ export function importPkcs8(keyType: number, der: Buffer): KeyObject | undefined
   }
 }
 
-/** Accepts named curves only. Throws `curve`. */
+/** Parses CKA_EC_PARAMS. Throws `curve` unless it names a supported curve of this key type. */
 export function parseCurve(keyType: number, parameters: Uint8Array): Curve {
   const given = hex(parameters) === EDWARDS_NAME ? curves.ed25519.parameters : hex(parameters);
   const curve = (Object.keys(curves) as Curve[]).find((name) => curves[name].parameters === given);

@@ -1,6 +1,6 @@
 /**
- * An object as its users see it: the stored record, the defaults of its class, and the attributes that were
- * changed later. Records omit defaults, so the defaults are part of the format
+ * Computes the effective attributes of a PKCS #11 object from its stored record, the defaults of its class,
+ * and the attributes that were changed later. Records omit defaults, so the defaults are part of the format
  * (docs/internals/formats/hsm-store.md, "Keys").
  */
 import { CKK, CKM, CKO } from '../../pkcs11/constants.ts';
@@ -10,7 +10,7 @@ import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import { type Attributes, attributesOf, fromTemplate, isSet, numberOf, textOf } from './attributes.ts';
 import { publicValues } from './material.ts';
 
-/** `label` and `extractable` have their present values. */
+/** An object with its effective attributes. `label` and `extractable` have their current values. */
 export interface HsmObject extends Key {
   readonly handle: string;
   /** Every attribute except secret values. */
@@ -154,7 +154,7 @@ export function factsOf(key: Key): Attributes {
 /** Whether the object is a secret or private key. */
 export const hasSecret = ({ material: { type } }: Key): boolean => type !== 'public' && type !== 'none';
 
-/** Whether the owner may read the key in clear. */
+/** Whether the owner may read the key in plaintext. */
 export const isReadable = (attributes: Attributes): boolean =>
   isSet(attributes, 'EXTRACTABLE') &&
   attributes.get('SENSITIVE')?.[0] === 0 &&

@@ -1,4 +1,7 @@
-/** Reads the parameters of mechanisms. Every function throws `mechanism-parameter`. */
+/**
+ * Validates the parameters of PKCS #11 mechanisms. Every function throws HsmError `mechanism-parameter` for
+ * an invalid one.
+ */
 import type { OaepParameters } from '../../algorithms/key-wrap.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { type Hash, hashes, type Mechanism } from '../protocol/mechanisms.ts';

@@ -1,4 +1,8 @@
-/** The rules for templates, and for the uses of a key (docs/internals/decisions/hsm-objects.md). */
+/**
+ * The rules for PKCS #11 objects: which attributes a new object may have, which may be changed later, and
+ * which operations a key may perform (docs/internals/decisions/hsm-objects.md). A key either wraps other keys
+ * or processes data, never both. Otherwise a user could wrap a key and decrypt the result.
+ */
 import type { KeyObject } from 'node:crypto';
 import { CKM, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';
@@ -34,7 +38,10 @@ import { defaultsOf, factsOf, type HsmObject, hasSecret, isReadable, objectOf } 
 export type KeyFunction = 'ENCRYPT' | 'DECRYPT' | 'SIGN' | 'VERIFY' | 'WRAP' | 'UNWRAP' | 'DERIVE';
 
 const wrapFunctions: readonly FlagName[] = ['WRAP', 'UNWRAP'];
-/** Signing is one of them, because CKM_RSA_PKCS signs almost any number, which is enough to decrypt. */
+/**
+ * The functions that process data. Signing is included, because CKM_RSA_PKCS signs almost any number, which
+ * is enough to decrypt.
+ */
 const dataFunctions: readonly FlagName[] = ['ENCRYPT', 'DECRYPT', 'SIGN', 'VERIFY', 'DERIVE'];
 const publicFunctions: readonly FlagName[] = ['ENCRYPT', 'VERIFY', 'WRAP'];
 const functionsOf: Readonly<Record<KeyUsage, readonly AttributeName[]>> = {
@@ -89,8 +96,8 @@ export interface NewObject {
   readonly origin: KeyOrigin;
   readonly material: Material;
   /**
-   * Without the components of the material. A secret key MUST have CKA_KEY_TYPE, and an object without
-   * material CKA_CLASS.
+   * The template, without the components of the key material. A secret key MUST have CKA_KEY_TYPE, and an
+   * object without material MUST have CKA_CLASS.
    */
   readonly given: Attributes;
 }
@@ -126,9 +133,9 @@ export function newRecord({ owner, origin, material, given }: NewObject): Key {
 }
 
 /**
- * Throws `template-inconsistent` unless a new key is as the template of its parent says. If the template
- * describes a wrapping key, the caller must not add a function such as CKA_DECRYPT, which would open
- * everything wrapped under it.
+ * Throws `template-inconsistent` unless a new key has the attributes that its parent, the key that unwrapped
+ * or derived it, imposes. If those describe a wrapping key, the caller must not add a function such as
+ * CKA_DECRYPT, which would reveal everything wrapped under it.
  */
 export function requireImposed(object: HsmObject, imposed: Attributes): void {
   const differing = [...imposed].find(([name, value]) => !isSame(object.attributes.get(name), value));
@@ -175,7 +182,10 @@ function mayChange(object: HsmObject, name: AttributeName, [value]: Uint8Array):
   return free.includes(name) || (name === 'VALUE' && numberOf(object.attributes, 'CLASS') === CKO.DATA);
 }
 
-/** A stored key is not copied to a session, where the copy would outlive the receipt of its deletion. */
+/**
+ * Whether a copy may differ from its original in this attribute. A stored key cannot be copied to a session,
+ * where the copy would outlive the receipt of the key's deletion.
+ */
 const mayChangeInCopy = (name: AttributeName, [value]: Uint8Array): boolean =>
   name === 'LABEL' ||
   name === 'ID' ||

@@ -10,20 +10,23 @@ import type { Permitted } from './rules.ts';
 
 export interface Message {
   readonly data: Uint8Array;
-  /** The client has applied the mechanism's hash. */
+  /** Whether the client has already applied the mechanism's hash to `data`. */
   readonly isDigest: boolean;
 }
 
-/** Both methods throw `data-length`. */
+/**
+ * Signs and verifies with one key and mechanism. Both methods throw `data-length` for input of a wrong
+ * length.
+ */
 export interface Signer {
-  /** The bytes of a signature. */
+  /** The size of a signature in bytes. */
   readonly size: number;
   sign(message: Message): Buffer;
-  /** The signature MUST have `size` bytes. */
+  /** Checks a signature, which MUST have `size` bytes. */
   verify(message: Message, signature: Uint8Array): boolean;
 }
 
-/** RFC 8017, section 9.2. */
+/** The minimum padding of PKCS #1 v1.5, in bytes (RFC 8017, section 9.2). */
 const PKCS1_OVERHEAD = 11;
 const MAX_ECDSA_DIGEST = 1024;
 const ED25519_SIGNATURE_SIZE = 64;
@@ -91,7 +94,10 @@ function pss({ key, hash: applied }: Permitted, mechanism: Mechanism): Signer {
   };
 }
 
-/** OpenSSL is much faster than @noble/curves, but needs the whole message. */
+/**
+ * Returns an ECDSA signer. It uses OpenSSL if it has the whole message. For a digest, which `node:crypto`
+ * cannot sign, it uses the much slower @noble/curves.
+ */
 function ecdsa({ key, hash }: Permitted): Signer {
   const options = { key, dsaEncoding: 'ieee-p1363' } as const;
   const input = (message: Message): Uint8Array =>

@@ -1,3 +1,7 @@
+/**
+ * The handlers for the administration of an HSM cluster: its members, unlock code, key, certificate and
+ * settings.
+ */
 import { createPublicKey } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -44,9 +48,9 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
    * rewrites the store. Callers MUST require all members: the object is replaced whole, so an outdated one
    * would bring back a former key, unlock code or mode.
    *
-   * So can a concurrent change on another member, which one administrator can provoke. A member sends its own
-   * changes before it acknowledges this one, so the winner is known afterwards. Rejects with `busy` if this
-   * change has lost.
+   * A concurrent change on another member can do the same, and a single administrator can provoke one. A
+   * member sends its own changes before it acknowledges this one, so the winner is known after the commit.
+   * Rejects with `busy` if this change has lost.
    */
   const change = async (changed: Partial<Cluster>): Promise<readonly string[]> => {
     const before = hsm.cluster;
@@ -109,7 +113,7 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
 
     async replaceClusterKey(_, { user }) {
       hsm.requireAllMembers();
-      // The server chooses ids, and can give that of a removed member to another HSM.
+      // Record identities instead of ids, because the server can give a removed member's id to another HSM.
       const members = [...vault.entries('member')].map(([, { identity }]) => identityFingerprint(identity));
       const replaced = newClusterKey(hsm.cluster, members);
       const clusterKey = keyFingerprint(replaced.key);
@@ -185,7 +189,10 @@ async function approve(hsm: UnlockedHsm, joining: string, identity: Uint8Array, 
   await hsm.commit(() => hsm.vault.put('member', joining, member));
 }
 
-/** In unattended mode the host approves members. Throws `not-allowed` in attended mode. */
+/**
+ * Approves a joining HSM at the host's request. Throws `not-allowed` if the cluster uses manual unlock (mode
+ * `attended`), where only an administrator may approve.
+ */
 export async function approveByHost(hsm: UnlockedHsm, joining: string, identity: Uint8Array): Promise<void> {
   if (modes[hsm.cluster.mode] !== 'unattended')
     throw new HsmError('not-allowed', 'in attended mode an administrator approves members');

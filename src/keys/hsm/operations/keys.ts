@@ -1,5 +1,6 @@
 /**
- * The handlers that list, share and delete keys, and the short forms for AES-256 keys, which key stores use.
+ * The HSM's handlers that list, share and delete keys. This file also has the messages that generate, wrap
+ * and unwrap AES-256 keys without PKCS #11 templates, which custom key stores use.
  */
 import { createSecretKey } from 'node:crypto';
 import { recipientKey } from '../../../base/crypto/public-key.ts';
@@ -106,12 +107,14 @@ export function keyOperations(parts: Hsm): Operations<Names> {
         throw new HsmError('prohibited', 'the object is not destroyable');
       if (session.objects.delete(handle)) return { receipt: new Uint8Array() };
       const entry = audit.write('DELETE_KEY', { user, key: handle, details: { lineage: key.lineage } });
-      // The device goes first, so that no receipt is signed for a key that it still has.
+      // Destroy the key in the hardware HSM first, so that no receipt is signed for a key that still exists
+      // there.
       if (key.material.type === 'device') await device.destroy(session, key.material);
       const away = await hsm.commit(() => {
         for (const sharee of keys.sharees(handle)) vault.remove('share', `${handle}/${sharee}`);
         vault.remove('key', handle);
-        // These go last, so that an interruption does not leave a key with weaker attributes.
+        // Remove changed attributes last, so that an interruption does not leave a key with weaker
+        // attributes.
         for (const id of changeable.map((name) => `${handle}/${CKA[name]}`))
           if (vault.get('attribute', id) !== undefined) vault.remove('attribute', id);
       });

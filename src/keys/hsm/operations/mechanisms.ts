@@ -1,4 +1,7 @@
-/** The handlers that use keys with the mechanisms of PKCS #11. */
+/**
+ * The HSM's handlers for the cryptographic operations of PKCS #11: sign, verify, encrypt, decrypt, derive,
+ * wrap and unwrap.
+ */
 import { createSecretKey, diffieHellman } from 'node:crypto';
 import { CKD_NULL, CKK, CKO } from '../../pkcs11/constants.ts';
 import { isStored } from '../keys/keys.ts';
@@ -145,7 +148,10 @@ export function mechanismOperations(parts: Hsm): Operations<Names> {
   };
 }
 
-/** ECDH (SP 800-56A, section 5.7.1.2). The caller erases the result. Throws `mechanism-parameter`. */
+/**
+ * Computes an ECDH shared secret (SP 800-56A, section 5.7.1.2). The caller erases the result. Throws
+ * `mechanism-parameter`.
+ */
 function agree({ key }: Permitted, { kdf, publicData = new Uint8Array() }: Mechanism): Buffer {
   requireParameter(kdf === CKD_NULL, 'the only key derivation function is CKD_NULL');
   const publicKey = importPoint(curveOf(key), publicData);

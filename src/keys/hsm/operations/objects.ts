@@ -51,8 +51,8 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
   const { hsm, keys } = parts;
 
   /**
-   * Each attribute is an object of its own in the vault, so concurrent changes on two members cannot undo
-   * each other.
+   * Stores changed attributes on all members. Each attribute is a separate object in the vault, so concurrent
+   * changes on two members cannot undo each other.
    */
   const storeChanges = async (user: string, objects: readonly (readonly [HsmObject, Attributes])[]) => {
     hsm.requireAllMembers();
@@ -99,7 +99,7 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
         keyType === CKK.RSA
           ? await rsa.generate(ofPublic, () => hsm.parts.sessions.requireOpen(session))
           : generateOnCurve(keyType, ofPublic);
-      // They can be encoded in more than one way.
+      // These attributes have more than one valid encoding, so do not compare them with the generated key's.
       for (const given of [ofPublic, ofPrivate])
         given.delete(keyType === CKK.RSA ? 'PUBLIC_EXPONENT' : 'EC_PARAMS');
       const made = { owner: session.user, origin: 'generated' } as const;
@@ -180,7 +180,7 @@ export function objectOperations(parts: Hsm, rsa: RsaGenerator): Operations<Name
         user,
         marked.map((each) => [each, attributesOf({ TRUSTED: trusted })]),
       );
-      // An administrator cannot read keys, but has to know how the wrapped ones can come back.
+      // An administrator cannot read keys, but needs to see which attributes unwrapped keys will get.
       const unwrapTemplates = unwrapping.map((each) =>
         toTemplate(nested(each.attributes, 'UNWRAP_TEMPLATE')),
       );
@@ -210,7 +210,9 @@ export function findWrappingKey(
   return object;
 }
 
-/** Builds the material of an object that arrives in clear, and removes its components from `given`. */
+/**
+ * Builds the material of an object that is imported in plaintext, and removes its components from `given`.
+ */
 function importMaterial(given: Map<AttributeName, Uint8Array>): Material {
   const objectClass = numberOf(given, 'CLASS');
   if (objectClass === CKO.DATA) return { type: 'none' };

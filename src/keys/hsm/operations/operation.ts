@@ -1,4 +1,7 @@
-/** The handlers of messages, and the audit log entries of refused ones. */
+/**
+ * The types that all of an HSM's request handlers share, and the tables that classify requests for auditing
+ * and scheduling.
+ */
 
 import type { DeviceClient } from '../keys/device.ts';
 import type { Keys } from '../keys/keys.ts';
@@ -11,6 +14,7 @@ import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
 import type { Users } from '../users/users.ts';
 
+/** The services of an unlocked HSM, which the handlers use. */
 export interface Hsm {
   readonly hsm: UnlockedHsm;
   readonly users: Users;
@@ -65,7 +69,7 @@ export const keyStoreMessages: readonly MessageName[] = [
 ];
 
 /**
- * Removals are allowed on a full disk if their audit entry still fits. Everything else needs space for a
+ * The operations that are allowed on a full disk if their audit entry still fits. All others need space for a
  * whole change.
  */
 export const removals: readonly Opcode[] = [

@@ -1,4 +1,7 @@
-/** The handlers that set the quorum, and that list and approve pending requests. */
+/**
+ * The HSM's handlers that set the quorum (how many administrators must approve a sensitive action), and that
+ * list and approve pending requests.
+ */
 import { HsmError } from '../protocol/errors.ts';
 import { REQUESTS_PAGE } from '../protocol/quorum.ts';
 import { MAX_QUORUM } from '../protocol/values.ts';
@@ -40,7 +43,7 @@ export function quorumOperations({ hsm, quorum }: Hsm): Operations<Names> {
   };
 }
 
-/** Throws `refused`. */
+/** Throws `refused` unless `size` is between 1 and MAX_QUORUM. */
 export function checkQuorumSize(size: number): void {
   if (size < 1 || size > MAX_QUORUM)
     throw new HsmError('refused', `a quorum has 2 to ${MAX_QUORUM} administrators, and 1 turns it off`);

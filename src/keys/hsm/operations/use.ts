@@ -1,6 +1,6 @@
 /**
- * Encryption and decryption, as called by custom key stores. Uses are counted instead of audited
- * individually.
+ * The HSM's handlers for encryption, decryption and random bytes, as custom key stores call them. Uses of a
+ * key are counted instead of audited individually.
  */
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
@@ -26,7 +26,10 @@ type Names =
   | 'kmsReEncrypt';
 
 const MAX_RANDOM = 1024;
-/** SP 800-38D, section 8.3, allows 2^32 random IVs a key: 2^28 on each of the few members of a cluster. */
+/**
+ * The limit on encryptions with one key on this HSM. SP 800-38D, section 8.3, allows 2^32 random IVs for a
+ * key, which the few members of a cluster share.
+ */
 const MAX_RANDOM_IVS = 2 ** 28;
 const NOTHING = Buffer.alloc(0);
 

@@ -35,15 +35,18 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
     }),
   });
 
-  /** Shares refer to users by name, so they would pass to the next user of that name. */
+  /**
+   * Removes the key shares of a user. Shares refer to users by name, so they would otherwise pass to the next
+   * user of that name.
+   */
   const removeShares = (user: string): void => {
     for (const [id] of vault.entries('share')) if (id.endsWith(`/${user}`)) vault.remove('share', id);
   };
 
   /**
-   * A deletion or reset can lose against a concurrent one by another administrator, or against a change on a
-   * member that runs 0.5.0. A connected member sends its changes before it acknowledges this one, so the
-   * winner is known after the commit.
+   * Throws `busy` unless the user still has this password version. A deletion or reset can lose against a
+   * concurrent one by another administrator, or against a change on a member that runs 0.5.0. A connected
+   * member sends its changes before it acknowledges this one, so the winner is known after the commit.
    */
   const requireStillAt = (user: string, version: string | undefined): void => {
     if (vault.get('user', user)?.version !== version)
@@ -62,7 +65,10 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
     requireStillAt(user, undefined);
   };
 
-  /** This needs all members even without a quorum, because an absent member may just have set one. */
+  /**
+   * Deletes an administrator. This needs all members even without a quorum, because an absent member may just
+   * have set one.
+   */
   const removeAdministrator = (user: string, by: Session): Promise<void> => {
     const { size } = quorum;
     return hsm.exclusively(() => {
@@ -119,7 +125,7 @@ export function userOperations({ hsm, users, quorum }: Hsm): Operations<Names> {
         throw new HsmError('not-allowed', 'only an administrator may change the password of another user');
       const { size } = quorum;
       const made = await newUser(valueAt(userRoles, before.role, 'role'), password);
-      // An administrator that enters the password that it was given has not made it its own.
+      // An administrator who re-enters a password that another administrator set has not chosen their own.
       const isOwn =
         user === session.user &&
         isAdministrator(before) &&

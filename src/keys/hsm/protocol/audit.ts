@@ -106,7 +106,7 @@ export function readAuditLine(line: string): AuditEntry | undefined {
   }
 }
 
-/** `at`: the number of the first line that is wrong. */
+/** The first problem in an audit log. `at` is the number of the line that has it. */
 export type AuditProblem = { readonly at: number; readonly problem: 'form' | 'gap' | 'chain' | 'signature' };
 
 /**

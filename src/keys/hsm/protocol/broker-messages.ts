@@ -1,17 +1,18 @@
 /**
- * The requests of an HSM to the broker, the process that has loaded the PKCS #11 module of its device
- * (link.ts). Keys are named by their labels in the token. Every failure of the device is the error `device`.
+ * The requests that an HSM sends to its broker, the process that has loaded the PKCS #11 module of a hardware
+ * HSM (link.ts). Keys are named by their labels in the token. Every failure of the hardware is reported as
+ * the error `device`.
  */
 import { bytes, flag, list, struct, text, u8, u32 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
 import type { Construction } from '../../pkcs11/construction.ts';
 
 /**
- * A device that has begun a call, and has not finished it after this time, is broken. With the wait for a
- * turn, this is shorter than the deadline of key stores, so that they get the reason.
+ * The time after which an unfinished call counts as a failure of the hardware. Even with the time in the
+ * queue, it is shorter than the timeout of key stores, so that they receive the reason.
  */
 export const CALL_MS = 7_000;
-/** A message has the index. */
+/** The cipher constructions. Messages identify one by its index. */
 export const constructions: readonly Construction[] = ['xaes-256-gcm', 'aes-gcm'];
 
 const named = { label: text } as const;
@@ -37,7 +38,7 @@ export const toBroker = {
   encrypt: define(5, struct({ ...key, plaintext: bytes, aad: bytes }), struct({ sealed: bytes })),
   /** Fails as `invalid-ciphertext` if the message does not authenticate. */
   decrypt: define(6, struct({ ...key, sealed: bytes, aad: bytes }), struct({ plaintext: bytes })),
-  /** The member is named `plaintext` so that the link erases it. */
+  /** Returns random bytes. The field is named `plaintext` so that the link erases it after sending. */
   random: define(7, struct({ length: u32 }), struct({ plaintext: bytes })),
   /** Fails unless the token is present and the session works. */
   probe: define(8, empty, empty),

@@ -1,9 +1,13 @@
 /**
- * The certificate chain of an HSM: the cluster's key issued its certificate, and the customer's CA signed the
- * cluster's ("Initialize the cluster", CloudHSM user guide). `openssl x509 -req` creates the cluster's
- * certificate without CA extensions, so path validation by RFC 5280 would refuse it, and both links are
- * checked here. Subject of an HSM's certificate: CN = HSM, O = cluster, OU = use. Between the two is a
- * certificate for each replacement of the cluster's key, issued by the key before it.
+ * Verifies the certificate chain of an HSM. The customer's CA signs the cluster's certificate, and the
+ * cluster's key signs the certificate of each HSM ("Initialize the cluster", CloudHSM user guide). If the
+ * cluster's key was replaced, the chain also has a certificate for each new key, issued by the key before it.
+ *
+ * `openssl x509 -req` creates the cluster's certificate without CA extensions, so path validation by RFC 5280
+ * would refuse the chain. This file therefore checks each link itself.
+ *
+ * The subject of an HSM's certificate has the HSM id as CN, the cluster id as O, and a `CertificateUse` as
+ * OU.
  */
 import { createHash, type KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
@@ -15,12 +19,14 @@ export const CLUSTER_ORGANIZATION = 'Lockholm HSM cluster';
 /** OU in the certificate of a cluster key that replaced another. */
 export const CLUSTER_KEY_UNIT = 'cluster-key';
 /**
- * Including the one at activation. Every receipt has the whole chain, and 100 receipts must fit into a frame.
+ * How often a cluster's key can be replaced, including the replacement at activation. Every receipt has the
+ * whole chain, and 100 receipts must fit into a frame.
  */
 export const MAX_KEY_REPLACEMENTS = 6;
 
 /**
- * `active`: only an unlocked HSM has the key. `locked`: a locked HSM has it too, and uses it to be unlocked.
+ * The purpose of an HSM's certificate. Only an unlocked HSM has the key of an `active` certificate. A locked
+ * HSM uses its `locked` certificate for the connection on which a client unlocks it.
  */
 export type CertificateUse = 'active' | 'locked';
 
@@ -43,7 +49,7 @@ export interface Certification {
   readonly trustAnchor: string;
 }
 
-/** "SignedCert", "TrustAnchor" of InitializeCluster: at most 5,000 characters, whatever the shape allows. */
+/** The limit on "SignedCert" and "TrustAnchor" of InitializeCluster, even if the API model allows more. */
 export const MAX_PEM_LENGTH = 5000;
 export const NOT_VALID_NOW = 'the certificate of the cluster, or of its CA, has expired or is not valid yet';
 
@@ -92,8 +98,8 @@ export function checkIssuer(shown: readonly X509Certificate[], cluster: X509Cert
 }
 
 /**
- * The dates in the certificates of cluster keys do not count: their issuers are destroyed, and cannot renew
- * them.
+ * Whether the certificates of the HSM, the cluster and the CA are valid at `now`. The dates of replacement
+ * cluster keys are ignored, because their issuers are destroyed and cannot renew them.
  */
 export const isValidChain = (
   shown: readonly X509Certificate[],
@@ -103,8 +109,8 @@ export const isValidChain = (
 ): boolean => [...shown.slice(0, 1), cluster, anchor].every((each) => isValid(each, now));
 
 /**
- * An HSM's certificate has this hash in its subject, so that its host cannot report a renewal of its own
- * making.
+ * Returns the hash of a renewed cluster certificate and its CA. An HSM's certificate has this hash in its
+ * subject, so that the host cannot report a forged renewal.
  */
 export const renewalHash = ({ certificate, trustAnchor }: Certification): string =>
   createHash('sha256')
@@ -119,8 +125,8 @@ export const expiryOf = ({ certificate, trustAnchor }: Certification): number =>
   Math.min(...[certificate, trustAnchor].map((pem) => Date.parse(parseCertificate(pem).validTo)));
 
 /**
- * The fingerprint of a certificate's key. That of a cluster's certificate names the family, also after a
- * renewal.
+ * Returns the fingerprint of a certificate's key. For a cluster's certificate, it identifies the family (the
+ * cluster and those restored from its backups), and stays the same after a renewal.
  */
 export const keyFingerprintOf = (certificate: X509Certificate): string =>
   identityFingerprint(spkiOf(certificate));

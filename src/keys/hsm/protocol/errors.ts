@@ -1,5 +1,5 @@
 /**
- * Why an HSM refused a request.
+ * The error codes with which an HSM refuses a request.
  * - `state`: not allowed in the current state (locked, not activated, behind, halted).
  * - `not-allowed`: the user has the wrong role or does not own the key.
  * - `not-found`, `exists`: a user, key or member is missing, or already exists.

@@ -1,6 +1,6 @@
 /**
- * The messages between host and HSM over their link (link.ts). The operator controls the host, so no message
- * contains a key in clear; the key of a backup is wrapped like the storage key.
+ * The messages between an HSM and the host process that runs it (link.ts). The operator controls the host, so
+ * no message contains a key in plaintext. The key of a backup is wrapped like the storage key.
  */
 
 import {
@@ -45,7 +45,7 @@ export const unwrappedList = struct({
   keys: list(struct({ handle, lineage, created: checked(u64, 'time', isTime), origin: u8 }), UNWRAPPED_PAGE),
 });
 
-/** Requests of the host. */
+/** The requests that the host sends to the HSM. */
 export const toHsm = {
   /**
    * The first message, sent once.
@@ -70,10 +70,13 @@ export const toHsm = {
     empty,
   ),
   /**
-   * Certificates are PEM, empty if there is none. `csr`: the cluster's, until it is initialized. `identity`:
-   * the HSM's public key (SPKI, DER). `changes`: made by this HSM. `members`: the approved ones, including
-   * this HSM. `exports`: how often keys were wrapped out, plus the keys that `unwrapped` lists and the
-   * receipts that await `exportsRecorded`.
+   * Returns the HSM's status. Certificates are PEM, and empty if there is none.
+   * - `csr`: the cluster's signing request, until the cluster is initialized.
+   * - `identity`: the HSM's public key (SPKI, DER).
+   * - `changes`: the number of changes that this HSM has made.
+   * - `members`: the approved members, including this HSM.
+   * - `exports`: the number of key exports, plus the keys that `unwrapped` lists and the receipts that await
+   *   `exportsRecorded`.
    */
   describe: define(
     2,
@@ -103,11 +106,14 @@ export const toHsm = {
     }),
   ),
   /**
-   * Takes PEM. Fails with `refused` unless the certificate matches the cluster's key and the anchor signed
-   * it.
+   * Installs the cluster's certificate and its CA (PEM). Fails with `refused` unless the certificate matches
+   * the cluster's key and the CA signed it.
    */
   initialize: define(3, struct({ certificate: text, trustAnchor: text }), empty),
-  /** Approves a joining member instead of an administrator. Allowed in unattended mode only. */
+  /**
+   * Approves a joining member in place of an administrator. Allowed only with automatic unlock (mode
+   * `unattended`).
+   */
   approveMember: define(4, struct({ hsmId: text, identity: bytes }), empty),
   /** Removes a deleted HSM from the cluster, so that creating a key no longer requires it. */
   removeMember: define(5, struct({ hsmId: text }), empty),
@@ -117,21 +123,22 @@ export const toHsm = {
   backup: define(7, empty, struct({ size: u32, sha256: bytes, keys: u32 })),
   readBackup: define(8, struct({ offset: u32, length: u32 }), struct({ part: bytes })),
   /**
-   * Allowed in state `restoring`: the parts in order, then `restore`. `refused` if it is not a backup of the
-   * same family of clusters.
+   * Sends one part of a backup to an HSM in state `restoring`. After the last part, the host sends `restore`,
+   * which fails with `refused` unless the backup has the given cluster certificate.
    */
   writeBackup: define(9, struct({ part: bytes }), empty),
   restore: define(10, struct({ clusterCertificate: text }), empty),
   /** Lines of the audit log, as for clients. */
   readAudit: define(11, struct({ first: u64, limit: u32 }), struct({ lines: list(text) })),
   /**
-   * Receipts of all exported keys, also of deleted ones: at most 100, in the order of ids, after the id
-   * `after`. They contain no secret. An erased HSM returns them until its process ends. One that was removed
-   * to free a quota is empty.
+   * Returns up to 100 export receipts that follow the id `after`, including those of deleted keys. A receipt
+   * that was removed to free quota is empty. Receipts contain no secret, and an erased HSM returns them until
+   * its process ends.
    */
   exports: define(13, struct({ after: text }), exportList),
   /**
-   * Secret and private keys of any origin but `generated`: at most 500, by handle, after the handle `after`.
+   * Lists up to 500 secret and private keys whose origin is not `generated`, starting after the handle
+   * `after`.
    */
   unwrapped: define(14, struct({ after: text }), unwrappedList),
   /**
@@ -146,17 +153,19 @@ export const toHsm = {
    * bounds all files.
    */
   setDiskLow: define(21, struct({ isLow: flag }), empty),
-  /** While clients are paused, the HSM has no connection with one, so it acknowledges no change. */
+  /**
+   * Disconnects and refuses all clients, or lifts that pause. During a pause the HSM acknowledges no change.
+   */
   pauseClients: define(22, struct({ isPaused: flag }), empty),
   /** Writes the counts of key uses and forgets every key. The process then ends. */
   stop: define(12, empty, empty),
 } as const;
 
-/** Requests of the HSM. */
+/** The requests that the HSM sends to the host. */
 export const toHost = {
   /**
-   * The host MUST store the mark durably before it replies, and send it with the next `start`. The HSM
-   * acknowledges a change only after this reply.
+   * Reports a new rollback mark. The host MUST store the mark durably before it replies, and send it with the
+   * next `start`. The HSM acknowledges a change only after this reply.
    */
   mark: define(1, struct({ ...position, changes: u64 }), empty),
   /** The HSM has entered another state; `describe` has the details. */

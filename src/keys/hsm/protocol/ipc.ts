@@ -10,7 +10,7 @@ export const descriptors = { log: 3, slotA: 4, slotB: 5, audit: 6, hostSecret: 7
 export const HOST_SECRET_SIZE = 32;
 
 /**
- * Each message carries a paused, unread socket.
+ * The host's IPC messages to an HSM. Each carries a paused, unread socket.
  * - `host`: the link of host-messages.ts, sent once.
  * - `client`: a client's connection, on which the HSM terminates TLS.
  * - `broker`: a link of broker-messages.ts, which the HSM has requested.
@@ -23,7 +23,8 @@ export type ToHsm =
   | { readonly type: 'peer'; readonly hsmId: string; readonly server: boolean };
 
 /**
- * `ready`: all code is loaded and the sandbox is closed; the host then sends the link. `peer-lost`: requests
- * a new socket to that member.
+ * An HSM's IPC messages to its host.
+ * - `ready`: all code is loaded and the sandbox is closed. The host then sends the link.
+ * - `peer-lost`: requests a new socket to that member.
  */
 export type FromHsm = { readonly type: 'ready' } | { readonly type: 'peer-lost'; readonly hsmId: string };

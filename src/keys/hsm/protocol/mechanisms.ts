@@ -1,10 +1,16 @@
-/** The mechanisms of HSMs (PKCS #11 v3.1, section 6), with their parameters and curves. */
+/**
+ * The PKCS #11 mechanisms (algorithms) that an HSM supports, with their parameters, hashes and curves (PKCS
+ * #11 v3.1, section 6).
+ */
 
 import { bytes, type FieldType, optional, struct, u32 } from '../../../base/wire/codec.ts';
 import { CKG, CKK, CKM } from '../../pkcs11/constants.ts';
 import type { WrapMechanism } from './values.ts';
 
-/** `type` is a CKM number. The other members are those of its parameter, and all others MUST be absent. */
+/**
+ * A mechanism with its parameters. `type` is a CKM number. Fields that the mechanism does not use MUST be
+ * absent.
+ */
 export const mechanism = struct({
   type: u32,
   /** CBC: 16 bytes. CTR: the counter block. GCM: 1 to 128 bytes, not all zero. */
@@ -69,7 +75,10 @@ const encrypts = ['ENCRYPT', 'DECRYPT'] as const;
 const wraps = ['WRAP', 'UNWRAP'] as const;
 const oaep = ['hash', 'mgf', 'label'] as const;
 
-/** `functions` are the flags of CK_MECHANISM_INFO without `CKF_`. `parameters` are members of `mechanism`. */
+/**
+ * The families of mechanisms. `functions` are the flags of CK_MECHANISM_INFO without `CKF_`, and `parameters`
+ * are the fields of `mechanism` that apply.
+ */
 export const schemes = {
   'aes-generate': { keyType: CKK.AES, functions: ['GENERATE'], parameters: [] },
   'secret-generate': { keyType: CKK.GENERIC_SECRET, functions: ['GENERATE'], parameters: [] },

@@ -40,8 +40,8 @@ const define = <const Code extends number, Request, Reply>(
 export const messages = {
   // Before a login.
   /**
-   * `state` and `mode` index hsmStates and modes. `session` changes at each start, when use counts restart
-   * at 1.
+   * Returns the HSM's identity and state. `state` and `mode` are indexes into `hsmStates` and `modes`.
+   * `session` changes at each start, when use counts restart at 1.
    */
   info: define(
     1,
@@ -60,11 +60,12 @@ export const messages = {
       generation: u64,
     }),
   ),
-  /** `locked`: the superblock as stored, or the header of the backup that is to be restored. */
+  /** Starts an unlock. Returns the stored superblock, or the header of the backup that is to be restored. */
   beginUnlock: define(6, 'anyone', 'locked', empty, struct({ locked: bytes })),
   /**
-   * The key that the client opened with the unlock code (client/unlock.ts). The code itself is never sent.
-   * `state`: the HSM rewrote its store and is still locked, and the client must begin again.
+   * Sends the key that the client unwrapped with the unlock code (client/unlock.ts). The code itself is never
+   * sent. The error `state` means that the HSM rewrote its store and is still locked, so the client must
+   * retry.
    */
   finishUnlock: define(7, 'anyone', 'locked', struct({ key: bytes }), empty),
   /**
@@ -88,12 +89,13 @@ export const messages = {
   ),
   logout: define(5, 'user', 'active', empty, empty),
   /**
-   * `wraps`: a new secret, wrapped to the unlock code; also to the former code while a new one is not
-   * confirmed.
+   * Starts a proof that the client has the unlock code. `wraps` has a new secret, wrapped to the unlock code,
+   * and also to the former code while a new one is not confirmed.
    */
   beginCodeProof: define(8, 'anyone', 'active', empty, struct({ wraps: list(bytes) })),
   /**
-   * `proof` is derived from that secret. Once it is accepted, logins on this connection are not rate limited.
+   * Completes the proof with a value derived from that secret. Logins on this connection are then not rate
+   * limited.
    */
   finishCodeProof: define(9, 'anyone', 'active', struct({ proof: bytes }), empty),
 
@@ -121,7 +123,7 @@ export const messages = {
 
   // The cluster.
   listMembers: define(20, 'user', 'active', empty, struct({ members: list(struct(memberInfo)) })),
-  /** `identity`: the joining HSM's public key (SPKI, DER), as its `info` and its host show it. */
+  /** Approves a joining HSM. `identity` is its public key (SPKI, DER), as its `info` and its host show it. */
   approveMember: define(21, 'admin', 'active', struct({ hsmId: text, identity: bytes }), empty),
   /**
    * Creates a new unlock code for all members. The old one stays valid until the new one is confirmed,
@@ -145,8 +147,8 @@ export const messages = {
     struct({ clusterKey: text, notReached: list(text) }),
   ),
   /**
-   * Takes PEM: a new certificate for the key and subject of the cluster's first one, and its CA, which may be
-   * another.
+   * Installs a new certificate (PEM) for the key and subject of the cluster's first one. The CA may be a new
+   * one.
    */
   renewCertificate: define(
     18,
@@ -204,7 +206,7 @@ export const messages = {
   describeKey: define(32, 'crypto-user', 'active', struct(handle), struct({ key: struct(keyInfo) })),
   /** The receipt names the members that have erased the key. It is empty for a session object. */
   deleteKey: define(33, 'crypto-user', 'active', struct(handle), struct({ receipt: bytes })),
-  /** Another user may then use the key. Only its owner may delete, wrap or share it. */
+  /** Lets another user use the key. Only its owner may delete, wrap or share it. */
   shareKey: define(34, 'crypto-user', 'active', struct({ ...handle, user: text }), empty),
   unshareKey: define(35, 'crypto-user', 'active', struct({ ...handle, user: text }), empty),
   /** Imports an RSA public key (SPKI, DER) of 2,048 to 4,096 bits, to wrap other keys under it. */
@@ -215,7 +217,10 @@ export const messages = {
     struct({ label: text, publicKey: bytes }),
     struct({ key: struct(keyInfo) }),
   ),
-  /** `mechanism` indexes wrapMechanisms. The receipt is durable on all members before the reply leaves. */
+  /**
+   * Exports a key in wrapped form. `mechanism` indexes wrapMechanisms. The receipt is durable on all members
+   * before the reply is sent.
+   */
   wrapKey: define(
     37,
     'crypto-user',
@@ -243,7 +248,8 @@ export const messages = {
    */
   listExports: define(39, 'crypto-user', 'active', struct(handle), struct({ receipts: list(bytes) })),
   /**
-   * `protection` indexes keyProtections. `hasLostRule`: a rule of commit 3af76ff0 may no longer protect it.
+   * Returns an index into `keyProtections`. `hasLostRule` is true if a restriction from an earlier version
+   * may no longer protect the key (keys/earlier-rules.ts).
    */
   describeProtection: define(
     40,
@@ -269,11 +275,11 @@ export const messages = {
     struct({ ...handle, iv: bytes, sealed: bytes, aad: bytes }),
     struct({ plaintext: bytes, ...uses }),
   ),
-  /** 1 to 1,024 bytes. */
+  /** Returns 1 to 1,024 random bytes. */
   random: define(52, 'crypto-user', 'active', struct({ length: u32 }), struct({ value: bytes })),
 
-  // Use of keys with usage `kms`: a key derived for each message. `sealed` is nonce (16), ciphertext, tag
-  // (16).
+  // Operations on keys with usage `kms`, which derive a key for each message. `sealed` is the nonce (16
+  // bytes), the ciphertext and the tag (16 bytes).
   kmsEncrypt: define(
     60,
     'crypto-user',
@@ -297,7 +303,7 @@ export const messages = {
     struct({ ...handle, length: u32, aad: bytes, withPlaintext: flag }),
     struct({ plaintext: bytes, sealed: bytes, ...uses }),
   ),
-  /** The plaintext stays in the HSM. */
+  /** Decrypts with one key and encrypts with another. The plaintext stays in the HSM. */
   kmsReEncrypt: define(
     63,
     'crypto-user',
@@ -438,5 +444,7 @@ export const MAX_PLAINTEXT = 512 * 1024;
 /** A ciphertext is a little longer than its plaintext. */
 export const MAX_CIPHERTEXT = MAX_PLAINTEXT + 64;
 export const MAX_AAD = 64 * 1024;
-/** RSA key pairs are generated one at a time, and one can take many seconds. */
+/**
+ * The timeout of `generateKeyPair`. RSA key pairs are generated one at a time, and one can take many seconds.
+ */
 export const KEY_PAIR_DEADLINE_MS = 120_000;

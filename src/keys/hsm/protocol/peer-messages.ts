@@ -28,8 +28,8 @@ export const change = {
 /** The newest version of this protocol. */
 export const PEER_VERSION = 3;
 /**
- * The version of Lockholm 0.5.0, which neither forwards the changes of other members nor knows `compare`. A
- * member with a lower version is refused.
+ * The protocol version of Lockholm 0.5.0, which neither forwards the changes of other members nor supports
+ * `compare`. A member with a lower version is refused.
  */
 export const OLDEST_PEER_VERSION = 2;
 
@@ -53,7 +53,9 @@ export const peerMessages = {
     }),
     empty,
   ),
-  /** The changes are stored when the reply comes. At most CHANGES_MAX bytes of content. */
+  /**
+   * Sends changes, with at most CHANGES_MAX bytes of content. They are stored by the time the reply is sent.
+   */
   changes: define(2, struct({ changes: list(struct(change)) }), empty),
   /**
    * Every missing change has been sent; from here on new ones follow as they are made. `held`: as in `meet`,

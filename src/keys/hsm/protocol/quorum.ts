@@ -1,4 +1,7 @@
-/** The values in the messages about quorums (docs/internals/formats/hsm-quorum.md). */
+/**
+ * The message types for an HSM cluster's quorum: the number of administrators that must approve a sensitive
+ * action, such as a key export (docs/internals/formats/hsm-quorum.md).
+ */
 import {
   checked,
   type Field,
@@ -32,7 +35,10 @@ const oneOf = <Name extends string>(names: readonly Name[]): Field<Name> => ({
   },
 });
 
-/** `hasOwnPassword`: the administrator chose its present password, logged in as itself. */
+/**
+ * The quorum and the administrators. `hasOwnPassword` is true if the administrator chose their current
+ * password.
+ */
 export const quorumDescription = struct({
   size: quorumSize,
   since: time,

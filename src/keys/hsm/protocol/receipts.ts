@@ -40,8 +40,8 @@ interface OfKey {
 }
 /**
  * A key was exported. Hashes are SHA-256, hexadecimal. For an AES wrapping key only its handle is known. If
- * the key was read in clear, `mechanism` is CLEAR, `wrappingHandle` is empty, and `wrapped` is the hash of
- * the lineage.
+ * the key was read in plaintext, `mechanism` is CLEAR, `wrappingHandle` is empty, and `wrapped` is the hash
+ * of the lineage.
  */
 export interface ExportStatement extends Stated, OfKey {
   readonly type: 'export';
@@ -68,7 +68,7 @@ export interface DeletionStatement extends Stated, OfKey {
   readonly erased: readonly string[];
   readonly notReached: readonly string[];
 }
-/** `discarded`: the new password is a random value that the HSM did not keep. */
+/** A password was changed. If `discarded`, the new password is a random value that the HSM did not keep. */
 export interface PasswordStatement extends Stated {
   readonly type: 'password';
   readonly ofUser: string;
@@ -103,9 +103,12 @@ export function encodeReceipt(receipt: SignedReceipt): Buffer {
 }
 
 /**
- * Returns the statement if an HSM under the anchor signed it. `pinned`: the fingerprint of the key in the
- * cluster's certificate, because the customer's CA could also certify other clusters. `clusterKey`: the
- * fingerprint of the oldest cluster key that is trusted. Throws `untrusted`.
+ * Verifies a receipt and returns its statement.
+ * @param anchor The customer's CA, to which the signing HSM's certificate must chain.
+ * @param pinned The fingerprint of the key in the cluster's certificate. Without it, any cluster that the CA
+ *   has certified is accepted.
+ * @param clusterKey The fingerprint of the oldest cluster key that is trusted.
+ * @throws HsmError `untrusted` if verification fails.
  */
 export function readReceipt(
   encoded: Uint8Array,
@@ -122,9 +125,9 @@ export function readReceipt(
 }
 
 /**
- * Like `readReceipt`, for a reader that knows the fingerprint of the `family`'s first key, and so needs no
- * CA. It accepts receipts from before and after a renewal, and those made while the certificate was expired:
- * that key has left too.
+ * Like `readReceipt`, but verifies against `family`, the fingerprint of the cluster's first key, instead of a
+ * CA. It accepts receipts from before and after a renewal. It also accepts those made while the certificate
+ * was expired, because such a key was exported all the same.
  */
 export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKey?: string): Statement {
   return readSigned(encoded, clusterKey, (cluster) => {
@@ -135,8 +138,8 @@ export function readFamilyReceipt(encoded: Uint8Array, family: string, clusterKe
 const OF_ANOTHER_CLUSTER = 'it does not chain to the certificate of the cluster';
 
 /**
- * Anybody can sign anything with a certificate of their own, so the signer is checked before the statement is
- * read.
+ * Verifies a receipt's signer and signature, and only then parses the statement. An attacker can sign any
+ * text with a certificate of their own.
  */
 function readSigned(
   encoded: Uint8Array,

@@ -1,4 +1,7 @@
-/** The values in messages, and their limits. */
+/**
+ * The enumerations, record types and limits of the HSM protocol. Messages encode an enumerated value as its
+ * index in one of these lists.
+ */
 import {
   bytes,
   checked,
@@ -36,7 +39,10 @@ export const hsmStates = [
 ] as const;
 export type HsmState = (typeof hsmStates)[number];
 
-/** `attended`: only the unlock code opens the store. `unattended`: the server's seal opens it too. */
+/**
+ * The unlock modes. In `attended` (manual unlock), only the unlock code opens the store. In `unattended`
+ * (automatic unlock), the server's seal opens it too.
+ */
 export const modes = ['attended', 'unattended'] as const;
 export type Mode = (typeof modes)[number];
 
@@ -47,7 +53,10 @@ export type Mode = (typeof modes)[number];
 export const tamperAnswers = ['auto', 'zeroize-always', 'halt'] as const;
 export type TamperAnswer = (typeof tamperAnswers)[number];
 
-/** `appliance` is the user of the HSMs for replication. It is listed and cannot log in. */
+/**
+ * The roles of users. `appliance` represents the HSMs themselves, for replication: it is listed but cannot
+ * log in.
+ */
 export const userRoles = ['admin', 'crypto-user', 'appliance'] as const;
 export type UserRole = (typeof userRoles)[number];
 
@@ -59,9 +68,10 @@ export const keyUsages = ['data', 'kms', 'wrap', 'public'] as const;
 export type KeyUsage = (typeof keyUsages)[number];
 
 /**
- * With any origin but `generated`, others may know the key although no receipt says so.
+ * Where a key came from. With any origin but `generated`, the key may be known outside the HSMs even without
+ * an export receipt.
  * - `generated`: by an HSM of the cluster.
- * - `unwrapped`, `imported`: it existed elsewhere before, and arrived wrapped or in clear.
+ * - `unwrapped`, `imported`: it existed elsewhere before, and arrived wrapped or in plaintext.
  * - `derived`: by ECDH, so the peer can compute it.
  * - `readable`: generated as extractable and not sensitive, so its owner can read it.
  */
@@ -69,12 +79,11 @@ export const keyOrigins = ['generated', 'unwrapped', 'imported', 'derived', 'rea
 export type KeyOrigin = (typeof keyOrigins)[number];
 
 /**
- * The HSMs' promise about a key (docs/internals/decisions/hsm-objects.md).
- * - `never-leaves`: it was generated as not extractable.
- * - `trusted-wrap`: it was generated with CKA_WRAP_WITH_TRUSTED, and comes back only as the trusted key's
- *   template says.
- * - `as-its-blob`: it is as safe as each wrapped copy, the key that unwraps that copy, and the place that it
- *   came from.
+ * The protection that the HSMs guarantee for a key (docs/internals/decisions/hsm-objects.md).
+ * - `never-leaves`: the key was generated as not extractable.
+ * - `trusted-wrap`: the key was generated with CKA_WRAP_WITH_TRUSTED, and can be unwrapped only with the
+ *   attributes in the trusted key's template.
+ * - `as-its-blob`: the key is only as safe as its wrapped copies, the keys that unwrap them, and its source.
  */
 export const keyProtections = ['never-leaves', 'trusted-wrap', 'as-its-blob'] as const;
 export type KeyProtection = (typeof keyProtections)[number];
@@ -90,7 +99,10 @@ export type WrapMechanism = (typeof wrapMechanisms)[number];
 
 export const userInfo = { user: text, role: u8, failures: u32, sessions: u32 } as const;
 
-/** `position`: the last change of this member that is stored here. `online` includes this HSM itself. */
+/**
+ * A cluster member. `position` is its last change that is stored here. `online` is also true for this HSM
+ * itself.
+ */
 export const memberInfo = {
   hsmId: text,
   identity: bytes,
@@ -101,10 +113,12 @@ export const memberInfo = {
 } as const;
 
 /**
- * `lineage` names the material since it entered the cluster, and every copy has the same. `checkValue`: the
- * first 3 bytes of an encrypted zero block; for a public key, of its hash; empty for a key in a device.
- * `exports`: how often the key was wrapped. `uses`:
- * on this HSM, in total.
+ * The description of a key.
+ * - `lineage`: identifies the key material since it entered the cluster. All copies have the same lineage.
+ * - `checkValue`: the first 3 bytes of an encrypted zero block, or of a public key's hash. It is empty for a
+ *   key in a hardware HSM.
+ * - `exports`: how often the key was wrapped.
+ * - `uses`: the total number of uses on this HSM.
  */
 export const keyInfo = {
   handle: text,
@@ -154,8 +168,8 @@ export const RESERVED_EXPORTS_OF_KEY = 2;
 export const MAX_UNRESERVED_EXPORTS = MAX_EXPORTS - RESERVED_EXPORTS_OF_KEY * MAX_KEYS;
 export const MAX_EXPORTS_OF_USER = 1000;
 /**
- * Receipts that tell the custody report nothing new are stored only within this part of a quota, and while
- * the key has few.
+ * Receipts that add nothing to the custody report are stored only within this fraction of a quota, and only
+ * while the key has fewer than MAX_ROUTINE_EXPORTS_OF_KEY.
  */
 export const ROUTINE_PART_OF_QUOTA = 1 / 5;
 export const MAX_ROUTINE_EXPORTS_OF_KEY = 10;

@@ -1,4 +1,7 @@
-/** Describes guarded actions for approvers and for the audit log, from what the HSM itself holds. */
+/**
+ * Describes actions that need the approval of a quorum, for the approvers and for the audit log. Descriptions
+ * are built from the HSM's own data, so that a requester cannot misrepresent an action.
+ */
 import type { AuditFacts } from '../files/audit-log.ts';
 import type { Vault } from '../files/vault.ts';
 import { publicKeyOf } from '../objects/material.ts';
@@ -7,7 +10,7 @@ import { identityFingerprint } from '../protocol/chain.ts';
 import type { Action, KeyShown } from '../protocol/quorum.ts';
 import { keyOrigins } from '../protocol/values.ts';
 
-/** The owner can relabel and copy a key, so the approver also sees the label that it began with. */
+/** Describes a key. Its owner can relabel and copy it, so the description includes the original label. */
 export function showKey(vault: Vault, key: HsmObject): KeyShown {
   const { handle, lineage, label, owner, neverExtractable, extension } = key;
   const first = vault.get('key', extension?.original || handle) ?? (extension?.original ? undefined : key);
@@ -24,8 +27,8 @@ export function showKey(vault: Vault, key: HsmObject): KeyShown {
 }
 
 /**
- * A client imports a recipient's public key again for each attempt, and can give it any label. So only its
- * fingerprint identifies it.
+ * Describes the wrapping key of an export. A public key is described only by its fingerprint, because a
+ * client imports it again for each attempt, and can give it any label.
  */
 export function showRecipient(vault: Vault, key: HsmObject): KeyShown {
   if (key.material.type !== 'public') return showKey(vault, key);

@@ -1,4 +1,7 @@
-/** Reads the quorum and the administrators from the vault. */
+/**
+ * Reads an HSM cluster's administrators and its quorum (how many of them must approve a sensitive action),
+ * and checks that enough administrators remain to meet the quorum.
+ */
 import type { KindName, ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { QuorumDescription } from '../protocol/quorum.ts';
@@ -12,10 +15,10 @@ interface Objects {
   entries<K extends KindName>(kind: K): Iterable<readonly [string, ValueOf<K>]>;
 }
 
-/** The ending of a password's version. */
+/** The suffix of a password's version that marks the password as chosen by its user. */
 const OWN_PASSWORD = '/own';
 
-/** Whether an administrator chose its password itself. Otherwise the one who set it could act as both. */
+/** Whether an administrator chose their own password. If not, the person who set it could approve as both. */
 export const hasOwnPassword = ({ version }: User): boolean => version.endsWith(OWN_PASSWORD);
 
 /** Returns an administrator for which `hasOwnPassword` holds. */
@@ -23,7 +26,7 @@ export const withOwnPassword = (user: User): User => ({ ...user, version: user.v
 
 export const isAdministrator = ({ role }: User): boolean => userRoles[role] === 'admin';
 
-/** The administrators are sorted by name. */
+/** Returns the quorum and the administrators, sorted by name. */
 export function describeQuorum(vault: Objects): QuorumDescription {
   const administrators = [...vault.entries('user')]
     .filter(([, user]) => isAdministrator(user))
@@ -32,7 +35,7 @@ export function describeQuorum(vault: Objects): QuorumDescription {
   return { size: 1, since: 0, ...vault.get('quorum', 'quorum'), administrators };
 }
 
-/** Returns undefined if the cluster has never had a quorum. */
+/** Returns the quorum's status for the host, or undefined if the cluster has never had a quorum. */
 export function quorumStatusOf(vault: Objects): QuorumStatus | undefined {
   if (vault.get('quorum', 'quorum') === undefined) return undefined;
   const { size, since, administrators } = describeQuorum(vault);

@@ -1,6 +1,6 @@
 /**
- * States for every message whether a quorum guards it. The table's type requires a row for each message, so a
- * new message does not compile until it has one.
+ * Specifies for every client message whether it needs the approval of a quorum of administrators. The table's
+ * type requires a row for each message, so a new message does not compile until it has one.
  */
 import { findWrappingKey } from '../operations/objects.ts';
 import { type Hsm, valueAt } from '../operations/operation.ts';
@@ -16,8 +16,9 @@ import { requireAdministratorsFor, requireSpareAdministrator } from './administr
 import type { Attempt } from './quorum.ts';
 
 /**
+ * The approval rule of one message.
  * - `open`: the message needs no approval.
- * - `export`: it can export a key, and keys/transfers.ts guards each export.
+ * - `export`: the message can export a key, and keys/transfers.ts guards each export.
  * - A function returns what must be approved, or undefined if this request needs no approval. It is called
  *   only under a quorum. It refuses an invalid request at once, before administrators are asked.
  */
@@ -73,7 +74,8 @@ export const guards: { readonly [N in MessageName]: Guard<RequestOf<N>> } = {
   }),
   listMembers: 'open',
   readAudit: 'open',
-  // These are for administrators, but lead to no key. An outage or an emergency must not wait for a quorum.
+  // These messages are for administrators, but give no access to keys. An outage or an emergency must not
+  // wait for a quorum.
   confirmUnlockCode: 'open',
   renewCertificate: 'open',
   setDevicePin: 'open',
@@ -136,7 +138,10 @@ export const guards: { readonly [N in MessageName]: Guard<RequestOf<N>> } = {
   deriveKey: 'open',
 };
 
-/** Only an administrator's password is bound: a key store's user gets a random one in each attempt. */
+/**
+ * Describes an attempt that sets a password. The approval is bound to the password only for an administrator,
+ * because a key store's user gets a new random password in each attempt.
+ */
 function withPassword(
   type: 'createUser' | 'changePassword',
   user: string,

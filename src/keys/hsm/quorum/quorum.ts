@@ -92,8 +92,9 @@ export class Quorum {
   }
 
   /**
-   * A guarded handler that waits before it changes anything MUST call this afterwards, with the size from
-   * before. Otherwise it could run with fewer approvals than a new quorum needs. Throws `busy`.
+   * Throws `busy` unless the quorum still has this size. A guarded handler that awaits anything before making
+   * its change MUST call this afterwards. Otherwise it could run with fewer approvals than a new quorum
+   * needs.
    */
   requireSize(size: number): void {
     if (this.size !== size) throw new HsmError('busy', 'the quorum was changed at the same time: try again');
@@ -164,7 +165,10 @@ export class Quorum {
     return [...this.#requests.values()];
   }
 
-  /** An approval lapses when its administrator is deleted or gets another password. */
+  /**
+   * Returns the administrators whose approvals are still valid. An approval lapses when its administrator is
+   * deleted or gets another password.
+   */
   #approversOf({ approvals }: Request): string[] {
     return [...approvals].flatMap(([user, version]) => (this.#canApprove(user, version) ? user : [])).sort();
   }

@@ -1,6 +1,7 @@
 /**
- * Wraps: who can open the storage key of an HSM, and the key of a backup
- * (docs/internals/formats/hsm-store.md, "Wraps").
+ * Wraps (encrypts) the storage key of an HSM, or the key of a backup, for each credential that may open it
+ * (docs/internals/formats/hsm-store.md, "Wraps"). There are two credentials: the tenant's unlock code, and
+ * the host secret, which is derived from the server's seal and allows automatic unlock.
  */
 import {
   createPrivateKey,
@@ -104,7 +105,10 @@ export function openFromHost(hostSecret: KeyObject, sealed: Uint8Array): Buffer 
   return gcmOpen(key, sealed.subarray(0, GCM_NONCE_SIZE), NOTHING, sealed.subarray(GCM_NONCE_SIZE));
 }
 
-/** RFC 5869. Both public keys are included, so that a wrap is valid for one unlock key only. */
+/**
+ * Derives the wrapping key with HKDF (RFC 5869). Both public keys are included, so that a wrap is valid for
+ * one unlock key only.
+ */
 function wrapKey(shared: Buffer, ephemeral: Uint8Array, unlockKey: Uint8Array): KeyObject {
   const salt = Buffer.concat([ephemeral, unlockKey]);
   const raw = Buffer.from(hkdfSync('sha256', shared, salt, 'lockholm/hsm-unlock/1' satisfies KdfLabel, 32));

@@ -10,7 +10,8 @@ import { HsmError } from '../protocol/errors.ts';
 
 const PER_SOURCE: Rate = { burst: 10, perSecond: 1 / 30 };
 /**
- * One limit shared by all addresses without a login since the HSM was unlocked: an attacker may have many.
+ * A limit that is shared by all addresses without a successful login since the HSM was unlocked, because an
+ * attacker may have many addresses.
  */
 const PER_UNKNOWN_SOURCES: Rate = { burst: 100, perSecond: 1 / 6 };
 const SOURCES = { bytes: 2 * MIB, sizeOf: smallValue };
@@ -22,7 +23,7 @@ export class LoginLimit {
   readonly #sources = new LruCache<TokenBucket>(SOURCES);
   readonly #known = new LruCache<true>(SOURCES);
   /**
-   * One attempt at a time for each address: otherwise correct passwords in parallel would use up the limit.
+   * Serializes the attempts of each address. Otherwise correct passwords in parallel would use up the limit.
    */
   readonly #attempts = new TaskQueue();
 

@@ -12,7 +12,7 @@ const VERIFIER_SIZE = 32;
 const SALT_SIZE = 16;
 const RANDOM_LENGTH = 32;
 const MAX_RUNNING = 2;
-/** More than the wrong passwords that unknown addresses may try at once (login-limit.ts). */
+/** The limit on queued hashes. It exceeds the burst that unknown addresses are allowed (login-limit.ts). */
 const MAX_WAITING = 128;
 
 export interface Verifier {

@@ -1,4 +1,4 @@
-/** Users, and the check of their passwords. */
+/** The users of an HSM cluster: creates their records, and authenticates their logins. */
 
 import { randomBytes } from '../../../base/crypto/random.ts';
 import type { ValueOf } from '../files/objects.ts';
@@ -35,9 +35,11 @@ export const withoutPassword = ({ role }: User): User => ({ role, version: newVe
 
 /** The client that logs in. */
 export interface HsmCaller {
-  /** Its address (base/net/connection-limit.ts, `sourceOf`). */
+  /** The client's address (base/net/connection-limit.ts, `sourceOf`). */
   readonly source: string;
-  /** The client has proved that it has the unlock code, so wrong passwords of others do not delay it. */
+  /**
+   * Whether the client has proved that it has the unlock code, which exempts it from the login rate limit.
+   */
   readonly hasUnlockCode: boolean;
 }
 
@@ -56,7 +58,7 @@ export class Users {
     this.#wrong = new WrongCredentials('LOGIN', () => hsm.audit);
   }
 
-  /** Throws `user-not-found`. */
+  /** Returns the user with this name. Throws `user-not-found` if there is none. */
   get(name: string): User {
     const user = this.#find(name);
     if (user === undefined) throw new HsmError('user-not-found', `there is no user ${name}`);
@@ -67,7 +69,7 @@ export class Users {
     return this.#failures.get(name) ?? 0;
   }
 
-  /** Throws `full`. */
+  /** Throws `full` if the cluster has the maximum number of users. */
   requireQuota(): void {
     if (this.#hsm.vault.count('user') >= MAX_USERS) throw new HsmError('full', 'there are 1,024 users');
   }
