@@ -1,6 +1,7 @@
 /**
- * Reads the credentials files that the server's configuration names (AWS SDKs and Tools reference guide,
- * "Shared config and credentials files"). Commands use base/aws/profiles/, but a server never loads the SDK.
+ * Parses the AWS credentials files that the server's configuration names (AWS SDKs and Tools reference guide,
+ * "Shared config and credentials files"). The CLI uses base/aws/profiles/ instead, which the server cannot do
+ * because it never loads the AWS SDK.
  */
 import type { AwsCredentials } from '../../../base/aws/credentials.ts';
 
@@ -8,7 +9,10 @@ export type { AwsCredentials };
 
 export type AwsSection = Readonly<Record<string, string | undefined>>;
 
-/** Returns the settings of a section. Those nested under another, such as `s3 =`, are skipped. */
+/**
+ * Returns the settings of one `[section]` of a file. Nested settings, such as those under `s3 =`, are
+ * skipped.
+ */
 export function parseSection(content: string, section: string): AwsSection {
   const settings = new Map<string, string>();
   let current: string | undefined;
@@ -26,7 +30,7 @@ export function parseSection(content: string, section: string): AwsSection {
   return Object.fromEntries(settings);
 }
 
-/** Returns the access key of a section, if it has both halves. */
+/** Returns the access key in a section, or undefined if the key id or the secret key is missing. */
 export function credentialsIn(section: AwsSection): AwsCredentials | undefined {
   const {
     aws_access_key_id: accessKeyId,

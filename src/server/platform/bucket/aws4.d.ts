@@ -1,4 +1,4 @@
-/** The part of aws4 that is used here. The package has no types. */
+/** Type declarations for the part of aws4, the request signing library, that the bucket client uses. */
 declare module 'aws4' {
   interface Aws4Request {
     service?: string;
@@ -8,7 +8,7 @@ declare module 'aws4' {
     path?: string;
     headers?: Record<string, string | number>;
     body?: string | Buffer;
-    /** In the query, and not in headers. */
+    /** Whether to put the signature in the query string instead of the headers. */
     signQuery?: boolean;
     extraHeadersToIgnore?: Record<string, boolean>;
   }

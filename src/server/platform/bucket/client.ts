@@ -1,6 +1,6 @@
 /**
- * The client for a bucket of another S3 store. It encrypts nothing, so callers MUST pass only ciphertext and
- * opaque keys.
+ * The client for a bucket in an external S3-compatible store, which the server can use for object content and
+ * for backups. The client encrypts nothing, so callers MUST pass only ciphertext and opaque object keys.
  */
 import type { IncomingMessage } from 'node:http';
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -11,23 +11,27 @@ import { defaultLimits, type RetryLimits, Transport } from './transport.ts';
 import { type Chunks, PartBudget, Upload, type WriteOptions } from './upload.ts';
 
 const MAX_PAGE_BYTES = 4 * 1024 ** 2;
-/** A store may return pages without objects, but not for ever. */
+/** A listing fails after this many consecutive pages without objects, so that it cannot run forever. */
 const MAX_EMPTY_PAGES = 1000;
 
 export interface BucketOptions extends Partial<RetryLimits> {
-  /** The bytes that all uploads together keep in memory, beyond 256 KiB each. The default is 128 MiB. */
+  /**
+   * The memory, in bytes, that all uploads together may use beyond their first 256 KiB. The default is 128
+   * MiB.
+   */
   readonly uploadMemory?: number | undefined;
-  /** Whether uploads get their MD5 only once the store demands it, because it costs CPU time. */
+  /** Whether to omit Content-MD5, which costs CPU time, until the store rejects an upload without it. */
   readonly hasMd5OnDemand?: boolean;
-  /** Called repeatedly while a large body is sent or received. */
+  /** Called repeatedly while a large body is being sent or received. */
   readonly progress?: () => void;
 }
 
+/** The byte range of a read, and the signal that cancels it. */
 export interface ReadOptions {
   readonly start?: number;
   /**
-   * Exclusive. The default is the object's end, which the store decides: the caller then needs a limit of its
-   * own.
+   * The exclusive end offset. By default, the read continues to the end of the object. The store then
+   * controls how much is returned, so the caller needs its own size limit.
    */
   readonly end?: number;
   /** Whether an object that ends before `end` just yields fewer bytes. */
@@ -36,16 +40,17 @@ export interface ReadOptions {
 }
 
 export interface ListedObject {
-  /** Relative to the prefix. The store chooses it, so it is not safe as a path or for a terminal. */
+  /** The object key, relative to the prefix. It is untrusted, and not safe to use as a path or to print. */
   readonly key: string;
   readonly size: number;
-  /** Milliseconds, by the store's clock. */
+  /** The modification time in milliseconds since the epoch, according to the store's clock. */
   readonly modified: number;
 }
 
 /**
- * Keys are relative to the URL's prefix. Methods retry, and reject with BucketError or with the reason of
- * their signal.
+ * Reads and writes the objects under one `s3://BUCKET/PREFIX` URL. All keys are relative to that prefix.
+ *
+ * Methods retry transient failures. They reject with BucketError, or with the abort reason of their signal.
  */
 export class BucketClient {
   /** `s3://BUCKET/PREFIX`, without a final slash. */
@@ -63,15 +68,19 @@ export class BucketClient {
     this.url = this.#transport.url;
   }
 
-  /** Whether the store has shown that the bucket is versioned. False proves nothing. */
+  /**
+   * Whether a response has shown that the bucket is versioned. If false, the bucket may still be versioned.
+   */
   get keepsVersions(): boolean {
     return this.#transport.hasSeenVersion;
   }
 
   /**
-   * Stores an object of up to 78 GiB, whole or not at all. Resolves with false if `ifAbsent` found another
-   * object. Chunks are not copied, so they MUST NOT change until this settles. An error of `content` is
-   * passed on.
+   * Stores an object of up to 78 GiB atomically.
+   *
+   * @param content The chunks are not copied, so they MUST NOT change until the call settles. If the iterator
+   *   throws, the call rejects with that error.
+   * @returns False if `ifAbsent` is set and another object already has the key.
    */
   put(key: string, content: Uint8Array | Chunks, options: WriteOptions = {}): Promise<boolean> {
     const chunks = content instanceof Uint8Array ? [content] : content;
@@ -79,7 +88,10 @@ export class BucketClient {
   }
 
   /**
-   * Yields exactly the bytes of the range, and resumes a body that was cut. Throws `missing` or `damaged`.
+   * Yields exactly the bytes of the range, and resumes the download if the connection breaks.
+   *
+   * @throws BucketError `missing` if the object does not exist, or `damaged` if it is too short or changes
+   *   during the read.
    */
   async *read(
     key: string,
@@ -178,8 +190,10 @@ export class BucketClient {
   }
 
   /**
-   * Checks with an object under `probe/` that the store can write, read, list and delete, and that it honours
-   * conditional writes, which keep two servers apart. Rejects with a BucketError that says what is wrong.
+   * Checks that the store can write, read, list and delete, using a temporary object under `probe/`. It also
+   * checks that the store honours conditional writes, which keep two servers from overwriting each other.
+   *
+   * @throws BucketError with a message that describes the problem.
    */
   async checkAccess(): Promise<void> {
     const key = `probe/${randomUUID()}`;
@@ -214,8 +228,8 @@ function parseSize(text: string | undefined): number {
 }
 
 /**
- * Returns the part of an object that a reply carries. Node ends the body at Content-Length, and fails it if
- * it is short.
+ * Returns the byte range that a response contains, and the object's size and ETag. The body needs no length
+ * check, because Node ends it at Content-Length and reports an error if it is shorter.
  */
 function rangeOf({ statusCode, headers }: IncomingMessage) {
   const length = parseSize(headers['content-length']);

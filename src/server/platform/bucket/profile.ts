@@ -1,4 +1,4 @@
-/** Reads the access key for a bucket, from its credentials file or from the environment. */
+/** Loads the access key for an external S3 bucket, from a credentials file or from the environment. */
 import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../../base/errors.ts';
 import { type AwsCredentials, credentialsIn, parseSection } from './aws-files.ts';
@@ -7,11 +7,11 @@ import { type BucketSettings, CREDENTIAL_VARIABLES, isStoreRegion } from './sett
 
 export interface BucketProfile {
   readonly credentials: AwsCredentials;
-  /** The `region` of the credentials file, for a store that does not name its own. */
+  /** The `region` in the credentials file. It is used unless the settings or the store specify a Region. */
   readonly region: string | undefined;
 }
 
-/** Reads the credentials. Rejects with `refused`. */
+/** Loads the credentials. Rejects with BucketError `refused` if they are missing or cannot be read. */
 export async function loadProfile(settings: BucketSettings): Promise<BucketProfile> {
   const read = (file: string) =>
     readFile(file, 'utf8').catch((error) => {

@@ -1,7 +1,9 @@
-/** Paths and error documents of S3, as a client sees them. */
+/** Builds request paths and parses error responses, for clients of the S3 API. */
 import { parseXml } from '../api/rest-xml/xml.ts';
 
-/** Parameters without a value are left out; a subresource is `{ versions: '' }`. */
+/**
+ * Query parameters. Undefined values are omitted. A subresource has an empty value, as in `{ versions: '' }`.
+ */
 export type S3Query = Readonly<Record<string, string | undefined>>;
 
 /** Returns the encoded path of a bucket or object, which is also the form of `x-amz-copy-source`. */

@@ -1,4 +1,7 @@
-/** Where a bucket is and how to reach it. Only `proxies` may contain a secret. */
+/**
+ * The settings that locate a bucket in an external S3 store, and their parsers. Of these settings, only
+ * `proxies` may contain a secret.
+ */
 
 import type { Proxies } from '../../../base/net/proxy.ts';
 import { BucketError } from './errors.ts';
@@ -8,13 +11,16 @@ export interface BucketSettings {
   readonly url: string;
   /** The store's origin, such as `https://s3.eu-west-1.amazonaws.com`. Requests are path-style. */
   readonly endpoint: string;
-  /** If null, the Region in the credentials file or us-east-1 is tried, until the store names another. */
+  /**
+   * The Region to sign for. If null, the client starts with the Region in the credentials file, or us-east-1,
+   * and switches if the store reports another.
+   */
   readonly region: string | null;
   /** A PEM file with the certificates to trust instead of the system's. */
   readonly ca: string | null;
   /**
-   * An AWS credentials file, whose `[default]` is used. If null, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
-   * are.
+   * The path of an AWS credentials file, whose `[default]` profile is used. If null, the credentials come
+   * from the environment variables in `CREDENTIAL_VARIABLES`.
    */
   readonly credentials: string | null;
   readonly proxies: Proxies;
@@ -22,11 +28,19 @@ export interface BucketSettings {
 
 export const isBucketUrl = (text: string): boolean => text.startsWith('s3://');
 
-/** Other stores name their Regions freely, such as `auto` or `garage`. */
+/**
+ * Whether the name can be a Region. The check is loose, because other stores use names like `auto` or
+ * `garage`.
+ */
 export const isStoreRegion = (name: unknown): name is string =>
   typeof name === 'string' && /^[\w-]{1,64}$/.test(name);
 
-/** Splits a URL. `prefix` is empty or ends in a slash, and `url` is the canonical form. Throws `refused`. */
+/**
+ * Splits an `s3://BUCKET/PREFIX` URL.
+ *
+ * @returns The bucket, the prefix (empty or with a final slash), and the URL in canonical form.
+ * @throws BucketError `refused`, whose message is the expected format.
+ */
 export function parseBucketUrl(text: string): { bucket: string; prefix: string; url: string } {
   const [bucket = '', ...names] = text.slice('s3://'.length).replace(/\/$/, '').split('/');
   const isName = (name: string) => /^[\w-][\w.-]{0,127}$/.test(name);
@@ -36,7 +50,11 @@ export function parseBucketUrl(text: string): { bucket: string; prefix: string; 
   return { bucket, prefix, url: `s3://${[bucket, ...names].join('/')}` };
 }
 
-/** Returns the origin of an endpoint. Throws `refused` if it has anything else, such as a password. */
+/**
+ * Returns the origin of an HTTP or HTTPS endpoint.
+ *
+ * @throws BucketError `refused` if the URL contains anything else, such as a path or a password.
+ */
 export function parseEndpoint(text: string): string {
   const url = URL.parse(text);
   if (url === null || !['http:', 'https:'].includes(url.protocol) || url.href !== `${url.origin}/`)
@@ -44,5 +62,5 @@ export function parseEndpoint(text: string): string {
   return url.origin;
 }
 
-/** The variables that a process needs if the settings name no credentials file. */
+/** The environment variables that supply the credentials if the settings specify no credentials file. */
 export const CREDENTIAL_VARIABLES = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'];

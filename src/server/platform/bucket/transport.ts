@@ -1,10 +1,10 @@
 /**
- * Sends signed requests to another S3 store. That store may fail, stall or be hostile, and must not be able
- * to block a call for ever or exhaust the server's memory.
+ * Sends signed requests to an external S3 store. That store may fail, stall or be hostile, and must not be
+ * able to block a call for ever or exhaust the server's memory.
  *
- * So an attempt fails if the store makes too little progress, and every buffered reply has a size limit.
- * Network errors and transient statuses are retried with backoff, within `RetryLimits`. Any other refusal
- * becomes a BucketError at once, with advice for the operator.
+ * An attempt therefore fails if the store makes too little progress, and every buffered reply has a size
+ * limit. Network errors and transient statuses are retried with backoff, within `RetryLimits`. Any other
+ * refusal becomes a BucketError at once, with advice for the operator.
  */
 import { createHash } from 'node:crypto';
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
@@ -32,18 +32,20 @@ export interface RetryLimits {
   readonly stallMs: number;
   /** The number of attempts in a row that may fail. */
   readonly attempts: number;
-  /** No attempt begins later than this after the first failure. */
+  /** No further attempt starts once this much time has passed since the first failure. */
   readonly giveUpMs: number;
 }
 
 export const defaultLimits: RetryLimits = { stallMs: 10_000, attempts: 8, giveUpMs: 25_000 };
 
-/** The least that counts as progress, so that a store cannot keep a request open by sending single bytes. */
+/**
+ * The minimum that counts as progress, so that a store cannot keep a request open by sending single bytes.
+ */
 const PROGRESS_BYTES = 64 * 1024;
 const MAX_ERROR_BYTES = 64 * 1024;
 /** Credentials are read again after this time, so that they can be replaced without a restart. */
 const ACCESS_MS = 10_000;
-/** Most stores accept this Region, or answer it with their own. */
+/** The Region to try first. Most stores either accept it or report their own Region in the error. */
 const FIRST_REGION = 'us-east-1';
 const TRANSIENT_STATUS = [408, 429, 500, 502, 503, 504];
 const TRANSIENT_CODES = [
@@ -70,7 +72,7 @@ export class Payload {
     return this.#hash.copy().digest('hex');
   }
 
-  /** Base64. It takes a pass over the body. */
+  /** The body's MD5 in base64. It is computed on each access. */
   get md5(): string {
     return this.chunks.reduce((hash, chunk) => hash.update(chunk), createHash('md5')).digest('base64');
   }
@@ -83,19 +85,22 @@ export interface BucketRequest {
   readonly query?: S3Query;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Payload;
-  /** The statuses from 300 up that the caller handles. */
+  /** The error statuses (300 and above) that the caller handles itself. */
   readonly accept?: readonly number[];
   readonly signal?: AbortSignal | undefined;
 }
 
+/** Signs, sends and retries the HTTP requests for one bucket, over a pool of keep-alive connections. */
 export class Transport {
   /**
-   * Whether each PUT has Content-MD5. A bucket with default retention demands a checksum (S3 API reference,
-   * "PutObject"), and this is the only one that every store accepts, also for parts. If it is off, the first
-   * PUT that is refused as a bad request turns it on.
+   * Whether each PUT has a Content-MD5 header. A bucket with default retention requires a checksum (S3 API
+   * reference, "PutObject"), and MD5 is the only one that every store accepts, including for parts. If this
+   * is false, it becomes true when a PUT fails with status 400.
    */
   sendsMd5 = true;
-  /** Whether a reply has named a version. The bucket then keeps what is removed. */
+  /**
+   * Whether a response has contained a version id. If so, the bucket keeps deleted objects as old versions.
+   */
   hasSeenVersion = false;
   readonly url: string;
   readonly prefix: string;
@@ -107,7 +112,7 @@ export class Transport {
   readonly #agent: Agent;
   readonly #closed = new AbortController();
   #profile: { readonly until: number; readonly value: Promise<BucketProfile> } | undefined;
-  /** The Region that the store last named when it refused another. */
+  /** The Region that the store last reported when it rejected a request for another Region. */
   #namedRegion: string | undefined;
   #ca: TrustMaterial<string> | undefined;
 
@@ -117,7 +122,7 @@ export class Transport {
     this.#settings = settings;
     this.#limits = limits;
     this.#endpoint = new URL(settings.endpoint);
-    // A bucket gets only ciphertext, so every CA of the system may vouch for its store.
+    // The bucket receives only ciphertext, so it is safe to trust all of the system's CAs.
     const route = { proxies: settings.proxies, trust: 'system' } as const;
     this.#agent = createAgent(this.#endpoint, route, { keepAlive: true });
   }
@@ -128,8 +133,7 @@ export class Transport {
   }
 
   /**
-   * Sends a request until it succeeds, and returns what `read` makes of the reply. If `read` throws, that is
-   * retried too.
+   * Sends a request with retries, and returns the result of `read`. An error in `read` also causes a retry.
    */
   async call<T>(request: BucketRequest, read: (reply: IncomingMessage) => T | Promise<T>): Promise<T> {
     const retry = this.retrier(request);
@@ -149,8 +153,8 @@ export class Transport {
   }
 
   /**
-   * Returns a function that waits before the next attempt, or rejects if there is none. A BucketError is
-   * final.
+   * Returns a function to call after each failed attempt. The function waits for the backoff, or rejects if
+   * the retry limits are reached. A BucketError is never retried.
    */
   retrier({ method, key, signal }: BucketRequest): (error: unknown) => Promise<void> {
     const backoff = new Backoff({ firstMs: 50, capMs: 2_000, stableMs: Infinity });
@@ -173,8 +177,8 @@ export class Transport {
   }
 
   /**
-   * Makes one attempt, which is signed again once if the store names another Region. The caller MUST read or
-   * destroy the reply.
+   * Makes one attempt. If the store reports another Region, the request is repeated once for that Region. The
+   * caller MUST read or destroy the response.
    */
   async send(
     request: BucketRequest,
@@ -209,8 +213,8 @@ export class Transport {
   }
 
   /**
-   * Yields a reply's body. Only the time spent waiting for the store counts as a stall, not that of a slow
-   * caller.
+   * Yields a response body. Only time spent waiting for the store counts as a stall, so the caller may be
+   * slow.
    */
   async *chunks(reply: IncomingMessage): AsyncGenerator<Buffer> {
     const iterator: AsyncIterator<Buffer> = reply[Symbol.asyncIterator]();
@@ -254,7 +258,7 @@ export class Transport {
     this.#ca?.close();
   }
 
-  /** Reads a refusal. A store may name the right Region in a header or in the document. */
+  /** Reads an error response. The correct Region may be in a header or in the XML document. */
   async #readError(reply: IncomingMessage) {
     const {
       code = '',
@@ -264,7 +268,10 @@ export class Transport {
     return { code, message, region: [reply.headers['x-amz-bucket-region'], region].find(isStoreRegion) };
   }
 
-  /** The refusal of a HEAD has no document, so this provokes one with a listing. */
+  /**
+   * Finds the bucket's Region by provoking an error with a listing, because a failed HEAD has no error
+   * document.
+   */
   async #askRegion({ signal }: BucketRequest, access: BucketAccess): Promise<string | undefined> {
     const query = { 'list-type': '2', prefix: this.prefix, 'max-keys': '1' };
     return (await this.#readError(await this.#exchange({ method: 'GET', query, signal }, access))).region;
@@ -329,7 +336,10 @@ export class Transport {
   }
 }
 
-/** Chunks that are written together complete together, so each waits for the one before. */
+/**
+ * Writes the body one chunk at a time and reports progress. Chunks written together would all complete at
+ * once.
+ */
 async function writeInSteps(call: ClientRequest, body: Payload, progress: () => void): Promise<void> {
   for (const chunk of body.chunks) {
     if (await new Promise((resolve) => call.write(chunk, resolve))) return;

@@ -1,4 +1,7 @@
-/** Writes of objects: one request up to a part's size, and S3's multipart upload above it. */
+/**
+ * Uploads objects to an external S3 store, within a memory budget. An object of up to PART_BYTES takes one
+ * request, and a larger object uses a multipart upload.
+ */
 
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
@@ -7,7 +10,7 @@ import { parseXml, writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import { type BucketRequest, Payload, type Transport } from './transport.ts';
 
-/** Clients of S3 send parts of 8 MiB. With the overhead of encryption, each still needs only one request. */
+/** The part size. S3 clients send parts of 8 MiB, and each should still fit one request after encryption. */
 export const PART_BYTES = 8 * 1024 ** 2 + 256 * 1024;
 const MAX_PARTS = 10_000;
 const PARTS_IN_FLIGHT = 3;
@@ -17,7 +20,8 @@ const BUDGET_WAIT_MS = 60_000;
 const ACCOUNT_SHARE = 3 / 4;
 const MAX_REPLY_BYTES = 64 * 1024;
 /**
- * A random value for each write. If an answer is lost, it shows whether the stored object is this write's.
+ * A header with a random id. If a response is lost, the id shows whether this write created the stored
+ * object.
  */
 const WRITE_ID = 'x-amz-meta-write-id';
 
@@ -27,22 +31,22 @@ export interface WriteOptions {
   /** Leaves an existing object as it is (`If-None-Match: *`). */
   readonly ifAbsent?: boolean;
   /**
-   * Receives the chunks that the store has acknowledged. They may then be reused, but only for other
+   * Called with the chunks that the store has acknowledged. They may then be reused, but only for other
    * ciphertext.
    */
   readonly onSent?: (chunks: readonly Uint8Array[]) => void;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The memory that one part holds in the budget. */
+/** The memory that one part has reserved from the budget. */
 export interface PartMemory {
-  /** Returns everything beyond `bytes` to the budget. The caller MUST finally pass 0, and may repeat that. */
+  /** Releases all but `bytes` of the reservation. The last call MUST pass 0, and may be repeated. */
   shrinkTo(bytes: number): void;
 }
 
 /**
- * Limits the bytes that all uploads of a client keep in memory. Parties take turns, and those of one account
- * get at most three quarters.
+ * Limits the bytes that all uploads of a client keep in memory. Waiting callers are served in turn, and one
+ * account gets at most three quarters of the budget.
  *
  * The size of a part is not known until it is complete. If parts took their memory piece by piece, they could
  * all be half full and wait for each other. So a part takes PART_BYTES at once, and returns what it does not
@@ -107,7 +111,7 @@ export class PartBudget {
   }
 }
 
-/** One write of one object. */
+/** Uploads one object, in a single request or in parts, depending on its size. */
 export class Upload {
   readonly #transport: Transport;
   readonly #target: Pick<BucketRequest, 'signal'> & { readonly key: string };
@@ -124,7 +128,7 @@ export class Upload {
     this.#condition = ifAbsent ? { 'If-None-Match': '*' } : {};
   }
 
-  /** Resolves with false if the condition failed. */
+  /** Uploads the chunks. Resolves with false if `ifAbsent` is set and another object already has the key. */
   async run(chunks: Chunks, budget: PartBudget): Promise<boolean> {
     let part = new Payload();
     let memory: PartMemory | undefined;
@@ -162,7 +166,10 @@ export class Upload {
     return isStored || this.#isOwn();
   }
 
-  /** Resolves once the part is on its way. `memory` is returned when it has arrived, unless this rejects. */
+  /**
+   * Starts to send a part. `memory` is released when the transfer ends. If this call rejects, the caller must
+   * release `memory`.
+   */
   async #beginPart(body: Payload, memory: PartMemory | undefined): Promise<void> {
     if (this.#etags.length === MAX_PARTS)
       throw new BucketError('refused', `${this.#transport.nameOf(this.#target.key)} is too large.`);
@@ -227,7 +234,10 @@ export class Upload {
     return this.#transport.call(request, ({ headers }) => headers[WRITE_ID] === this.#metadata[WRITE_ID]);
   }
 
-  /** If this fails too, the parts remain until a lifecycle rule of the store removes them. */
+  /**
+   * Aborts the multipart upload. If that fails, the parts remain until a lifecycle rule in the store removes
+   * them.
+   */
   async #abort(): Promise<void> {
     if (this.#uploadId === undefined) return;
     const request = { method: 'DELETE', key: this.#target.key, query: { uploadId: this.#uploadId } } as const;

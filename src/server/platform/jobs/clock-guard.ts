@@ -1,18 +1,23 @@
 /**
- * Guards against a clock that runs ahead, which would destroy keys before their date. A step of more than a
- * day between two readings is a jump. A server that was off for a weekend looks the same, so the guard must
- * end without an operator.
+ * Guards against a system clock that jumps ahead, which would destroy keys and objects before they are due.
  *
- * After a jump, destruction pauses for as long as the jump was, and for seven days at most. A jump of up to
- * seven days that a start finds then only delays the object locks from before it. A longer one, or one that a
- * running process has seen, is no weekend. Object locks and the retention of the journal and of backups then
- * wait for an operator, because a clock that is ahead would end them early. Jumps add up, and setting the
- * clock back ends the doubt. It is stored in a row, so it survives a restart.
+ * A jump is a step of more than a day between two clock readings. After a jump, the clock is "in doubt". A
+ * server that was off for a weekend sees the same step, so in that case the doubt must end without an
+ * operator. The rules are:
+ * - After any jump, destruction pauses for the length of the jump, up to seven days.
+ * - A jump of up to seven days that is found at startup needs no operator. After the pause, its only effect
+ *   is to extend the object locks that began before the jump.
+ * - A longer jump, or a jump while the process is running, needs an operator's confirmation. Until then,
+ *   object locks do not expire and neither the audit log nor the backups are pruned, because a clock that is
+ *   ahead would end their retention early.
+ * - Jumps add up. Setting the clock back ends the doubt.
  *
- * A reading is compared only with earlier readings that a guard has checked, which the row keeps. The times
- * in the journal are unchecked: a node that starts a moment earlier, or a start that fails, logs the time
- * after the jump. So the journal counts only while there is no row. If it is empty too, the clock is trusted
- * only in a new store, which has no keys.
+ * The guard's state is stored in a database row, so it survives a restart.
+ *
+ * A reading is compared only with earlier readings that the guard has checked and stored. Timestamps in the
+ * audit log are unchecked: a failed start, or another node that starts a moment earlier, may already have
+ * logged the time after the jump. The audit log is therefore used only until the row exists. If the audit log
+ * is empty too, the clock is trusted only if the database is new and has no keys.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -21,25 +26,29 @@ import type { Rows, RowsChange, Stored } from '../database/rows-contract.ts';
 import { hasRows } from '../database/scan-all.ts';
 import { settingTable, untypedTable } from '../database/table.ts';
 
-/** Milliseconds since the epoch. */
+/** A clock jump that is not resolved yet. Times are in milliseconds since the epoch. */
 export interface ClockDoubt {
-  /** The last time that was known to be right; 0 when none is known. */
+  /** The last time that was known to be correct, or 0 if there is none. */
   readonly known: number;
   /** The clock reading after the latest jump. */
   readonly seen: number;
-  /** The sum of the jumps, in milliseconds. Commit 3af76ff0 did not store it, and 0.3.0 kept its row. */
+  /**
+   * The sum of the jumps, in milliseconds. It is absent in rows written by commit 3af76ff0, which 0.3.0 kept.
+   */
   readonly ahead?: number;
   /** Set if the clock jumped under a running process. */
   readonly wasRunning?: true;
 }
 
-/** A jump whose doubt has ended without an operator. The clock may still be ahead by that much. */
+/**
+ * A jump whose pause has ended without an operator's confirmation. The clock may still be ahead by that much.
+ */
 type Unconfirmed = Required<Pick<ClockDoubt, 'seen' | 'ahead'>>;
 
 interface GuardRow {
   /**
-   * Oldest first. They are kept apart, so that a lock is delayed only by those after its beginning. An older
-   * row has their sum as one jump.
+   * The unconfirmed jumps, oldest first. They are stored separately, so that an object lock is extended only
+   * by the jumps after it began. Older releases stored their sum as a single jump.
    */
   readonly unconfirmed?: readonly Unconfirmed[] | Unconfirmed;
   readonly doubt: ClockDoubt | null;
@@ -59,11 +68,11 @@ const aheadOf = ({ known, seen, ahead = seen - known }: ClockDoubt): number => a
 /** Returns the clock reading at which destruction resumes. */
 export const pausedUntil = (doubt: ClockDoubt): number => doubt.seen + Math.min(aheadOf(doubt), MAX_PAUSE_MS);
 
-/** Whether the doubt outlasts its pause, so that an operator has to confirm or correct the clock. */
+/** Whether the doubt continues after the pause, until an operator confirms or corrects the clock. */
 export const needsOperator = (doubt: ClockDoubt): boolean =>
   doubt.wasRunning ?? aheadOf(doubt) > MAX_PAUSE_MS;
 
-/** Returns what remains of the row's doubt at the reading `now`. */
+/** Returns the state of an existing doubt after the new clock reading `now`. */
 function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 'known'> {
   const step = now - Math.max(row.known, doubt.seen);
   const next = Math.abs(step) > DAY_MS ? { ...doubt, seen: now, ahead: aheadOf(doubt) + step } : doubt;
@@ -74,7 +83,10 @@ function advance(doubt: ClockDoubt, row: GuardRow, now: number): Omit<GuardRow, 
   return { doubt: null, unconfirmed: joinOldest(jumps) };
 }
 
-/** Bounds the row. The oldest jump then counts as part of the next, which can only delay a lock. */
+/**
+ * Limits the size of the row by merging the two oldest jumps. Merging can extend a lock, but never shorten
+ * it.
+ */
 function joinOldest(jumps: readonly Unconfirmed[]): readonly Unconfirmed[] {
   const [first, second, ...later] = jumps;
   if (!first || !second || jumps.length <= MAX_UNCONFIRMED) return jumps;
@@ -84,10 +96,15 @@ function joinOldest(jumps: readonly Unconfirmed[]): readonly Unconfirmed[] {
 const sumAfter = (since: number, jumps: GuardRow['unconfirmed'] = []): number =>
   [jumps].flat().reduce((sum, { seen, ahead }) => (since < seen ? sum + ahead : sum), 0);
 
-/** Milliseconds since the epoch that have surely been reached, even if the clock has jumped. */
+/** A time, in milliseconds since the epoch, that has certainly been reached even if the clock has jumped. */
 export type TrustedTime = number & { readonly trusted: unique symbol };
 
-/** Returns the time that the server trusted when its clock read `time`, from rows restored to that point. */
+/**
+ * Returns the time that the server trusted at a recovery point.
+ *
+ * @param rows The database as restored to that point.
+ * @param time The server's clock reading at that point, in milliseconds since the epoch.
+ */
 export async function trustedTimeOfPoint(rows: Rows, time: number): Promise<TrustedTime> {
   const { doubt, known = time } = (await rows.get(guardTable, ROW_ID))?.value ?? {};
   const trusted = doubt?.known ?? (time - known > DAY_MS ? known : time);
@@ -97,7 +114,7 @@ export async function trustedTimeOfPoint(rows: Rows, time: number): Promise<Trus
 export interface ClockGuardOptions {
   readonly rows: Rows;
   /**
-   * Returns the time of the journal's last entry, or 0. It MUST NOT reflect entries that this run has
+   * Returns the time of the last audit log entry, or 0. It MUST ignore entries that this process has
    * appended.
    */
   readonly lastTime: () => number;
@@ -113,8 +130,8 @@ export class ClockGuard {
   #known = 0;
   readonly #lastLogged: number;
   /**
-   * The most that a trusted reading was ahead of the monotonic clock. A clock that was behind returns to
-   * this.
+   * The largest offset of a trusted reading from the monotonic clock. Using the largest means that correcting
+   * a clock that was behind does not look like a jump.
    */
   #offset: number | undefined;
 
@@ -124,8 +141,11 @@ export class ClockGuard {
   }
 
   /**
-   * Returns undefined if `now`, a reading of the clock, is trusted; the caller MUST then act on that reading
-   * alone. Call it often, because each trusted reading is what the next one is compared with.
+   * Checks the clock reading `now`. Call this often, because each trusted reading is the baseline for the
+   * next.
+   *
+   * @returns The doubt, or undefined if the reading is trusted. The caller MUST then act on that reading, and
+   *   not read the clock again.
    */
   async check(now: number): Promise<ClockDoubt | undefined> {
     return (await this.#update(now)).doubt ?? undefined;
@@ -135,7 +155,7 @@ export class ClockGuard {
     const row = await this.#rows.get(guardTable, ROW_ID);
     const last: GuardRow = { doubt: null, known: 0, ...row?.value };
     const { doubt: before, known: stored } = last;
-    // All nodes follow a doubt in the row alone, so that each jump is counted once.
+    // While the row has a doubt, all nodes compare only with the row, so that each jump is counted once.
     const found = before
       ? advance(before, last, now)
       : { doubt: await this.#findJump(Math.max(this.#known, stored) || this.#lastLogged, now) };
@@ -155,23 +175,24 @@ export class ClockGuard {
   }
 
   /**
-   * Returns `now`, a reading of the clock, or the last time that is known while the clock is in doubt. For a
-   * period that began at `since`, before an unconfirmed jump, such jumps do not count as time that has
-   * passed.
+   * Returns the clock reading `now`, or the last trusted time if the clock is in doubt.
+   *
+   * @param since The start of the period that the caller is checking, such as an object lock. Unconfirmed
+   *   jumps after this time are subtracted from the result.
    */
   async trustedTime(now: number, since = Infinity): Promise<TrustedTime> {
     const { doubt, unconfirmed } = await this.#update(now);
     return ((doubt?.known ?? now) - sumAfter(since, unconfirmed)) as TrustedTime;
   }
 
-  /** Returns the most milliseconds that `trustedTime` leaves out until an operator confirms the clock. */
+  /** Returns the sum of all unconfirmed jumps, in milliseconds. `trustedTime` subtracts at most this much. */
   async unconfirmedMs(): Promise<number> {
     return sumAfter(0, (await this.#rows.get(guardTable, ROW_ID))?.value.unconfirmed);
   }
 
   /**
-   * Records that an operator confirmed `now`, a reading of the server's clock. `commit` is for a caller that
-   * commits its own event with the change.
+   * Records that an operator confirmed `now`, a reading of the server's clock. Pass `commit` to write an
+   * audit event in the same transaction.
    */
   async acknowledgeClock(
     now: number,
@@ -182,8 +203,8 @@ export class ClockGuard {
   }
 
   /**
-   * Treats the time from `since` to `now` as if the server had been off, because clients could not reach it.
-   * It can be repeated.
+   * Treats the period from `since` to `now` as downtime, and so as a jump if it is longer than a day. It is
+   * meant for a period in which clients could not reach the server. The call is idempotent.
    */
   async recordTimeOff(since: number, now: number): Promise<void> {
     if (now - since <= DAY_MS) return;
@@ -215,7 +236,10 @@ export class ClockGuard {
     return !found.includes(true);
   }
 
-  /** A conflict means that another front wrote the row first: its value counts, and is read next time. */
+  /**
+   * Stores the row. A conflict is ignored: another node wrote first, and the next check reads that node's
+   * value.
+   */
   async #write(row: Stored<GuardRow> | undefined, value: GuardRow): Promise<void> {
     await this.#rows.commit(guardTable.upsert(ROW_ID, row, value)).catch(ignoreConflict);
   }

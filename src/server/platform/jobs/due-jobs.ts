@@ -1,7 +1,9 @@
 /**
- * Decides which due job starts next. The table is in order of due time, so an account with ten thousand due
- * jobs would delay the deletion of another account's key until all of them have run. Instead, the due jobs
- * are read into one lane for each account and kind, and the lanes take turns.
+ * Decides which due job starts next, so that accounts share the job runner fairly.
+ *
+ * The job table is sorted by due time. If jobs ran in that order, an account with ten thousand due jobs would
+ * delay the deletion of another account's key until all of them had run. Instead, due jobs are read into one
+ * queue ("lane") for each account and kind of job, and the lanes are served round-robin.
  */
 import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { isDamaged } from '../database/damage.ts';
@@ -14,17 +16,17 @@ const FIRST_PAGE = 32;
 const PAGE = 500;
 /** A lane keeps at most this many jobs in memory. */
 const LANE_JOBS = 1000;
-/** A long backlog is read again only after some polls, so that it costs this many rows for each poll. */
+/** A long backlog is reread in full only every few polls, so that a poll reads this many rows on average. */
 const ROWS_PER_POLL = 256;
 /**
- * The polls in between read the newest jobs. A job is committed a little later than it is due, so these reads
- * overlap.
+ * The other polls read only the newest jobs. Their ranges overlap, because a job may be committed slightly
+ * after its due time.
  */
 const OVERLAP_MS = 2000;
 
 /**
- * Yields the jobs of a kind that became due from `since` to `now`, earliest first. A damaged one waits for
- * its repair.
+ * Yields the jobs of a kind that became due from `since` to `now`, earliest first. Damaged rows are skipped
+ * until they are repaired.
  */
 export async function* jobsDueAt(rows: Rows, kind: string, now: number, since = 0): AsyncGenerator<Job> {
   for (let range = { after: idBefore(kind, since), limit: FIRST_PAGE }; ; ) {
@@ -36,12 +38,13 @@ export async function* jobsDueAt(rows: Rows, kind: string, now: number, since = 
   }
 }
 
+/** An in-memory queue of the due jobs, which is refreshed from the job table at each poll. */
 export class DueJobs {
   readonly #rows: Rows;
   readonly #lanes = new RoundRobin<string>();
   /**
-   * The jobs in the lanes, by row id, as they were last read. Undefined stands for one that was not found
-   * again.
+   * The queued jobs as they were last read, by row id. The value is undefined if the last full read missed
+   * the job.
    */
   readonly #jobs = new Map<string, Job | undefined>();
   #pollsToSkip = 0;
@@ -51,7 +54,7 @@ export class DueJobs {
     this.#rows = rows;
   }
 
-  /** Call it at each poll. It reads the due jobs of these kinds, and keeps those that are `wanted`. */
+  /** Reads the due jobs of these kinds, and queues those that pass `isWanted`. Call it at each poll. */
   async refresh(kinds: readonly string[], now: number, isWanted: (job: Job) => boolean): Promise<void> {
     const readsAll = this.#lanes.size === 0 || this.#pollsToSkip-- <= 0;
     const since = readsAll ? 0 : Math.max(0, Math.floor(this.#readAt - OVERLAP_MS));
@@ -66,7 +69,9 @@ export class DueJobs {
     if (readsAll) this.#pollsToSkip = Math.floor(count / ROWS_PER_POLL);
   }
 
-  /** Removes the first job of the next lane that can start. The row may have changed since it was read. */
+  /**
+   * Dequeues the first job of the next lane whose job can start. The row may have changed since it was read.
+   */
   take(canStart: (job: Job) => boolean): Job | undefined {
     for (;;) {
       const id = this.#lanes.take((_, first) => {

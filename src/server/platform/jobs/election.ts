@@ -1,7 +1,9 @@
 /**
- * Sends this node's heartbeats, and takes the lead if the leader's have stopped. Only the database's clock is
- * compared with the lease. Safety does not depend on any clock, because the leader's commits require its term
- * (leader.ts).
+ * Leader election in a high-availability cluster. Each node writes a heartbeat to its row in the database. If
+ * the leader's last heartbeat is older than the lease, another node takes over and begins a new term.
+ *
+ * Leases are measured only on the database's clock. Safety does not depend on any clock, because every commit
+ * of the leader is conditional on its term (leader.ts).
  */
 
 import { type Clock, DAY_MS } from '../../../base/clock.ts';
@@ -38,9 +40,9 @@ export interface ElectionParts {
   readonly log: Pick<Log, 'info' | 'warn'>;
 }
 
-/** The nodes as of one heartbeat. */
+/** The nodes of the cluster and their leader, at one point in time. */
 export interface Roster {
-  /** On the database's clock. */
+  /** When the roster was read, on the database's clock. */
   readonly time: number;
   readonly nodes: readonly Stored<NodeRecord>[];
   /** Undefined if the lease has expired. */
@@ -56,13 +58,14 @@ const DEAD_KEPT_MS = DAY_MS;
 const PEER_KEPT_MS = 15 * 60_000;
 const VACANT = 'vacant';
 
+/** Sends this node's heartbeats, and begins and ends its terms as the leader. */
 export class Election {
   readonly #parts: ElectionParts;
   #roster: Roster = { time: 0, nodes: [], leader: undefined };
   #clockOffset = 0;
   #peers = { count: 0, at: 0 };
   #term: TermRow | undefined;
-  /** Set until the work of the last term has stopped. */
+  /** Pending until the work of this node's last term has stopped. */
   #ending: Promise<void> | undefined;
   /** When the last successful heartbeat began, on the clock of `performance.now()`. */
   #renewed = Number.NEGATIVE_INFINITY;
@@ -91,7 +94,7 @@ export class Election {
     return this.#isClockOff ? `the clock of this node is ${seconds} s ${side} the database's` : undefined;
   }
 
-  /** Describes why this node knows of no leader. */
+  /** Describes why this node sees no leader. Undefined if there is a leader. */
   get leaderProblem(): string | undefined {
     if (this.#hasExpired) return 'this node cannot write its heartbeat';
     return this.#roster.leader === undefined ? 'no node holds the lease' : undefined;
@@ -130,11 +133,12 @@ export class Election {
     }).catch((error: unknown) => log.warn('the row of this node was not removed', { error }));
   }
 
-  /** Sends one heartbeat, then begins or ends this node's term as the rows demand. */
+  /** Sends one heartbeat, then begins or ends this node's term if necessary. */
   readonly beat: () => Promise<void> = coalesceRuns(async () => {
     if (this.#isStopped) return;
     let time = await this.#sendHeartbeat();
-    // One that has waited through a failover is outdated, and a term that began on it would end at once.
+    // A heartbeat that was delayed by a database failover is stale, and a term based on it would expire at
+    // once.
     if (performance.now() - this.#renewed >= LEASE_MS / 2) time = await this.#sendHeartbeat();
     let term = await this.#updateRoster(time);
     if (this.#term?.mac !== term?.mac) this.#endTerm('another node has taken over');
@@ -168,7 +172,7 @@ export class Election {
     );
   }
 
-  /** Resolves with the time of the heartbeat, on the database's clock. */
+  /** Sends a heartbeat, and resolves with its time on the database's clock. */
   async #sendHeartbeat(): Promise<number> {
     const began = performance.now();
     const time = await this.#readTime();
@@ -177,7 +181,9 @@ export class Election {
     return time;
   }
 
-  /** The time that the query takes does not count as an offset. */
+  /**
+   * Reads the database's clock, and records this node's offset from it, excluding the duration of the query.
+   */
   async #readTime(): Promise<number> {
     const { clock, databaseTime } = this.#parts;
     const before = clock.now();
@@ -203,8 +209,8 @@ export class Election {
   }
 
   /**
-   * A node that is lost, or has only just stopped, is expected back. Its start must not also count as
-   * replacing this one.
+   * Returns the number of other nodes, including those that are lost or have just stopped. Such a node is
+   * expected to return, and its restart must not also be counted as a replacement for this node.
    */
   #countPeers(now: number): number {
     const { nodes, time } = this.#roster;
@@ -222,7 +228,10 @@ export class Election {
     return term;
   }
 
-  /** Reads the term first, so that its node is missing from the list only if it has stopped. */
+  /**
+   * Reads the term and the roster. The term is read first, so that the leader is missing only if it has
+   * stopped.
+   */
   async #read(time: number): Promise<{ readonly term: TermRow | undefined; readonly roster: Roster }> {
     const { rows } = this.#parts;
     const [term] = await rows.getTogether([[leaderTable, LEADER_ROW]]);
@@ -234,8 +243,8 @@ export class Election {
   }
 
   /**
-   * Resolves with true if it has written a new term. The commit conflicts if the leader has sent a heartbeat
-   * after all.
+   * Tries to become the leader, and resolves with true if this node has written a new term. The commit
+   * conflicts if the old leader has sent a heartbeat in the meantime.
    */
   async #takeOver(term: TermRow | undefined): Promise<boolean> {
     const { rows, node } = this.#parts;
@@ -249,8 +258,8 @@ export class Election {
   }
 
   /**
-   * This node cannot lead until its earlier work has stopped, and its heartbeats would keep the others from
-   * leading.
+   * Vacates this node's term. The node cannot lead again until the work of its last term has stopped, and its
+   * heartbeats would otherwise keep the other nodes from taking over.
    */
   async #resign(term: TermRow | undefined): Promise<void> {
     const { rows, node } = this.#parts;
@@ -283,7 +292,7 @@ export class Election {
 
   async #removeDead(): Promise<void> {
     const { nodes, time } = this.#roster;
-    // A replaced node would count as lost again if its row outlasted that of its successor.
+    // Delete a replaced node's row at once. It would count as lost again if it outlasted its successor's row.
     const dead = nodes.filter(
       ({ value }) =>
         !isAlive(value, time) && (time - value.seen > DEAD_KEPT_MS || isReplaced(value, nodes, time)),

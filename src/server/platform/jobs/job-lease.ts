@@ -1,6 +1,7 @@
 /**
- * The lease of one runner on one job. It writes the job's row one change at a time. On a version conflict,
- * another runner has taken the job: the lease is lost, and `signal` aborts the handler.
+ * The lease that lets one job runner run a job exclusively. The lease is stored in the job's row, and writes
+ * to the row are serialised. A write conflict means that another runner has taken the job: the lease is then
+ * lost, and `signal` aborts the handler.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -19,10 +20,13 @@ export interface LeaseOptions {
   readonly leaseMs: number;
 }
 
-/** Constructing a lease writes nothing. `hold` acquires it, and must be called again within `leaseMs`. */
+/**
+ * A lease on one job. The constructor writes nothing: `hold` acquires the lease, and must be called again
+ * within `leaseMs` to renew it.
+ */
 export class JobLease {
   /**
-   * Whether the last run never gave its lease back, because its process ended or it could no longer commit.
+   * Whether the previous run never released its lease, because its process ended or could no longer commit.
    */
   readonly hasJustCrashed: boolean;
   readonly #options: LeaseOptions;
@@ -38,7 +42,7 @@ export class JobLease {
     this.#crashes = (stored.value.crashes ?? 0) + Number(this.hasJustCrashed);
   }
 
-  /** See `JobRecord.crashes`. It includes the last run, and is stored with the next write. */
+  /** See `JobRecord.crashes`. This count includes the previous run, and is stored with the next write. */
   get crashes(): number {
     return this.#crashes;
   }
@@ -103,7 +107,7 @@ export class JobLease {
       const value = change(this.record);
       await this.#commitNow(jobTable.update(this.#stored, value));
       const written = await this.#options.rows.get(jobTable, this.#stored.id);
-      // If another runner has replaced the row already, keep the old one, so that the next commit conflicts.
+      // If another runner has already replaced the row, keep the old copy, so that the next commit conflicts.
       if (written && canonicalJson(written.value) === canonicalJson(value)) this.#stored = written;
     });
   }

@@ -1,6 +1,8 @@
 /**
- * Durable jobs and timers are rows of table `job`. Their ids sort by kind and due time, so that due jobs come
- * first in a scan: `<kind>/<due, 15 digits>/<id>/<UUID>`. The UUID lets the same timer be set more than once.
+ * The stored form of durable background jobs and timers, and the functions that schedule and cancel them.
+ *
+ * Each job is a row of the table `job`, with the id `<kind>/<due, 15 digits>/<id>/<UUID>`. A scan of one kind
+ * therefore returns the earliest jobs first. The UUID allows the same job to be scheduled more than once.
  */
 
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -10,6 +12,9 @@ import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { scanPages, scanSkippingDamage } from '../database/scan-all.ts';
 import { defineTable, joinChanges } from '../database/table.ts';
 
+/**
+ * A job to schedule. `payload` is passed to the handler, and `payload.account` identifies the tenant, if any.
+ */
 export interface JobRequest {
   /** Identifies the job's subject. The same id may be scheduled many times. */
   readonly id: string;
@@ -19,8 +24,8 @@ export interface JobRequest {
   readonly due: number;
   readonly payload: JsonObject;
   /**
-   * The account that pays for the row in the ledger. Set it if a tenant can pile up such jobs for a long
-   * time. The jobs of a legal order MUST NOT have it, because the account's usage would reveal them.
+   * The account whose storage usage includes the row. Set it if a tenant can accumulate many such jobs. The
+   * jobs of a legal order MUST NOT have a payer, because the account's usage would reveal the order.
    */
   readonly payer?: string;
 }
@@ -30,7 +35,10 @@ export interface JobRecord extends JobRequest {
   readonly cursor: Json;
   /** The number of failed runs. */
   readonly failures: number;
-  /** The number of runs that never gave their lease back, since the cursor last changed. Absent means 0. */
+  /**
+   * The number of runs that ended without releasing their lease since the cursor last changed. Absent means
+   * 0.
+   */
   readonly crashes?: number;
   readonly lease: { readonly owner: string; readonly until: number } | null;
 }
@@ -40,7 +48,7 @@ export const jobTable = defineTable<JobRecord>({
   name: 'job',
   sinceSchema: 9,
   secret: 'none',
-  // A job can be all that a call commits, as for a rotation of the domain key.
+  // A job may be the only row that a call commits, for example when the domain key is rotated.
   backup: 'sync',
   isDeciding: false,
   onReset: 'keep',
@@ -53,8 +61,8 @@ const KIND = /^[a-z][a-z0-9-]{0,62}$/;
 const DUE_DIGITS = 15;
 
 /**
- * Returns the rows that schedule a job, for the caller's commit. The job runs at `due` or soon after, at
- * least once.
+ * Returns the change that schedules a job, for the caller to commit. The job runs at least once, at `due` or
+ * soon after.
  */
 export function schedule({ id, kind, due, payload, payer }: JobRequest): RowsChange {
   return putJob(due, {
@@ -108,8 +116,8 @@ export const dueTimeOf = (rowId: string): number => {
 export const MAX_PAUSE_MS = 3_600_000;
 
 /**
- * Whether a job of a kind should have run by `now`. One that waits for a retry has a later id, but keeps its
- * `due`. A damaged job counts if it could be such a one.
+ * Whether any job of this kind should have run by `now`. A job that waits for a retry is stored under the
+ * time of the retry, but keeps its original `due`. A damaged row counts as overdue if it could be such a job.
  */
 export async function hasOverdueJob(rows: Rows, kind: string, now: number): Promise<boolean> {
   for await (const { id, value } of scanPages(

@@ -1,6 +1,6 @@
 /**
  * Runs durable jobs when they are due: at least once, one run of a job at a time, and again after a failure
- * or a restart. Handlers MUST be idempotent, and MUST check whether their work is still wanted.
+ * or a restart. Handlers MUST be idempotent, and MUST check whether their work is still needed.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -18,7 +18,7 @@ import { dueTimeOf, type JobRecord, type JobRequest, MAX_PAUSE_MS } from './job-
 export { type JobRequest, schedule } from './job-record.ts';
 
 export interface JobContext {
-  /** The progress of an earlier run; null in the first. */
+  /** The cursor that an earlier run stored with `progress`, or null in the first run. */
   readonly cursor: Json;
   /**
    * The clock reading at which the job was found due. A destructive handler MUST use only this time
@@ -31,16 +31,16 @@ export interface JobContext {
   progress(cursor: Json): Promise<void>;
 }
 
+/** The code for one kind of job. If `run` rejects, the job is retried later. */
 export interface JobHandler {
   /**
-   * Whether the job cannot be undone. Such a job pauses after a jump of the clock, and until the backup
-   * repository has answered. With `needs-trust`, it waits only for the clock, but for as long as that is in
-   * doubt.
+   * Whether the job's effect cannot be undone.
+   * - `true`: the job waits during the pause after a clock jump (clock-guard.ts), and until
+   *   `JobRunnerOptions.isCompared` is true.
+   * - `needs-trust`: the job waits for as long as the clock is in doubt, but does not wait for the backup.
    */
   readonly destructive: boolean | 'needs-trust';
-  /**
-   * If it is set, a runner runs one job of this kind at a time, so that long jobs leave slots for the others.
-   */
+  /** If set, only one job of this kind runs at a time, so that long jobs leave capacity for other kinds. */
   readonly isSerial?: true;
   run(job: JobRequest, context: JobContext): Promise<void>;
 }
@@ -48,18 +48,18 @@ export interface JobHandler {
 export interface JobRunnerOptions {
   readonly rows: Rows;
   readonly clock: Clock;
-  /** Keyed by kind. */
+  /** The handler for each kind of job. */
   readonly handlers: Readonly<Record<string, JobHandler>>;
   readonly guard: ClockGuard;
   readonly log: Log;
   /**
-   * Unique among running processes, and the same after a restart, so that a runner resumes its own jobs at
-   * once.
+   * The runner's name in leases. It is unique among running processes and stays the same after a restart, so
+   * that a runner can resume its own jobs at once.
    */
   readonly owner: string;
-  /** Jobs whose payload names a suspended account wait. */
+  /** Whether an account is suspended. The jobs of a suspended account wait. */
   readonly isSuspended?: (account: string) => boolean;
-  /** See `BackupView.isCompared`. */
+  /** Whether the backup repository is known not to be ahead of the database. See `BackupView.isCompared`. */
   readonly isCompared?: () => Promise<boolean>;
   /** Brings the cache up to date before a job runs, because another node may just have scheduled it. */
   readonly beforeRun?: (() => Promise<unknown>) | undefined;
@@ -71,9 +71,9 @@ export interface JobRunnerOptions {
 const retryAfter = exponentialBackoff(1000, MAX_PAUSE_MS);
 
 /**
- * A job can kill its process, for example by using too much memory. Resumed at once, it would do so in a
- * loop, and no call would be served. A kill, a power cut or a lost term leaves the same trace, so a job
- * resumes at once this often, and then waits.
+ * The number of crashes after which a job still resumes at once. After more, it backs off, because a job that
+ * kills its process (for example by using too much memory) would otherwise cause a crash loop. A few crashes
+ * are tolerated because a kill, a power cut or a change of leader looks the same.
  */
 const INNOCENT_CRASHES = 2;
 const pauseAfterCrashes = exponentialBackoff(30_000, MAX_PAUSE_MS);
@@ -87,7 +87,9 @@ export class JobRunner {
   readonly #pollMs: number;
   readonly #concurrency: number;
   readonly #running = new Map<string, { readonly lease: JobLease; readonly ended: Promise<void> }>();
-  /** The kind of each job whose last run failed, by kind, due time and id. A retry keeps these three. */
+  /**
+   * The jobs whose last run failed. It maps `<kind>/<due>/<id>`, which a retry does not change, to the kind.
+   */
   readonly #failing = new Map<string, string>();
   readonly #due: DueJobs;
   #doubt: ClockDoubt | undefined;
@@ -175,7 +177,8 @@ export class JobRunner {
   }
 
   /**
-   * The job was read at an earlier poll, so the clock is checked again. One account never gets the last slot.
+   * Whether a queued job may start now. The clock is checked again, because the job may have been read at an
+   * earlier poll. No single account may use all of the slots.
    */
   #canStart({ id, value: { kind, payload } }: Stored<JobRecord>, now: number): boolean {
     if (dueTimeOf(id) > now || this.#isHeld(kind, now)) return false;
@@ -186,8 +189,8 @@ export class JobRunner {
   }
 
   #isAvailable({ id, value: { lease, payload, crashes = 0 } }: Stored<JobRecord>): boolean {
-    // The jobs that ran beside the guilty one have its count. They run one at a time, so that the innocent
-    // ones finish.
+    // Jobs that ran at the same time as a crashing job have the same crash count. Run such jobs one at a
+    // time, so that the harmless ones can finish.
     if (
       crashes > INNOCENT_CRASHES &&
       this.#running.values().some((one) => one.lease.crashes > INNOCENT_CRASHES)
@@ -207,7 +210,7 @@ export class JobRunner {
     this.#running.set(stored.id, { lease, ended });
   }
 
-  /** Returns whether the job is done. Never rejects. */
+  /** Runs a job under its lease, and returns whether the job is done. Never rejects. */
   async #run(lease: JobLease, handler: JobHandler, now: number): Promise<boolean> {
     const { kind, id, due, failures } = lease.record;
     const name = `${kind}/${due}/${id}`;

@@ -1,4 +1,7 @@
-/** Runs the jobs while this node leads, and reports their state on every node. */
+/**
+ * Runs background jobs while this node is the leader. Other nodes run no jobs, and report the job status from
+ * the leader's heartbeats.
+ */
 
 import type { LeaderWork } from '../database/leader.ts';
 import type { JobStatus, NodeFacts } from '../database/nodes.ts';
@@ -12,14 +15,17 @@ type OrderProgress = NonNullable<Work['orders']>[string];
 export interface Heartbeats {
   /** Adds the result of `work` to each later heartbeat of this node. */
   include(work: () => Work): void;
-  /** Returns what the leader's last heartbeat said, if there is one. */
+  /** Returns the state in the leader's last heartbeat, if there is one. */
   ofLeader(): Work | undefined;
 }
 
 const NO_JOBS: JobStatus = { running: 0, clock: 'trusted', held: [] };
 
+/** Starts a JobRunner for each of this node's terms as the leader, and reports the job status on any node. */
 export class LeaderJobs {
-  /** The state of this process's productions of legal orders, by order. It is cleared when a term begins. */
+  /**
+   * The progress of each legal order whose data this process is producing. It is cleared when a term begins.
+   */
   readonly orders = new Map<string, OrderProgress>();
   readonly #heartbeats: Heartbeats;
   #runner: JobRunner | undefined;
@@ -32,7 +38,9 @@ export class LeaderJobs {
     );
   }
 
-  /** Returns the leader's work, which has a new runner for each term. */
+  /**
+   * Returns the task that starts a new runner when a term begins, and stops the runner when the term ends.
+   */
   work(options: JobRunnerOptions): LeaderWork {
     return (term) => {
       const runner = new JobRunner(options);
@@ -50,7 +58,7 @@ export class LeaderJobs {
   /** Starts the jobs that are due now, instead of at the next poll. */
   readonly wake = (): void => this.#wake?.();
 
-  /** If another node leads, the status is that of its last heartbeat. */
+  /** Returns the job status. If another node is the leader, the status comes from its last heartbeat. */
   status(): JobStatus {
     return this.#runner?.status() ?? this.#leader?.jobs ?? NO_JOBS;
   }

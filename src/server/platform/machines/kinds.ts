@@ -1,16 +1,20 @@
 /**
- * Each kind of machine that works for a server is declared here, as plain data. `init --as`, `doctor`, the
- * unit and the `machine` commands follow the declaration, so all kinds have one life cycle. No member is
- * optional: a kind has each ability, or says why not.
+ * Declares each kind of machine that can work for a server: key host, HSM host and volume host.
+ *
+ * `init --as`, `doctor`, the service unit and the `machine` commands are driven by these declarations, so all
+ * kinds have the same life cycle. No member is optional: a kind either has an ability or gives the reason why
+ * it does not.
  *
  * Code that differs by kind is in tables keyed by `KindName`, so a new name in names.ts does not compile
- * until each table has its entry: docs/internals/decisions/machines.md.
+ * until every table has an entry for it (docs/internals/decisions/machines.md).
  */
 import { type HostKind, HSM_HOST, KEY_HOST } from '../../../keys/hosts/preshared-key.ts';
 import { VOLUME_HOST } from '../../../keys/volume-host/layout.ts';
 import type { KindName } from './names.ts';
 
-/** An ability that a kind lacks. `not` has the reason and the alternative, which the command prints. */
+/**
+ * Marks an ability that a kind lacks. `not` is the message for the user, with the reason and an alternative.
+ */
 export interface Not {
   readonly not: string;
 }
@@ -35,42 +39,51 @@ export type MachineCheck =
 export interface MachineKind {
   /** The noun for messages and for the unit's description. */
   readonly title: string;
-  /** Its command, key file, the mark of its data folder, and the versions of its protocol. */
+  /** The machine's command, key file, data folder marker and protocol versions. */
   readonly link: HostKind;
   /** The default TCP port on which it listens for servers. */
   readonly port: number;
-  /** An operator's commands use the server's socket, and a tenant's use a profile. */
+  /**
+   * Who manages the machine. An operator's commands use the server's socket, and a tenant's use an AWS
+   * profile.
+   */
   readonly owner: 'operator' | 'tenant';
   readonly unit: {
-    /** With `system-for-root`, root gets a unit of the system, and any other user gets a user's unit. */
+    /**
+     * The scope of the service unit. `system-for-root` is a system unit for root, and a user unit for anyone
+     * else.
+     */
     readonly manager: 'system-for-root' | 'user';
     readonly reload: 'signal' | Not;
-    /** The page that the unit and the settings file name. */
+    /** The documentation page that the unit and the configuration file refer to. */
     readonly guide: string;
   };
-  /** The keys of the settings that `init --as` takes, besides `commonSettings`. */
+  /** The settings that `init --as` accepts for this kind, in addition to `commonSettings`. */
   readonly settings: readonly string[];
-  /** Whether it has a seal, and whether its recovery folder has a copy of that. */
+  /**
+   * Whether the machine has a seal to protect its keys, and whether its recovery folder has a copy of the
+   * seal.
+   */
   readonly seal: 'with-copy' | 'without-copy' | 'none';
-  /** A server admits it by a one-time code, or it adds itself with a tenant's profile. */
+  /** How the machine is enrolled: with a one-time code from the server, or with a tenant's AWS profile. */
   readonly admission: 'code' | 'profile';
   readonly perServer: 'one' | 'several';
   readonly checks: readonly MachineCheck[];
-  /** A sentence that names the secrets that it sees. */
+  /** A sentence for the user that lists the secrets that the machine sees. */
   readonly secrets: string;
-  /** A sentence that says what its loss costs. */
+  /** A sentence for the user that describes the consequences of losing the machine. */
   readonly loss: string;
-  /** A sentence that says what a thief of the machine gains. */
+  /** A sentence for the user that describes what an attacker gains by stealing the machine. */
   readonly theft: string;
-  /** Whether `machine give-up` can make the server refuse it for ever. */
+  /** Whether `machine mark-lost` can make the server refuse the machine permanently. */
   readonly giveUp: 'yes' | Not;
-  /** Whether `machine remove` can take it out of use while it is intact. */
+  /** Whether `machine remove` can take an intact machine out of use. */
   readonly remove: 'yes' | Not;
-  /** Whether `machine cut-off`, on the machine, can shut its servers out. */
+  /** Whether `machine cut-off`, run on the machine, can revoke its servers' access. */
   readonly cutOff: 'yes' | Not;
 }
 
-/** The keys of the settings that `init --as` takes for every kind. */
+/** The settings that `init --as` accepts for every kind. */
 export const commonSettings: readonly string[] = ['folder', 'data', 'listen', 'recovery-folder'];
 
 const commonChecks: readonly MachineCheck[] = [
@@ -136,7 +149,7 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     link: HSM_HOST,
     port: 2220,
     owner: 'tenant',
-    // Root gets a user's unit too, because the profile is in a home folder.
+    // Even root gets a user unit, because the AWS profile is in a home folder.
     unit: { manager: 'user', reload: NO_RELOAD, guide: GUIDE },
     settings: ['seal', 'devices'],
     seal: 'without-copy',

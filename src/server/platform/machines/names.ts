@@ -1,4 +1,7 @@
-/** The names of the kinds of machine. They are apart from kinds.ts, which the supervisor does not load. */
+/**
+ * The kinds of machine. They are separate from kinds.ts so that the supervisor does not have to load that
+ * file.
+ */
 
 export const kindNames = ['key-host', 'hsm-host', 'tenant-hsm-host', 'volume-host'] as const;
 export type KindName = (typeof kindNames)[number];

@@ -1,22 +1,32 @@
 /**
- * The register of machines has one entry for each machine that this server has used besides its own nodes.
- * It is a view: each kind keeps the rows that its authorisation needs, and a reader beside those rows returns
- * them in this form. `operator/machines/register.ts` joins the readers.
+ * The entry type of the machine register, which lists every host that this server has ever used, other than
+ * its own nodes.
+ *
+ * The register has no table. Each kind of machine stores the rows that it needs for authorisation, and has a
+ * reader that converts them to this type. `operator/machines/register.ts` combines the readers.
  */
 import type { AccountId } from '../../../base/ids.ts';
 import type { KindName } from './names.ts';
 
-/** Times are in milliseconds since the epoch. One is null if it happened under a release that kept none. */
+/**
+ * One machine. Times are in milliseconds since the epoch, or null if an older release did not record them.
+ */
 export interface RegisteredMachine {
   readonly kind: KindName;
-  /** The id that `lockholm machine give-up` takes. It is the latest name if the machine has stated no id. */
+  /**
+   * The id that `lockholm machine mark-lost` takes. If the machine has reported no id, this is its latest
+   * name.
+   */
   readonly id: string;
   readonly owner: 'operator' | AccountId;
-  /** Every name or address that it has had, with the latest last. */
+  /** Every name or address that the machine has had, oldest first. */
   readonly names: readonly string[];
   readonly admitted: number | null;
-  /** No copy of a server from before this time has its pre-shared key. If it is absent, any copy may. */
+  /**
+   * The machine's pre-shared key was created after this time, so older copies of the server do not have it.
+   * If this is absent, any copy may have the key.
+   */
   readonly keyNewAfter?: number;
-  /** Null while the machine is in use. */
+  /** How and when the machine was taken out of use. Null while it is in use. */
   readonly end: { readonly how: 'given-up' | 'replaced' | 'removed'; readonly time: number | null } | null;
 }

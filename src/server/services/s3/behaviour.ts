@@ -2,10 +2,11 @@
  * Adapts the S3 operations to the request pipeline, and determines which permissions each request needs.
  * Doing that in one place keeps an operation from forgetting a bucket policy, or the source of a copy.
  *
- * `resolve` finds the bucket, and builds the targets to authorise from the operation's row in the table: its
- * action, its condition keys and the bucket policy. A copy gets a second target for its source, and a batch
- * is authorised object by object. `run` then calls the operation. If the key is missing, only a caller who
- * may list the bucket gets NoSuchKey, so that errors do not reveal which keys exist.
+ * `resolve` finds the bucket, and builds the authorisation targets from the entry in operation-table.ts. A
+ * target has an action, a resource, condition keys and the bucket policy. A copy gets a second target for its
+ * source, and a batch is authorised object by object. `run` then calls the operation. If the object is
+ * missing, only a caller who may list the bucket gets NoSuchKey, so that errors do not reveal which keys
+ * exist.
  */
 
 import type { Caller, Operation, Target } from '../../../base/aws/call.ts';
@@ -58,7 +59,9 @@ export interface S3Input {
 /** An empty shape: S3 operations validate their own input while they decode it. */
 const anything: StructureShape = { type: 'structure', members: {}, required: [] };
 
-/** S3 has no generated model, because it decodes its own requests. */
+/**
+ * The service model for the pipeline. It has only the operation names, because S3 decodes its own requests.
+ */
 export const model: Model = {
   metadata: { serviceFullName: 'Amazon Simple Storage Service', apiVersion: '2006-03-01' },
   operations: Object.fromEntries(
@@ -66,6 +69,7 @@ export const model: Model = {
   ),
 };
 
+/** Converts an S3 operation to the form that the request pipeline runs. */
 export const toOperationRow = (row: S3Operation): OperationRow<{ readonly s3: S3 }> => ({
   name: row.name,
   readOnly: row.readOnly,
@@ -84,8 +88,8 @@ interface Resolved {
   readonly may: S3Target['may'];
   readonly mayFrom?: NonNullable<S3Target['mayFrom']>;
   /**
-   * The error to throw if the object is missing and the caller may learn that, even without permission to
-   * read it.
+   * The error to throw if the object is missing and the caller is allowed to know that. No read permission is
+   * then required.
    */
   readonly missing?: ServiceError | undefined;
 }
@@ -112,7 +116,7 @@ function behaviourOf(
       const found =
         bucket === '' || row.createsBucket ? undefined : await requireBucket(row, input, call as S3Call, s3);
       const account = found?.value.account ?? call.account;
-      // No bucket policy opens S3 Control to anonymous callers or other accounts.
+      // A bucket policy cannot open the S3 Control API to anonymous callers or other accounts.
       if (row.on === 'account' && (account !== named || call.caller.type === 'Anonymous'))
         throw accessDenied('Access Denied');
       const encryption = row.asked?.(input.input);
@@ -216,7 +220,7 @@ function behaviourOf(
         answer = await row.run(input, { name, key, early, ...resolved }, withKeys, s3);
       } catch (error) {
         await checkMayKnow(error, row.source?.(input)?.key ?? key, resolved, withKeys, s3);
-        // Only the operations on tags report a current delete marker as if the request had named it.
+        // Tagging operations treat a current delete marker as if the request had specified its version id.
         if (error instanceof DeletedKey && row.marker?.[0] === 'tagging')
           throw deleteMarkerNotAllowed(error.marker.version, error.marker.modified);
         throw error;
@@ -279,9 +283,9 @@ async function checkMayKnow(
 }
 
 /**
- * Returns a target's bucket policy, and the way to read it again. On nodes, that read sees what was
- * acknowledged while a body arrived, because each write reads its object or upload first, and `PinnedRows`
- * then catches up.
+ * Returns the bucket policy for a target, and a function that rereads it. In a high-availability cluster, the
+ * reread sees policy changes that were acknowledged while the body was arriving. The reason is that every
+ * write first reads its object or upload, which makes `PinnedRows` refresh the cache.
  */
 async function policyFor(
   row: Pick<S3Operation, 'action'>,
@@ -291,7 +295,7 @@ async function policyFor(
 ): Promise<Pick<Target, 'policy' | 'currentPolicy'>> {
   const currentPolicy = async () => {
     const now = await getBucket(s3.rows, bucket.id);
-    // The policy of another bucket that has taken the name must not decide.
+    // If the bucket was deleted and its name reused, the new bucket's policy must not apply.
     return applicablePolicy(row, now?.value.key === bucket.value.key ? now : bucket, caller, s3);
   };
   return { policy: await applicablePolicy(row, bucket, caller, s3), currentPolicy };

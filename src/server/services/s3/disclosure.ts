@@ -1,6 +1,6 @@
 /**
- * Under a legal order, each version of an object is one item. Delete markers and unfinished uploads are not
- * items.
+ * Lists and decrypts the contents of a bucket when an operator has to disclose them under a legal order. Each
+ * object version is one item. Delete markers and unfinished uploads are not disclosed.
  */
 
 import { ServiceError } from '../../../base/errors.ts';
@@ -21,7 +21,10 @@ import { isObject, NULL_VERSION } from './model/versions/version-rows.ts';
 /** These errors mean that the version was deleted, or that a delete marker took its place. */
 const GONE = ['NoSuchVersion', 'MethodNotAllowed'];
 
-/** An overwrite reuses the version id `null`, so the first generation tells such versions apart. */
+/**
+ * Returns a version's unique name. An overwrite reuses the version id `null`, so the name of such a version
+ * includes the generation (the random content id) with which it was first written.
+ */
 const versionOf = ({ version, generation, firstGeneration = generation }: ObjectRow): string =>
   version ?? `${NULL_VERSION}-${firstGeneration}`;
 

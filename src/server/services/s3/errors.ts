@@ -12,7 +12,7 @@ export const badRequest = error(400, 'BadRequest');
 export const badDigest = error(400, 'BadDigest');
 export const invalidDigest = error(400, 'InvalidDigest');
 export const invalidBucketState = error(409, 'InvalidBucketState');
-/** The errors of a write that copies a version: model/migration/copy-marks.ts. */
+/** This error and the next two reject a migration's write. See model/migration/copy-marks.ts. */
 export const sourceVersionExists = (key: string): RestXmlError =>
   error(409, 'SourceVersionExists')(
     'This version was copied already, or does not follow the last one that was.',
@@ -115,7 +115,7 @@ export const noSuchObjectLock = (key: string): RestXmlError =>
     'The specified object does not have a ObjectLock configuration',
     { Key: key },
   );
-/** The newest version of the object is a delete marker. */
+/** NoSuchKey for an object whose newest version is a delete marker. */
 export class DeletedKey extends RestXmlError {
   readonly marker: { readonly version: string; readonly modified: number };
 

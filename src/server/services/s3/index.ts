@@ -1,4 +1,7 @@
-/** Amazon S3. */
+/**
+ * The S3 service: its definition for the server (operations, tables, protocol and jobs), and the exports that
+ * other directories may use. README.md gives an overview.
+ */
 
 import { HOME_REGION } from '../../../base/ids.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
@@ -80,7 +83,7 @@ export const s3Service = defineService({
   operatorOperations,
 });
 
-// What other folders may use.
+// Other directories import S3 only through these exports.
 
 export { unusedContentTable } from './content/bucket/bucket-store.ts';
 export { ContentBucket, contentBucketOf, generationOf } from './content/bucket/content-bucket.ts';

@@ -1,4 +1,7 @@
-/** Buckets of an init file, with their first objects. */
+/**
+ * The `buckets` section of an init file, which declares buckets and their initial objects. The section is
+ * applied through ordinary S3 operations, and applying it again is safe.
+ */
 
 import { statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -85,7 +88,8 @@ const isFile = (path: string): boolean => statSync(path, { throwIfNoEntry: false
 /** Creates the bucket if it is missing, then applies its encryption, versioning, tags and policy. */
 async function applyBucket(wanted: InitBucket, calls: InitCalls): Promise<void> {
   const place = `/${encodeURIComponent(wanted.name)}`;
-  // If another account has the name, the attempt to create the bucket gives the clearer error.
+  // If another account owns the bucket name, try to create the bucket anyway, because that gives the clearer
+  // error.
   if ((await ignoreErrors(['NoSuchBucket', 'AccessDenied'], send(calls, 'HEAD', place))) === undefined) {
     const isFirst = calls.region === 'us-east-1';
     const where = writeXml('CreateBucketConfiguration', { LocationConstraint: calls.region });
@@ -160,8 +164,8 @@ async function applyObject(
 }
 
 /**
- * Calls the S3 operation that the method and target select. Buckets of other accounts refuse it, whatever
- * their policy.
+ * Calls the S3 operation that the method and target select. The call fails if the bucket belongs to another
+ * account, regardless of the bucket policy.
  */
 async function send(
   calls: InitCalls,

@@ -23,7 +23,7 @@ export const translateKmsErrors =
     }
   };
 
-/** Throws the error that S3 returns for one of KMS. */
+/** Throws the S3 error that corresponds to a KMS error. */
 export function throwTranslated(error: unknown): never {
   throw error instanceof ServiceError ? translated(error) : error;
 }

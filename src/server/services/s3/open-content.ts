@@ -1,4 +1,7 @@
-/** Opens the folder or the bucket that has the content of objects. */
+/**
+ * Opens the storage for object content at startup, which is either the local `objects` folder or an external
+ * S3 bucket, and sets up its garbage collection.
+ */
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -22,13 +25,13 @@ import { type SweepParts, sweep } from './model/storage/sweep.ts';
 
 export interface OpenContent {
   readonly store: ContentStore;
-  /** Present for a bucket. */
+  /** Monitors the external bucket, if one is used. */
   readonly upkeep?: BucketUpkeep;
   /** Starts to remove the content that no row refers to. */
   startCleanup(reclaimer: StorageReclaimer, partFilesOf: SweepParts['partFilesOf']): void;
 }
 
-/** Rejects with BucketError if the settings do not name the place where the content is. */
+/** Opens the configured storage. Rejects with BucketError if this server's content is somewhere else. */
 export async function openContent(platform: Platform, folder: string): Promise<OpenContent> {
   const { rows, clock, closing, live } = platform;
   const threads = closing.adopt(new BodyThreads(), (open) => open.close());
@@ -54,12 +57,14 @@ async function openFolder(
   const unremoved = (error: unknown) => log.warn('a file of an object was not removed', { error });
   const files = await ObjectFiles.open(folder, unremoved, backup.mayRemove);
   const lastStop = await takeCleanStop(folder);
-  /** Returns the record of a clean stop, if this is one. */
+  /**
+   * Returns what to write to the `clean-stop` file at shutdown, or undefined if the next start must sweep.
+   */
   let recordOfStop = (): PackGarbage | undefined => lastStop;
   closing.defer(async () => {
     await files.close();
     const record = files.isClean ? recordOfStop() : undefined;
-    // If the disk is full, the next start sweeps.
+    // Ignore a failure, such as a full disk. The next start then sweeps the folder.
     if (record !== undefined) await recordCleanStop(folder, record).catch(() => undefined);
   });
   const packs = closing.adopt(await Packs.open(join(folder, 'packs')), (open) => open.close());
@@ -74,7 +79,8 @@ async function openFolder(
         if (reason !== undefined) log.error('garbage collection has stopped', { reason, folder });
       });
       let isSwept = lastStop !== undefined;
-      // Without the record, the next start sweeps, and so finds an inconsistency again.
+      // Record no clean stop while deletions are blocked, so that the next start sweeps and finds the problem
+      // again.
       recordOfStop = () =>
         isSwept && !reclaimer.isRetainingFiles && !deletionGuard.isBlocked
           ? reclaimer.packGarbage

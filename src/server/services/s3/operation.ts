@@ -1,3 +1,9 @@
+/**
+ * The interface that each file in operations/ implements. An operation declares the requests that select it,
+ * the headers and parameters that it supports, and the permissions that it needs. requests/protocol.ts routes
+ * a request and calls `decode`. behaviour.ts then authorises the request and calls `run`.
+ */
+
 import type { ConditionValues } from '../../../base/aws/call.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { ReplyStream } from '../../platform/api/protocol.ts';
@@ -11,12 +17,13 @@ import type { Tags } from './model/tags.ts';
 import type { CopySource } from './operations/shared/copy-source.ts';
 import type { S3Request } from './operations/shared/request.ts';
 
+/** An operation's response. The default status is 200, and `headers` alternates names and values. */
 export interface S3Answer {
   readonly status?: number;
   readonly headers?: readonly string[];
-  /** Root element and its members. */
+  /** An XML body: the name of the root element, and its members. */
   readonly xml?: readonly [root: string, members: XmlElement];
-  /** A document that is not XML. */
+  /** A JSON body, such as a bucket policy. */
   readonly json?: string;
   readonly stream?: ReplyStream;
 }
@@ -32,7 +39,7 @@ export interface S3Operation<Input = unknown> {
   /** Set if the operation is selected by the presence of `x-amz-copy-source`. */
   readonly copies?: true;
   readonly action: S3Action;
-  /** Replaces `action` if the request specifies a version. */
+  /** Replaces `action` for authorisation if the request specifies a version. */
   readonly versionAction?: S3Action;
   /** Returns further actions for which the caller needs permission. */
   alsoNeeds?(input: Input): readonly S3Action[];
@@ -74,7 +81,7 @@ export interface S3Operation<Input = unknown> {
   bucketTags?(input: Input): Tags | undefined;
   /** The keys of the tags that the request removes from a bucket. */
   removedBucketTags?(input: Input): readonly string[];
-  /** Request parameters for the journal, in addition to bucket and key. */
+  /** Request parameters for the audit log, in addition to bucket and key. */
   audit?(input: Input): JsonObject;
   /**
    * `target.bucket` is defined unless the operation is on the service or an account, or creates the bucket.

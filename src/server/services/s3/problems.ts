@@ -1,4 +1,7 @@
-/** The problems of the disk or bucket that has the content of objects. */
+/**
+ * The health problems that S3 reports: a full disk, and a failing or disputed external bucket for object
+ * content.
+ */
 
 import type { Problems } from '../../platform/service/problems.ts';
 import type { startS3 } from './start.ts';

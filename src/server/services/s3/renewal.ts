@@ -1,4 +1,8 @@
-/** Gives each account a new S3 root, and each bucket a new key, after a rotation of the seal. */
+/**
+ * Adds new S3 keys after a rotation of the seal, which protects the server's keys at rest. Each account gets
+ * a new S3 root key, and each bucket gets a new bucket key. New data then no longer depends on keys that may
+ * have been compromised before the rotation.
+ */
 
 import type { Renewer } from '../../platform/database/table.ts';
 import { accountOfRoot, type S3Root, type S3Roots } from './envelope/s3-root.ts';
@@ -22,7 +26,8 @@ export const bucketKeyRenewer: Renewer<BucketRow, Started> = {
   async renew(bucket, { sealGeneration }, { s3, roots }) {
     const { account, laterKeys = [] } = bucket.value;
     if (laterKeys.at(-1)?.sealGeneration === sealGeneration) return;
-    // If the root's renewal has failed, the new key must not go under the old root.
+    // Renew the root key first, in case its own renewal has failed. The new bucket key must not be wrapped
+    // under the old root key.
     await roots.renew(account, sealGeneration);
     const { plaintext, wrapped } = await roots.generate(account, { [CONTEXT_KEY]: bucketArn(bucket.id) });
     plaintext.fill(0);

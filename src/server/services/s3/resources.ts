@@ -1,4 +1,7 @@
-/** Buckets as a resource type. */
+/**
+ * Registers buckets as a resource type, so that features that work across services, such as the tagging API
+ * and legal orders, can find, list and tag them.
+ */
 
 import { HttpHead } from '../../../base/net/http-head.ts';
 import { tagEntries } from '../../platform/auth/tag-conditions.ts';

@@ -1,7 +1,9 @@
 /**
- * Answers the reads of `lockholm backup retrieve` from a restored copy, without authentication or policies.
- * The live server decides what may return, when the command writes it there. So only the front of such a
- * copy may call this (docs/internals/decisions/retrieval.md).
+ * Serves the reads of `lockholm backup retrieve` from a temporary server that was restored from a backup
+ * (docs/internals/decisions/retrieval.md).
+ *
+ * These reads are neither authenticated nor authorised, so only the API process of such a temporary server
+ * may use this file. Access is checked later, when the command writes each object to the live server.
  */
 
 import { HISTORY_PARAMETER, statedHeaders } from '../../../base/aws/migration.ts';
@@ -21,18 +23,18 @@ import { createRequest, parseRequestTarget, type S3Request } from './operations/
 import { findOperation } from './requests/find-operation.ts';
 
 export interface RestoredAccess {
-  /** Unwraps data keys, whatever the policies and key states of the restored point say. */
+  /** Unwraps data keys, regardless of the key policies and key states at the recovery point. */
   readonly dataKeys: DataKeys;
-  /** Returns an error code if the copy cannot use this material of a KMS key. */
+  /** Returns an error code if the restored server cannot use this material of a KMS key. */
   findObstacle(keyArn: string, materialId: string): Promise<string | undefined>;
-  /** The time of the restored point, in milliseconds since the epoch. */
+  /** The time of the recovery point, in milliseconds since the epoch. */
   readonly time: number;
   readonly call: S3Call;
 }
 
 const reads = operationTable.filter(({ method }) => method === 'GET');
 
-/** Returns the function that answers a request. It rejects as S3's operations do. */
+/** Returns the function that serves one GET request. That function rejects with the usual S3 errors. */
 export function restoredReads(shared: S3, access: RestoredAccess): (head: HttpHead) => Promise<S3Answer> {
   const s3 = { ...shared, keys: shared.keys.withDataKeys(access.dataKeys) };
   return async (head) => {
@@ -47,7 +49,10 @@ export function restoredReads(shared: S3, access: RestoredAccess): (head: HttpHe
   };
 }
 
-/** Answers with the headers that the version's write needs, in JSON. Rejects if it cannot be decrypted. */
+/**
+ * Returns, as JSON, the headers with which to write the version to the live server. Rejects if the version
+ * cannot be decrypted.
+ */
 function describeHistory(
   { key, query }: S3Request,
   bucket: StoredBucket,

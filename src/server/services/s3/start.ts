@@ -1,4 +1,7 @@
-/** Connects S3 with engine, database, journal, KMS and the content of objects. */
+/**
+ * Starts the S3 service: opens the object storage, connects it to the database, the key engine, KMS and the
+ * audit log, and starts the background tasks.
+ */
 
 import { EventEmitter } from 'node:events';
 import { join } from 'node:path';
@@ -34,7 +37,7 @@ import { isObject, keyOfVersion, type StoredVersion } from './model/versions/ver
 import { openContent } from './open-content.ts';
 import { followNodeNames } from './requests/host-checks.ts';
 
-/** The memory that the location of one part takes. */
+/** The approximate memory that one entry of a cached part list takes. */
 const PART_BYTES = 400;
 
 /** Opens object storage and starts its background tasks. */
@@ -199,7 +202,7 @@ export const content: ServiceContent<Awaited<ReturnType<typeof startS3>>> = {
     return parts.map(contentFile);
   },
   free(table, deleted, { s3 }) {
-    // The sweep at the next start removes the files of parts.
+    // The part files of these objects are left for the sweep at the next start.
     if (deleted.length > 0) s3.content.leaveToSweep();
     if (table.name === partTable.name) return;
     s3.reclaimer.reclaim((deleted as readonly StoredVersion[]).filter(isObject).map(({ value }) => value));

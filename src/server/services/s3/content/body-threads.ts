@@ -1,6 +1,6 @@
 /**
- * Writes large bodies on worker threads. MD5, checksums and AES are slower than the network, so a single
- * thread would limit all uploads to the speed of one processor core.
+ * Hashes and encrypts large upload bodies on worker threads (body-worker.ts). MD5, checksums and AES are
+ * slower than the network, so a single thread would limit all uploads to the speed of one processor core.
  */
 
 import { availableParallelism } from 'node:os';
@@ -17,12 +17,12 @@ import type { BodyDigests } from './digests.ts';
 import { FileSink } from './file-bytes.ts';
 
 /**
- * A body reaches its thread through slots in shared memory: one is filled while the thread reads the other.
- * They are large because each request wakes both threads.
+ * A body is passed to its thread through slots in shared memory: one is filled while the thread reads the
+ * other. The slots are large because each request wakes both threads.
  */
 const SLOTS = 2;
 const SLOT_SIZE = 512 * 1024;
-/** A thread is sent this many slots at a time, and one account half of them. The others wait their turn. */
+/** The maximum number of slots that one thread has pending. One account may use half of them. */
 const WRITES_AT_ONCE = 16 * SLOTS;
 /** Each thread takes several MiB of memory. */
 const THREADS_MAX = 8;
@@ -39,15 +39,15 @@ export interface NewBody {
 }
 
 /**
- * The steps of a body, in the order in which they are sent. `write` refers to a range of `memory`. So does
- * `digests`, which is the last write.
+ * The steps of writing a body, in the order in which they are sent. `write` and `digests` each pass a range
+ * of the shared memory. `digests` passes the last range.
  */
 export type BodyStep =
   | { readonly do: 'write' | 'digests'; readonly start: number; readonly size: number }
   | { readonly do: 'finish'; readonly sealedManifest: Uint8Array }
   | { readonly do: 'abort' };
 
-/** A step of the body `id`. Only its first request has `create`. */
+/** A request to perform one step for the body `id`. Only the first request for a body has `create`. */
 export type BodyRequest = BodyStep & { readonly id: number; readonly create: NewBody | undefined };
 
 /** There is one reply to each request. */
@@ -56,7 +56,7 @@ export interface BodyReply {
   readonly call: number;
   readonly digests?: BodyDigests;
   readonly gmac?: string;
-  /** The next bytes for the sink of a body without a path. */
+  /** The next encrypted bytes, if the body's destination is a sink on the calling thread. */
   readonly sealed?: ArrayBuffer[];
   readonly failure?: BodyFailure;
 }
@@ -100,7 +100,7 @@ class BodyThread {
   readonly writes = new FairQueue(WRITES_AT_ONCE, { slots: WRITES_AT_ONCE / 2 });
   readonly #worker: Worker;
   readonly #calls = new PendingCalls<BodyReply>();
-  /** The ids of the open bodies. */
+  /** The ids of the bodies that this thread is writing. */
   readonly #bodies = new Set<number>();
   readonly #memories: SharedArrayBuffer[] = [];
   #lastId = 0;
@@ -244,13 +244,13 @@ class ThreadBodyWriter implements BodyWriter {
 
   #call(step: BodyStep): Promise<BodyReply> {
     const reply = this.#thread.call({ ...step, id: this.#id, create: this.#create });
-    // The thread has a copy of the key.
+    // The worker thread now has its own copy of the key, so erase this one.
     this.#create?.options.streamKey.fill(0);
     this.#create = undefined;
     return reply;
   }
 
-  /** If the request fails, the caller that awaits the reply gets the error, and so does every later call. */
+  /** Sends a step, and passes the reply's bytes to the sink. After a failure, all later steps fail too. */
   #send(step: BodyStep, onReply = (): void => undefined): Promise<BodyReply> {
     const reply = this.#call(step);
     reply.then(onReply, onReply);

@@ -1,4 +1,7 @@
-/** The thread that writes bodies for `BodyThreads`. */
+/**
+ * The worker thread that hashes and encrypts large upload bodies for body-threads.ts. It reads plaintext from
+ * shared memory, and either writes the ciphertext to a file or returns it to the main thread.
+ */
 import { parentPort } from 'node:worker_threads';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
@@ -9,9 +12,12 @@ import { FileSink } from './file-bytes.ts';
 interface Body {
   readonly memory: Buffer;
   readonly writer: BodyWriter;
-  /** For a body without a path, the sealed bytes that go into the next reply. */
+  /** For a body without a path, the encrypted bytes that go into the next reply. */
   readonly sealed: ArrayBuffer[];
-  /** Rejects after a failure, so that every later request but `abort` fails too. */
+  /**
+   * The body's latest step. Each step waits for it, so after a failure every later request except `abort`
+   * fails too.
+   */
   last: Promise<unknown>;
 }
 

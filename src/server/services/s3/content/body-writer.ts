@@ -1,15 +1,19 @@
 /**
- * Writes the body of an object to its file, encrypted, and computes the digests of the plaintext on the way.
+ * Encrypts an object's body into a file or another sink, and computes the digests of the plaintext in the
+ * same pass.
  */
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import { SealedFile, type SealedFileOptions } from '../envelope/sealed-file.ts';
 import { type BodyDigests, createBodyDigester, type WantedDigests } from './digests.ts';
 
-/** The options can be sent to another thread. */
+/** The options of a writer. They are plain data, so that they can be sent to another thread. */
 export interface BodyWriterOptions extends SealedFileOptions, WantedDigests {}
 
 export interface BodyWriter {
-  /** If it returns a promise, the caller MUST await it before reusing the piece or calling again. */
+  /**
+   * Adds plaintext. If a promise is returned, the caller MUST await it before reusing the piece or calling
+   * again.
+   */
   write(piece: Buffer): Promise<void> | undefined;
   /** Returns the digests of the plaintext. It can be called only once, after the last `write`. */
   digests(): BodyDigests | Promise<BodyDigests>;

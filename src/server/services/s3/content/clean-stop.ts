@@ -1,13 +1,16 @@
 /**
- * The record that a stop has left no file without a row, so that the next start needs no sweep
- * (docs/internals/formats/stored-object.md, "Writing and deleting").
+ * The `clean-stop` file, which records that the server shut down without leaving orphaned object files. If it
+ * exists, the next start skips the sweep for such files (docs/internals/formats/stored-object.md, "Writing
+ * and deleting").
  */
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '../../../../base/files/durable-file.ts';
 
-/** The state of compaction, in bytes. It only decides when the next one begins. */
+/**
+ * The counters that trigger the compaction of packs (packs.ts). They affect only when a compaction starts.
+ */
 export interface PackGarbage {
   /** Unreferenced bytes in packs. */
   readonly garbage: number;
@@ -18,7 +21,10 @@ export interface PackGarbage {
 const pathIn = (folder: string): string => join(folder, 'clean-stop');
 const RECORD = /^(\d{1,16}) (\d{1,16})\n$/;
 
-/** Returns the record, if it is there and intact, and removes it durably. Call it before the first write. */
+/**
+ * Reads the file and deletes it durably. Returns undefined if it is missing or damaged. Call this before the
+ * first object is written.
+ */
 export async function takeCleanStop(folder: string): Promise<PackGarbage | undefined> {
   const text = await readFileIfExists(pathIn(folder));
   if (text === undefined) return undefined;

@@ -1,23 +1,23 @@
 /**
- * Keeps uploads from filling the disk, which database and journal need for every call, even to delete an
- * object.
+ * Keeps uploads from filling the disk. The database and the audit log need free space for every call, even to
+ * delete an object.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type FreeSpace, spaceForContent } from '../../../../base/files/disk-space.ts';
 import type { Reservation } from '../../../platform/api/ledger.ts';
 
 const MIB = 1024 * 1024;
-/** The most that an upload holds in memory: the batches of a sealed file, and the slots of a body thread. */
+/** The most that an upload buffers in memory, in SealedFile and in the shared memory of its worker thread. */
 const BUFFERED_MAX = 4 * MIB;
-/** An estimate of what an upload takes apart from its body: row, event, and the rest of a block. */
+/** The estimated disk space of an upload besides its body: its row, its audit event, and block padding. */
 const OVERHEAD = 16 * 1024;
 const MEASURE_EVERY_MS = 250;
-/** The longest that an upload waits for the space of deleted objects, or of a refused upload. */
+/** The maximum time that an upload waits for deleted objects, or a refused upload, to free their space. */
 const RECLAIM_WAIT_MS = 2_000;
 
 /**
- * Measures the disk a few times a second and before a refusal. In between, it subtracts the bytes that
- * arrive.
+ * Tracks the disk space that is available to uploads. It measures the disk a few times a second and before it
+ * refuses an upload. Between measurements, it subtracts the bytes that arrive.
  */
 export class DiskReserve {
   readonly #measure: () => FreeSpace;
@@ -43,8 +43,11 @@ export class DiskReserve {
   }
 
   /**
-   * Extends a reservation against the account's limit to the disk. This call and `grow` reject with an error
-   * that `isDiskFull` recognises if the declared `length`, or the bytes that have arrived, do not fit.
+   * Adds a disk space check to `quota`, an upload's reservation against the account's storage limit.
+   *
+   * @param length The declared size of the body, in bytes.
+   * @throws An error that `isDiskFull` recognises, if `length` does not fit. `grow` rejects with the same
+   *   error if the bytes that arrive do not fit.
    */
   async reserve(length: number, quota: Reservation): Promise<Reservation> {
     await this.#whenFits(length + OVERHEAD, () => {
@@ -82,7 +85,10 @@ export class DiskReserve {
     };
   }
 
-  /** Calls `take` synchronously after the check, so that two uploads cannot get the same space. */
+  /**
+   * Calls `take` if `bytes` fit on the disk, after reclaiming space if necessary. `take` runs synchronously
+   * after the check, so that two uploads cannot get the same space.
+   */
   #whenFits(bytes: number, take: () => void, onRefusal?: () => void): Promise<void> | undefined {
     if (this.#fits(bytes)) return void take();
     return waitBriefly(this.#reclaim(bytes - Math.max(0, this.#bytes))).then(async () => {
@@ -107,7 +113,8 @@ export class DiskReserve {
 }
 
 /**
- * Returns the reserve for uploads whose content goes to a bucket. Only their rows and events need the disk.
+ * Returns the reserve for a server with an external content bucket. Only rows and audit events then need the
+ * disk.
  */
 export const forRowsOnly = (disk: DiskReserve): Pick<DiskReserve, 'problem' | 'reserve'> => ({
   get problem() {

@@ -1,4 +1,7 @@
-/** Reads and writes sealed objects in the files of a folder. */
+/**
+ * Low-level reads and writes of encrypted ("sealed") objects on the local disk. An object has either its own
+ * file or a byte range in a pack, which is a file that many small objects share.
+ */
 import { closeSync, constants, fstatSync, openSync, read, readSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -12,7 +15,10 @@ import type { SealedBytes, Sink, Source } from '../envelope/sealed-bytes.ts';
 const SYNC_EVERY = 16;
 const FILE_MODE = 0o600;
 
-/** If an attacker replaced the file with a pipe, opening it must not block the process. */
+/**
+ * The flags for reading. O_NONBLOCK keeps the process from blocking if an attacker replaces a file with a
+ * pipe.
+ */
 export const READ_ONLY = constants.O_RDONLY | constants.O_NONBLOCK;
 
 /**
@@ -67,7 +73,8 @@ export const inFile = (path: string): SealedBytes => ({
 export function inPack(path: string, { at, size }: PackLocation, generation: string): SealedBytes {
   const readSmall = (maxBytes: number): Buffer => {
     const whole = readSmallFile(path, at, size);
-    // Zeros are a hole: compaction freed this location, but an older index still refers to it.
+    // All zeros means a hole in the file: compaction has freed this range, but an outdated row still refers
+    // to it.
     if (whole.every((byte) => byte === 0)) throw missing(Buffer.from(generation, 'hex'));
     return whole.subarray(0, maxBytes);
   };
@@ -94,7 +101,10 @@ function sizeOf(fd: number, path: string): number {
 const readAt = promisify(read);
 type Read = (buffer: Buffer, at: number, length: number, position: number) => Promise<{ bytesRead: number }>;
 
-/** Object files never grow, so `fileSize` saves the read that would find the end. */
+/**
+ * Returns a `fill` function for a file. Object files never grow, so `fileSize` saves the read that would hit
+ * EOF.
+ */
 function fillFrom(readPart: Read, fileSize: number): Source['fill'] {
   return async (buffer, position) => {
     let size = 0;

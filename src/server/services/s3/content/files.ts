@@ -1,6 +1,7 @@
 /**
- * Object files: `objects/<first two digits>/<generation>` in the data folder. A file has no effect until a
- * row refers to it, and its name is never reused.
+ * Manages the files of object content, which are `objects/<first two digits>/<generation>` in the data
+ * folder. A generation is a random name that is never reused. A file has no effect until a database row
+ * refers to it.
  */
 
 import { type FileHandle, mkdir, open, readdir, unlink } from 'node:fs/promises';
@@ -13,23 +14,27 @@ import { coalesceRuns } from '../../../../base/scheduling/coalesce-runs.ts';
 import type { BackupView } from '../../../platform/service/platform.ts';
 import { GENERATION_SIZE } from '../envelope/binding.ts';
 
-/** A sweep compares each folder with one partition of its temporary file. */
+/**
+ * The number of subfolders. It equals the number of partitions in the sweep's temporary file, so that the
+ * sweep (model/storage/sweep.ts) can compare one subfolder at a time.
+ */
 const SHARDS = PARTITIONS;
 const FOLDER_MODE = 0o700;
-/** This many consecutive names share a folder. That is usually more than are written concurrently. */
+/** This many consecutive names share a subfolder. That usually exceeds the number of concurrent writes. */
 const NAMES_PER_SHARD = 64;
 const NAME = /^[0-9a-f]{32}$/;
 
 /**
- * Returns how many files are removed at once. Calls need the same thread pool, which works in order, so a
- * call waits for every removal that was queued before its own write. But a busy event loop completes only
- * this many removals in each turn, so a long backlog gets more of them, or it could grow without end.
+ * Returns how many files to remove concurrently. The number is kept low, because removals share Node's thread
+ * pool with requests, and a request's write waits for all removals queued before it. It rises with the
+ * backlog, because a busy event loop completes only this many removals per iteration, and the backlog could
+ * otherwise grow without limit.
  */
 const removalsAtOnce = (backlog: number): number => Math.min(backlog, 4 + Math.floor(backlog / 1000), 32);
 
 const shardName = (shard: number): string => shard.toString(16).padStart(2, '0');
 
-/** Returns the number of the folder that has a file. */
+/** Returns the number of the subfolder that contains the file. */
 export const shardOf = (name: string): number => Number.parseInt(name.slice(0, 2), 16);
 
 /** Names, syncs and removes object files. Removals run in the background; `close` waits for them. */
@@ -41,7 +46,7 @@ export class ObjectFiles {
   /** The files that the next round of removals takes. */
   #unused: string[] = [];
   readonly #removeInTurn = coalesceRuns(() => this.#removeUnused().catch(this.#failed));
-  /** New files that are not known to have a row. */
+  /** The new files that may not have a row yet. */
   readonly #unconfirmed = new Set<string>();
   /** The number of files that were passed to `remove`, and are still there. */
   #removing = 0;
@@ -80,8 +85,8 @@ export class ObjectFiles {
   }
 
   /**
-   * Passes the name of each file that may still get a row to `listener`: first those of uploads in progress,
-   * then each new one, until the result is disposed of. There can be one listener at a time.
+   * Calls `listener` with the name of each file that may still get a row: first those of uploads in progress,
+   * then each new one, until the result is disposed of. There can be only one listener at a time.
    */
   watchUploads(listener: (name: string) => void): Disposable {
     for (const name of this.#unconfirmed) listener(name);
@@ -93,23 +98,26 @@ export class ObjectFiles {
     };
   }
 
-  /** Records that a file may be created. It counts as left over until `confirm` or `remove` is called. */
+  /**
+   * Records that a file may be created. The file counts as a possible orphan until `confirm` or `remove` is
+   * called.
+   */
   begin(name: string): void {
     this.#unconfirmed.add(name);
     this.#onUpload?.(name);
   }
 
-  /** Records that a row names the file, or that it does not exist. */
+  /** Records that the file is not an orphan, because a row refers to it or it was never created. */
   confirm(name: string): void {
     this.#unconfirmed.delete(name);
   }
 
-  /** Makes the next start sweep. */
+  /** Records that there may be orphaned files, so that the next start sweeps the folder. */
   leaveToSweep(): void {
     this.#hasLeftovers = true;
   }
 
-  /** Whether each file that this process has written or released has a row, or is gone. */
+  /** Whether this process has left no orphaned files. */
   get isClean(): boolean {
     return !this.#hasLeftovers && this.#removing === 0 && this.#unconfirmed.size === 0;
   }
@@ -131,7 +139,10 @@ export class ObjectFiles {
     return found.sync();
   }
 
-  /** Deletes files that no row refers to, once backups have them. The next start removes any that remain. */
+  /**
+   * Deletes files that no row refers to, once the backup no longer needs them. The next start removes any
+   * that remain.
+   */
   remove(names: readonly string[]): void {
     if (this.#unused.length === 0) void this.#removeInTurn();
     for (const name of names) {
@@ -142,11 +153,12 @@ export class ObjectFiles {
   }
 
   /**
-   * Rounds do not overlap, so the limit holds for all callers together. A snapshot holds back the removals of
-   * hours, which would otherwise all begin when it ends.
+   * Runs one round of removals. Rounds do not overlap, so the concurrency limit applies to all callers
+   * together. That matters after a backup snapshot, which can hold back hours of removals and then release
+   * them all at once.
    */
   async #removeUnused(): Promise<void> {
-    // Take the names first, because `mayRemove` answers only for what was unused when it was called.
+    // Take the names first, because `mayRemove` covers only the files that were unused when it was called.
     const names = this.#unused;
     this.#unused = [];
     if (names.length === 0 || !(await this.#mayRemove())) return;

@@ -7,8 +7,9 @@ import { rewriteFile, rewriteRange } from './rewrite.ts';
 import type { ContentStore } from './store.ts';
 
 /**
- * Keeps content in the data folder. It needs no rows, because a start sweeps the files that have no
- * object, unless the last stop has left none.
+ * Returns the ContentStore for the local data folder. Small objects are appended to packs, and others get
+ * their own files. This store needs no rows to track unused content: after an unclean shutdown, the next
+ * start sweeps the folder for files that belong to no object.
  */
 export const folderStore = (files: ObjectFiles, packs: Packs, threads: BodyThreads): ContentStore => ({
   packs,

@@ -1,4 +1,4 @@
-/** Writes one pack. */
+/** Appends encrypted small objects to one pack file, and makes them durable in batches. See packs.ts. */
 import { constants } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';

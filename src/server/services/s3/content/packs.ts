@@ -1,3 +1,11 @@
+/**
+ * Stores small objects in packs: append-only files that many objects share, so that one disk write makes
+ * several objects durable (docs/internals/formats/stored-object.md, "Packs").
+ *
+ * New objects go to the one open pack. Compaction rewrites a closed pack as a sparse file without the deleted
+ * objects. The remaining objects keep their offsets, so their database rows do not change.
+ */
+
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { syncFolder, writeWhole } from '../../../../base/files/durable-file.ts';
@@ -72,7 +80,7 @@ export class Packs {
     return bytes;
   }
 
-  /** Removes the copies that a crash has left of a compaction. */
+  /** Removes the temporary copies of compactions that were interrupted by a crash. */
   async removeUnfinished(): Promise<void> {
     for (const name of await readdir(this.#folder)) {
       const path = join(this.#folder, name);
@@ -88,8 +96,8 @@ export class Packs {
   }
 
   /**
-   * Keeps only the used parts of a closed pack, if that frees half of its space or more. If it rejects, the
-   * whole pack is kept.
+   * Compacts a closed pack to the `used` ranges, if that frees at least half of its disk space. A pack
+   * without used ranges is deleted. If the call rejects, the whole pack is kept.
    */
   async keepOnly(pack: string, used: readonly Part[]): Promise<void> {
     const path = this.path({ pack });

@@ -1,4 +1,4 @@
-/** Puts good bytes in the place of damaged or missing content in a folder. */
+/** Sinks that overwrite damaged or missing object content in the data folder, for repairs from the backup. */
 
 import { constants } from 'node:fs';
 import { mkdir, open, rename, rm } from 'node:fs/promises';
@@ -7,10 +7,10 @@ import { syncFolder, writeWhole } from '../../../../base/files/durable-file.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import { FileSink } from './file-bytes.ts';
 
-/** Repairs run one at a time, so each replaces what a crash has left of an earlier one. */
+/** The temporary file of a repair. One name is enough, because repairs run one at a time. */
 const TEMPORARY = 'repair.new';
 
-/** The file is replaced in one step when the sink finishes. */
+/** Returns a sink that atomically replaces the file when it finishes. */
 export async function rewriteFile(path: string): Promise<Sink> {
   const temporary = join(dirname(path), '..', TEMPORARY);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
@@ -27,7 +27,10 @@ export async function rewriteFile(path: string): Promise<Sink> {
   };
 }
 
-/** The range is written in place when the sink finishes. A missing pack is created, with holes elsewhere. */
+/**
+ * Returns a sink that overwrites a pack from offset `at` when it finishes. A missing pack is created as a
+ * sparse file.
+ */
 export function rewriteRange(path: string, at: number): Sink {
   const chunks: Buffer[] = [];
   return {

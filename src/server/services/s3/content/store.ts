@@ -1,4 +1,7 @@
-/** Where sealed objects are kept: in a folder, or in the bucket of another S3 store. */
+/**
+ * The interface to the storage of encrypted object content. It is implemented for the local data folder
+ * (folder-store.ts) and for an external S3 bucket (bucket/bucket-store.ts).
+ */
 
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
@@ -6,7 +9,9 @@ import type { SealedBytes, Sink } from '../envelope/sealed-bytes.ts';
 import type { BodyWriter, BodyWriterOptions } from './body-writer.ts';
 import type { Packed, Packs } from './packs.ts';
 
-/** What a row says about the location of its content. */
+/**
+ * The location of content: its generation (a unique random name), and its place in a pack if it is in one.
+ */
 export interface ContentName {
   readonly generation: string;
   readonly place?: PackLocation | undefined;
@@ -18,12 +23,15 @@ export interface ContentWriter extends Omit<BodyWriter, 'finish'> {
 }
 
 /**
- * Content is written once under a new name, and has no effect until a row refers to it. The commit that first
- * refers to it MUST include `adopt`, and be followed by `confirm`. The commit that drops it MUST include
- * `release`, and be followed by `remove`.
+ * Stores immutable content. Content is written once under a new name, and has no effect until a database row
+ * refers to it.
+ * - The commit that first refers to content MUST include the change from `adopt`, and be followed by
+ *   `confirm`.
+ * - The commit that removes the reference MUST include the change from `release`, and be followed by
+ *   `remove`.
  */
 export interface ContentStore {
-  /** Only a folder has packs. */
+  /** The files that small objects share. Undefined for a bucket. */
   readonly packs: Packs | undefined;
   /** Returns a new, unpredictable generation. */
   newName(): string;
@@ -36,7 +44,8 @@ export interface ContentStore {
    */
   rewrite(name: ContentName): Promise<Sink>;
   /**
-   * Yields the content whose generation begins with `prefix`. Only a bucket has it, where reading is costly.
+   * Lists the content whose generation begins with `prefix`. It is defined only for a bucket, where reads are
+   * costly.
    */
   readonly list: ((prefix: string) => AsyncIterable<{ generation: string; size: number }>) | undefined;
   /**
@@ -44,15 +53,21 @@ export interface ContentStore {
    * false.
    */
   isMissing(generation: string): boolean;
-  /** Returns the change that keeps new content from being collected. */
+  /** Returns the change that protects new content from garbage collection. */
   adopt(generation: string): RowsChange | Promise<RowsChange>;
   /** Reports that a row refers to new content. Without that, a folder is swept at the next start. */
   confirm(generation: string): void;
-  /** Reports that content may have lost its row without a call of `remove`. */
+  /**
+   * Reports that content may have lost its row without a call to `remove`, so that the next start sweeps the
+   * folder.
+   */
   leaveToSweep(): void;
-  /** Returns the change that lets content be collected. */
+  /** Returns the change that makes content eligible for garbage collection. */
   release(generations: readonly string[]): RowsChange;
-  /** Reports content that no row refers to. It is deleted in the background, once backups have it. */
+  /**
+   * Reports content that no row refers to. It is deleted in the background, once the backup no longer needs
+   * it.
+   */
   remove(generations: readonly string[]): void;
   /** Waits for the deletions that free local disk space. */
   finishRemovals(): Promise<void>;

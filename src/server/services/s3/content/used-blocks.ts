@@ -4,11 +4,11 @@ import type { PackLocation } from '../envelope/pack-location.ts';
 export const BLOCK = 4096;
 
 /**
- * The blocks of one pack that objects use. A bit for each makes 1 KiB for a full pack, however many objects
- * it has.
+ * A bitmap of the disk blocks that live objects use in one pack (a file that small objects share). Compaction
+ * keeps only these blocks. The bitmap of a full pack takes 1 KiB, regardless of the number of objects.
  */
 export class UsedBlocks {
-  /** The bytes of the objects. One that was added twice counts twice. */
+  /** The total size of the objects. An object that is added twice counts twice. */
   bytes = 0;
   #bits = new Uint8Array(0);
   #end = 0;
@@ -26,7 +26,7 @@ export class UsedBlocks {
       this.#bits[block >> 3] = (this.#bits[block >> 3] ?? 0) | (1 << (block & 7));
   }
 
-  /** Returns the used blocks in order. The last one ends with its last object. */
+  /** Returns the used blocks in order. The last block is truncated to the end of the last object. */
   list(): Pick<PackLocation, 'at' | 'size'>[] {
     const blocks: Pick<PackLocation, 'at' | 'size'>[] = [];
     for (let block = 0, at = 0; at < this.#end; block++, at += BLOCK)

@@ -1,6 +1,6 @@
 /**
- * The identity of a stored object, used as associated data when it is sealed
- * (docs/internals/formats/stored-object.md, "Binding").
+ * The identity of a stored object. It is the associated data (AAD) of the object's encryption, so that a
+ * ciphertext cannot be passed off as another object's (docs/internals/formats/stored-object.md, "Binding").
  */
 
 export interface ObjectBinding {
@@ -8,7 +8,10 @@ export interface ObjectBinding {
   readonly key: string;
   /** Always the string `null`. The generation distinguishes the versions of an object. */
   readonly version: string;
-  /** 16 bytes, 15 of them random, new for each write, recorded by the authenticated index. */
+  /**
+   * The content's unique id: 16 bytes, 15 of them random. Each write gets a new one, which the object's
+   * authenticated row records.
+   */
   readonly generation: Uint8Array;
 }
 

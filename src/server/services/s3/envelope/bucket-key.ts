@@ -1,9 +1,10 @@
 /**
- * The bucket key, a data key under the account's S3 root. It seals the metadata that listings and HeadObject
- * must return without the object key (docs/internals/formats/stored-object.md, "Head").
+ * The bucket key, which encrypts the metadata of a bucket's objects (`ObjectHead`). Listings and HeadObject
+ * must return this metadata without access to the object's own key (docs/internals/formats/stored-object.md,
+ * "Head"). The bucket key is stored wrapped under the account's S3 root key.
  *
- * Each rotation of the seal adds a key. They are numbered from 0, and the newest seals all new heads. A head
- * under a later key begins with MARKER and that key's number.
+ * Each rotation of the server's seal adds a key to the bucket. The keys are numbered from 0, and the newest
+ * encrypts all new metadata. Ciphertext under any key other than 0 begins with MARKER and the key's number.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
@@ -16,10 +17,11 @@ import { ObjectKey } from './object-key.ts';
 
 const HEAD = 'lockholm/object-head/1';
 const PARTS = 'lockholm/object-parts/1';
-/** A head under key 0 is only ciphertext, which begins with these 96 bits with negligible probability. */
+/** Ciphertext under key 0 has no prefix. The probability that it begins with these 96 bits is negligible. */
 const MARKER = Buffer.from('LHBUCKETKEY1');
 const PREFIX_SIZE = MARKER.length + 4;
 
+/** The metadata of an object, which is stored encrypted in the object's row. */
 export interface ObjectHead {
   /** The algorithm and type of the object's checksum. Absent if it has none. */
   readonly checksum?: ChecksumKind;
@@ -36,7 +38,7 @@ export interface ObjectHead {
   readonly tags?: Readonly<Record<string, string>>;
 }
 
-/** Seals and opens the heads of a bucket's objects. */
+/** Encrypts and decrypts the metadata of a bucket's objects. */
 export class BucketKey {
   readonly #keys: readonly Buffer[];
 
@@ -45,18 +47,18 @@ export class BucketKey {
     this.#keys = keys.map((bytes) => Buffer.from(bytes));
   }
 
-  /** The number of the key for new heads and part lists. */
+  /** The number of the key for new metadata and part lists. */
   get newest(): number {
     return this.#keys.length - 1;
   }
 
-  /** Returns the number of the key that a sealed head is under. */
+  /** Returns the number of the key under which this metadata was encrypted. */
   numberOf(sealed: Buffer): number {
     const hasPrefix = sealed.length >= PREFIX_SIZE && MARKER.compare(sealed, 0, MARKER.length) === 0;
     return hasPrefix ? sealed.readUInt32BE(MARKER.length) : 0;
   }
 
-  /** Encrypts a head. The nonce is fixed, so a generation MUST NOT be used for more than one head. */
+  /** Encrypts metadata. The nonce is fixed, so a generation MUST NOT be used for two different plaintexts. */
   sealHead(binding: ObjectBinding, head: ObjectHead): Buffer {
     const key = derive(assertDefined(this.#keys.at(-1), 'bucket key'), HEAD, binding.generation);
     const sealed = seal(key, encodeObjectBinding(binding), Buffer.from(canonicalJson(head)));
@@ -67,7 +69,10 @@ export class BucketKey {
     return Buffer.concat([prefix, sealed]);
   }
 
-  /** Derives the key of that generation's part list from the key with this number. The caller erases it. */
+  /**
+   * Derives the key for a multipart object's part list from bucket key `number`. The caller erases the
+   * result.
+   */
   partsKey(binding: ObjectBinding, number: number): ObjectKey {
     return ObjectKey.fromDerived(derive(this.#keyFor(binding, number), PARTS, binding.generation));
   }

@@ -1,12 +1,14 @@
 /**
- * STREAM (Hoang, Reyhanitabar, Rogaway, Vizar 2015, "Online Authenticated-Encryption and its Nonce-Reuse
- * Misuse-Resistance", section 7) over chunks of 64 KiB. Takes plaintext in pieces of any size; a chunk is
- * sealed only once it is known whether more follows.
+ * Encrypts object content in chunks of 64 KiB with the STREAM construction (Hoang, Reyhanitabar, Rogaway,
+ * Vizar 2015, "Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance", section 7).
+ *
+ * Plaintext may arrive in pieces of any size. The nonce marks the last chunk, so a chunk is encrypted only
+ * once it is known whether more data follows.
  */
 import { sealChunk } from './gcm.ts';
 import { CHUNK_SIZE, chunkNonce } from './layout.ts';
 
-/** Small objects are frequent, and do not need the memory for a whole chunk. */
+/** The initial buffer size. Small objects are frequent, and do not need the memory for a whole chunk. */
 const SMALL = 8 * 1024;
 
 /**

@@ -1,3 +1,5 @@
+/** The interface through which operations read the plaintext of a stored object. */
+
 import type { Checksum, Manifest } from './manifest.ts';
 
 /** A range of bytes. `end` is exclusive. */
@@ -6,7 +8,7 @@ export interface Range {
   readonly end: number;
 }
 
-/** The range of a caller that opens an object only for its manifest. */
+/** The range to pass when an object is opened only for its manifest, which has its size and digests. */
 export const NO_DATA: Range = { start: 0, end: 0 };
 
 /** An opened object, whether it is stored in one file or in several. */

@@ -1,11 +1,11 @@
 /**
- * Key derivation (base/crypto/kdf.ts) for stored objects. Labels and contexts:
+ * Derives the subkeys of stored objects with base/crypto/kdf.ts. The labels and contexts are listed in
  * docs/internals/formats/stored-object.md.
  */
 import { DERIVED_SIZE, deriveBlocks, type KdfLabel } from '../../../../base/crypto/kdf.ts';
 
 export const KEY_SIZE = DERIVED_SIZE;
 
-/** Returns `blocks` times 32 bytes, which the caller erases. */
+/** Derives `blocks` * 32 bytes from `key`. The caller erases the result. */
 export const derive = (key: Uint8Array, label: KdfLabel, context: Uint8Array, blocks = 1): Buffer =>
   deriveBlocks(key, label, context, blocks);

@@ -1,11 +1,16 @@
-/** AES-256-GCM (base/crypto/gcm.ts) for the parts of an object file. */
+/**
+ * AES-256-GCM helpers for the chunks, metadata and wrapped keys of stored objects. See base/crypto/gcm.ts.
+ */
 import { FIXED_NONCE, GCM_TAG_SIZE, gcmEncrypt, gcmOpen } from '../../../../base/crypto/gcm.ts';
 
 export { FIXED_NONCE, GCM_TAG_SIZE as TAG_SIZE } from '../../../../base/crypto/gcm.ts';
 
 const NO_AAD = Buffer.alloc(0);
 
-/** Returns ciphertext and tag separately, because joining them would copy the chunk. */
+/**
+ * Encrypts one chunk. The ciphertext and the tag are returned separately, because joining them would copy the
+ * chunk.
+ */
 export function sealChunk(key: Uint8Array, nonce: Uint8Array, plaintext: Uint8Array): Buffer[] {
   const { ciphertext, tag } = gcmEncrypt(key, nonce, NO_AAD, plaintext);
   return [ciphertext, tag];

@@ -1,6 +1,6 @@
 /**
- * The layout of an object file: header, chunks, sealed manifest (docs/internals/formats/stored-object.md,
- * "File").
+ * The byte layout of an encrypted object: a header, the encrypted chunks, and an encrypted manifest with the
+ * object's size and digests (docs/internals/formats/stored-object.md, "Sealed object").
  */
 import { TAG_SIZE } from './gcm.ts';
 
@@ -15,10 +15,12 @@ export const SEALED_CHUNK_SIZE = CHUNK_SIZE + TAG_SIZE;
 export const SALT_SIZE = 32;
 const COMMITMENT_SIZE = 32;
 export const HEADER_SIZE = SALT_AT + SALT_SIZE + COMMITMENT_SIZE;
-/** The maximum size of a sealed manifest, in bytes. */
+/** The maximum size of an encrypted manifest, in bytes. */
 export const MANIFEST_MAX = 1024;
 
-/** An empty object has one empty chunk, so that every stream has a last one. */
+/**
+ * Returns the number of chunks. An empty object has one empty chunk, so that every stream has a last chunk.
+ */
 export const chunkCount = (size: number): number => Math.max(1, Math.ceil(size / CHUNK_SIZE));
 /** Returns the file offset of the manifest for `size` bytes of plaintext. */
 export const manifestOffset = (size: number): number => HEADER_SIZE + size + chunkCount(size) * TAG_SIZE;
@@ -42,7 +44,7 @@ export interface Header {
   readonly commitment: Buffer;
 }
 
-/** Returns undefined if the bytes are not a header of this format version. */
+/** Parses a header. Returns undefined if the bytes are not a header of this format version. */
 export function parseHeader(bytes: Buffer): Header | undefined {
   if (bytes.length !== HEADER_SIZE || !bytes.subarray(0, 4).equals(MAGIC)) return undefined;
   if (bytes[4] !== VERSION || bytes[5] !== CHUNK_LOG2 || bytes.readUInt16BE(6) !== 0) return undefined;

@@ -1,6 +1,7 @@
 /**
- * The manifest: the size and digests of an object, which are known only after its last byte. It is sealed
- * canonical JSON (docs/internals/formats/stored-object.md, "Manifest").
+ * Encodes and parses an object's manifest: its size and digests, which are known only after the last byte.
+ * The manifest is canonical JSON, and is stored encrypted at the end of the object
+ * (docs/internals/formats/stored-object.md, "Manifest").
  */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 

@@ -1,3 +1,5 @@
+/** The errors for stored object content that is damaged or missing. */
+
 /** An error about one stored file. */
 abstract class ContentError extends Error {
   /** The name of the file, in hexadecimal. */
@@ -11,14 +13,15 @@ abstract class ContentError extends Error {
 }
 
 /**
- * A stored object failed authentication or does not match the index. The affected bytes are never returned.
+ * A stored object failed authentication or does not match its database row. The affected bytes are never
+ * returned.
  */
 export class AlteredObject extends ContentError {
   override readonly name = 'AlteredObject';
   readonly code = 'altered';
 }
 
-/** The index refers to content that is not in the data folder, or not in the bucket. */
+/** A database row refers to content that is not in the data folder or the external bucket. */
 export class MissingObject extends ContentError {
   override readonly name = 'MissingObject';
   readonly code = 'missing';

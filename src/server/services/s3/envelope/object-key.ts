@@ -1,6 +1,6 @@
 /**
- * The key of one stored object. It is separate from the data key that wraps it, so that the data key can
- * change without re-encrypting the content.
+ * The encryption key of one stored object. It is stored wrapped under a data key, so the data key can be
+ * replaced without re-encrypting the content.
  */
 
 import { randomBytes } from '../../../../base/crypto/random.ts';
@@ -13,22 +13,21 @@ const STREAM = 'lockholm/object-stream/1';
 const MANIFEST = 'lockholm/object-manifest/1';
 
 /**
- * Labels for metadata that is sealed outside a manifest: the head of one part, and the checksums of all
- * parts.
+ * The KDF labels for multipart metadata: the ETag and checksum of one part, and the checksums of all parts.
  */
 const subjects = { part: 'lockholm/object-part/1', sums: 'lockholm/object-sums/1' } as const;
 export type EnvelopeSubject = keyof typeof subjects;
 
 export interface StreamKey {
   readonly key: Buffer;
-  /** Commits to the key: it is infeasible to find two keys with the same commitment. */
+  /** The key commitment: it is infeasible to find two keys with the same value. */
   readonly commitment: Buffer;
 }
 
 /** Holds an object key and derives a subkey for each purpose. The key bytes leave this class only wrapped. */
 export class ObjectKey {
   readonly #bytes: Buffer;
-  /** The key of the outer layer, if the object has two layers. */
+  /** The key of the outer layer, if the object has two layers of encryption (DSSE-KMS). */
   readonly outer: ObjectKey | undefined;
 
   private constructor(bytes: Buffer, outer?: ObjectKey) {
@@ -59,7 +58,9 @@ export class ObjectKey {
     return new ObjectKey(Buffer.from(bytes));
   }
 
-  /** Returns undefined if the key was wrapped under another data key or for another object. */
+  /**
+   * Decrypts a wrapped key. Returns undefined if it was wrapped under another data key or for another object.
+   */
   static unwrap(dataKey: Uint8Array, wrapped: Uint8Array, binding: ObjectBinding): ObjectKey | undefined {
     const key = derive(dataKey, WRAP, binding.generation);
     const bytes = open(key, FIXED_NONCE, encodeObjectBinding(binding), wrapped);

@@ -1,4 +1,11 @@
-/** Wraps and unwraps object keys under an S3 root, a KMS key or a customer-provided key. */
+/**
+ * Wraps and unwraps the keys of objects. An object's key is wrapped under one of:
+ * - a data key from the account's S3 root key (SSE-S3; see s3-root.ts);
+ * - a data key from KMS (SSE-KMS);
+ * - a key that the client provides (SSE-C).
+ *
+ * This file also creates and caches bucket keys, which encrypt object metadata (bucket-key.ts).
+ */
 import type { Call } from '../../../../base/aws/call.ts';
 import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { randomBytes } from '../../../../base/crypto/random.ts';
@@ -24,9 +31,15 @@ interface RootWrap {
 
 /** The wrapped keys of a bucket, in base64. */
 export interface WrappedBucketKeys {
-  /** The first key. It never changes, and so also tells a bucket from an earlier one of the same name. */
+  /**
+   * The first key. It never changes, so it also distinguishes a bucket from an earlier one with the same
+   * name.
+   */
   readonly key: string;
-  /** The keys that rotations of the seal have added, oldest first, each with the generation that began. */
+  /**
+   * The keys that were added by rotations of the seal, oldest first, each with the seal generation it was
+   * made for.
+   */
   readonly laterKeys?: readonly { readonly key: string; readonly sealGeneration: number }[];
 }
 
@@ -89,19 +102,22 @@ export class ObjectKeys {
   }
 
   /**
-   * Returns keys that reach KMS through `kms`. Their cache is separate, because custody reports show this
-   * one.
+   * Returns an instance that gets KMS data keys from `kms`. It has its own bucket key cache, because the
+   * custody report shows which keys are in this instance's cache.
    */
   withDataKeys(kms: DataKeys): ObjectKeys {
     return new ObjectKeys(this.#roots, kms);
   }
 
-  /** Returns keys whose next data key under an S3 root has never wrapped anything. */
+  /**
+   * Returns an instance that shares no data keys with this one, so that its next SSE-S3 data key is a new
+   * one.
+   */
   withoutSharedDataKeys(): ObjectKeys {
     return new ObjectKeys(this.#roots, this.#kms);
   }
 
-  /** Returns the material under which a KMS key would wrap an object key now. */
+  /** Returns the key material that KMS would currently use to wrap a data key under `kmsKey`. */
   currentMaterial(call: CallFacts, kmsKey: string, context: EncryptionContext): Promise<CurrentMaterial> {
     return this.#kms.currentMaterial(call, kmsKey, context);
   }
@@ -123,7 +139,7 @@ export class ObjectKeys {
     return { by: 's3-root', dataKey: wrapped, objectKey, of: 'bucket', ...(root !== undefined && { root }) };
   }
 
-  /** Returns the member `root` that a new wrap under the account's S3 root gets. */
+  /** Returns the id of the account's current S3 root key, or undefined if that is the account's first. */
   currentRoot(account: AccountId): Promise<string | undefined> {
     return this.#roots.current(account);
   }
@@ -160,7 +176,10 @@ export class ObjectKeys {
     return key;
   }
 
-  /** Rejects unless KMS decrypts this data key, in base64, for the caller. */
+  /**
+   * Checks that KMS lets the caller decrypt this data key, which is in base64. Rejects with KMS's error
+   * otherwise.
+   */
   async checkDataKey(
     call: CallFacts,
     { keyArn, dataKey }: { readonly keyArn: string; readonly dataKey: string },
@@ -197,16 +216,20 @@ export class ObjectKeys {
     this.#bucketKeys.delete(wrapped);
   }
 
-  /** Empties the cache. The change feed does not say which key a deleted bucket had. */
+  /**
+   * Empties the bucket key cache. This is needed because the change feed does not identify a deleted bucket's
+   * key.
+   */
   releaseAll(): void {
     this.#bucketKeys.clear();
   }
 
   /**
-   * Returns a copy of a data key under the S3 root, which the caller erases. Clients read the ranges of an
-   * object, and objects that were written together, at the same time. Such reads share one call of the
-   * engine. Nothing is kept after its answer. Keys under KMS are never shared, because KMS authorises and
-   * logs each read.
+   * Unwraps an SSE-S3 data key, and returns a copy that the caller erases.
+   *
+   * Concurrent requests for the same key share one call to the key engine. That is common, because clients
+   * read several ranges of an object, or objects that were written together, in parallel. The key is not
+   * cached afterwards. KMS data keys are never shared, because KMS must authorise and log each read.
    */
   #unwrapTogether(account: AccountId, wrapped: string, context: EncryptionContext): Promise<Uint8Array> {
     const name = `${account} ${wrapped} ${JSON.stringify(context)}`;

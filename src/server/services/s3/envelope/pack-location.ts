@@ -1,14 +1,14 @@
-/** Sealed objects of up to this many bytes are stored in packs. That covers most objects of one chunk. */
+/** Objects of up to this encrypted size are stored in packs. That covers most objects with a single chunk. */
 export const PACKED_MAX = 64 * 1024;
 
 /**
- * The location of a sealed object in a pack, a file shared by many (docs/internals/formats/stored-object.md,
- * "Packs").
+ * The location of a small object in a pack, which is a file that many small objects share
+ * (docs/internals/formats/stored-object.md, "Packs").
  */
 export interface PackLocation {
-  /** 32 hexadecimal digits. */
+  /** The pack's file name: 32 hexadecimal digits. */
   readonly pack: string;
-  /** The offset in bytes. */
+  /** The offset in the pack, in bytes. */
   readonly at: number;
   readonly size: number;
 }

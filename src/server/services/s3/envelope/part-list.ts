@@ -1,6 +1,7 @@
 /**
- * The parts of an object from a multipart upload: canonical JSON (docs/internals/formats/stored-object.md,
- * "Objects of parts").
+ * The part list of a multipart object, and the encrypted metadata of its parts. Completing an upload copies
+ * no content: the object is stored as a list of its parts, in canonical JSON
+ * (docs/internals/formats/stored-object.md, "Objects of parts").
  */
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import type { ObjectBinding } from './binding.ts';
@@ -10,7 +11,7 @@ import type { ObjectKey } from './object-key.ts';
 
 export interface ListedPart {
   readonly generation: string;
-  /** The checksum of the sealed part. */
+  /** The checksum of the part's ciphertext. */
   readonly gmac: string;
   readonly number: number;
   /** Bytes of plaintext. */
@@ -19,7 +20,7 @@ export interface ListedPart {
 
 export interface PartList {
   readonly parts: readonly ListedPart[];
-  /** The `PartSums`, sealed under the object key, in base64. */
+  /** The `PartSums`, encrypted under the object key, in base64. */
   readonly sums?: string;
 }
 
@@ -30,7 +31,7 @@ export interface PartSums extends Checksum {
   readonly parts: readonly string[];
 }
 
-/** The metadata of a part, which is stored sealed. */
+/** The metadata of a part, which is stored encrypted. */
 export interface PartHead {
   readonly etag: string;
   readonly checksum?: Checksum;
@@ -52,10 +53,10 @@ export function parsePartList(bytes: Uint8Array, { generation }: ObjectBinding):
   return list;
 }
 
-/** Encrypts the head of a part, and returns base64. */
+/** Encrypts the metadata of a part, and returns base64. */
 export const sealPartHead = (key: ObjectKey, binding: ObjectBinding, head: PartHead): string =>
   sealJson(key, 'part', binding, head);
-/** Reverses `sealPartHead`. Throws AlteredObject if the head is not authentic. */
+/** Reverses `sealPartHead`. Throws AlteredObject if the metadata is not authentic. */
 export const openPartHead = (key: ObjectKey, binding: ObjectBinding, sealed: string): PartHead =>
   openJson(key, 'part', binding, sealed) as PartHead;
 

@@ -6,8 +6,8 @@ import type { ListedPart, PartSums } from './part-list.ts';
 import { ObjectReader, type ObjectToRead } from './reader.ts';
 
 /**
- * Presents the parts as one stream. Each part is opened, and its manifest verified, while the previous one is
- * opened and read, so that a range across two parts takes a bucket one round trip.
+ * Presents the parts as one stream. The next part is opened and verified in parallel with the current one, so
+ * that a range across two parts needs only one round trip to an external bucket.
  */
 export class PartsReader implements Content {
   readonly manifest: Manifest;

@@ -1,7 +1,8 @@
 /**
- * Memory for reading sealed files. Large buffers are fast, but a client that stops reading holds on to them.
- * So once the downloads of this process exceed a budget, the parties that are over their share read a single
- * chunk at a time.
+ * Allocates the buffers for reading encrypted objects, within a memory budget.
+ *
+ * Large buffers are fast, but a client that stops reading keeps its buffers in use. When the downloads of
+ * this process exceed the budget, callers that use more than their fair share read only one chunk at a time.
  */
 import { MemoryShares } from '../../../../base/scheduling/memory-shares.ts';
 import { currentParty } from '../../../../base/scheduling/party.ts';
@@ -32,7 +33,10 @@ export function countDownload(length: number): DisposableStack {
 /** Returns the number of chunks that a new reader may read at once. */
 export const batchSize = (): number => (downloads.isOverShare(currentParty()) ? 1 : FULL_BATCH);
 
-/** One extra byte reveals a manifest that is too long. */
+/**
+ * Returns the buffer size for a whole file. The extra byte makes it possible to detect a manifest that is too
+ * long.
+ */
 const bufferSize = (chunks: number): number => HEADER_SIZE + chunks * SEALED_CHUNK_SIZE + MANIFEST_MAX + 1;
 
 /** Returns a buffer that holds a whole file of this many chunks. */

@@ -1,10 +1,12 @@
 /**
- * Reads an object file. The manifest is verified first, which binds the file to the name and generation in
- * the index.
+ * Decrypts and authenticates one stored object (see layout.ts for the format). The manifest at the end of the
+ * file is verified first, which proves that the file belongs to the name and generation in the object's
+ * database row.
  *
- * The size in the index gives the offsets of the header, the manifest and every chunk. So all that a read
- * needs is prefetched when the file is opened, and a bucket answers in one round trip. Those bytes are not
- * looked at until the manifest is verified: there is no reader before that.
+ * The size in that row determines the offsets of the header, the manifest and every chunk. Everything that a
+ * read needs is therefore prefetched when the file is opened, which takes one round trip to an external
+ * bucket. The prefetched bytes are not used until the manifest is verified, because the reader is constructed
+ * only then.
  */
 import { timingSafeEqual } from 'node:crypto';
 import type { ObjectBinding } from './binding.ts';
@@ -35,11 +37,11 @@ const SMALL_FILE = 128 * 1024;
 export interface ObjectToRead {
   readonly stored: SealedBytes;
   readonly binding: ObjectBinding;
-  /** The plaintext size in bytes, according to the index. */
+  /** The plaintext size in bytes, according to the object's row. */
   readonly size: number;
   /**
    * The range that the caller is going to read: by default everything, and NO_DATA for the manifest alone.
-   * Reading another range works too, but takes a bucket one request for each batch.
+   * Reading another range works too, but needs one request per batch if the content is in an external bucket.
    */
   readonly willRead?: Range | undefined;
 }
@@ -83,7 +85,7 @@ export class ObjectReader implements Content {
       : ObjectReader.#openInner(object, key, key.outer);
   }
 
-  /** Opens the inner layer of an object with two layers. */
+  /** Opens the inner layer of an object with two layers of encryption (DSSE-KMS). */
   static async #openInner(object: ObjectToRead, key: ObjectKey, outerKey: ObjectKey): Promise<ObjectReader> {
     const { size, binding } = object;
     const end = { start: manifestOffset(size), end: innerSize(size) };
@@ -91,7 +93,7 @@ export class ObjectReader implements Content {
     const outer = await ObjectReader.#openFile({ ...object, size: end.end }, outerKey, ranges);
     let kept = false;
     try {
-      // The header is read last, so that the outer layer still has its chunk when the data begins in it.
+      // Read the header last, so that its chunk is still cached in the outer reader when the data is read.
       const sealed = parseEnd(await readAt(outer, end.start, end.end - end.start));
       const start = await readAt(outer, 0, HEADER_SIZE);
       if (sealed === undefined) throw altered(binding.generation, 'its inner object has no valid manifest');
@@ -103,7 +105,7 @@ export class ObjectReader implements Content {
     }
   }
 
-  /** `ranges` are those of the plaintext that will be read, in ascending order of their starts. */
+  /** Opens one layer. `ranges` are the plaintext ranges that will be read, sorted by their start. */
   static async #openFile(
     object: ObjectToRead,
     key: ObjectKey,
@@ -279,8 +281,8 @@ const dataRanges = (object: ObjectToRead): Range[] =>
   isManifestOnly(object) ? [] : [object.willRead ?? { start: 0, end: object.size }];
 
 /**
- * Returns the ranges of the file that have its header and the chunks of these ranges of plaintext. If the
- * first chunk is among them, it shares its range with the header.
+ * Converts plaintext ranges into the file ranges of their chunks, and adds the header's range. If the first
+ * chunk is included, it shares one range with the header.
  */
 function withHeader(ranges: readonly Range[], size: number): Range[] {
   const sealed = ranges.map(({ start, end }) => {

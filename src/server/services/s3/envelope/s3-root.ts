@@ -1,6 +1,9 @@
 /**
- * The S3 root keys of an account, stored as tokens that only an engine opens. The first is created on first
- * use. Each rotation of the seal adds one, which is then used for new data keys.
+ * The S3 root keys, which protect an account's SSE-S3 data keys and its bucket keys. Each root key is stored
+ * as a token, an encrypted form that only the key engine can decrypt.
+ *
+ * An account's first root key is created on first use. Each rotation of the server's seal adds another, which
+ * is then used for new data keys.
  */
 
 import { canonicalContext, type EncryptionContext } from '../../../../base/aws/encryption-context.ts';
@@ -19,18 +22,20 @@ export interface S3Root {
   readonly created: number;
   /** Base64. */
   readonly token: string;
-  /** In the row of the first root: the newest of the later ones, and the generation that it was made for. */
+  /**
+   * The current root key and the seal generation that it was made for. Set only in the first root key's row.
+   */
   readonly current?: { readonly id: string; readonly sealGeneration: number };
 }
 
-/** The first root of an account has the id `<account>`, and later ones `<account>/<root id>`. */
+/** The S3 root keys. An account's first has the row id `<account>`, and later ones `<account>/<root id>`. */
 export const s3RootTable = defineRenewedTable<S3Root>({
   name: 's3-root',
   sinceSchema: 9,
   secret: { kind: 's3-root', renewal: 'by-server' },
   backup: 'sync',
   isDeciding: true,
-  // Data keys that are encrypted under a root may still be in memory.
+  // A reset keeps the root keys, because data keys that are wrapped under them may still be in memory.
   onReset: 'keep',
   token: { binding: ({ id, value }) => s3RootBinding(accountOfRoot(id), value) },
   files: 'none',
@@ -40,7 +45,7 @@ export const s3RootTable = defineRenewedTable<S3Root>({
 export const accountOfRoot = (rowId: string): AccountId =>
   assertDefined(parseAccountId(rowId.split('/', 1)[0] ?? ''), 'account');
 
-/** Returns the binding of the root's token. One root serves all Regions. */
+/** Returns the identity to which the root key's token is bound. One root key serves all Regions. */
 export const s3RootBinding = (account: string, { id }: Pick<S3Root, 'id'>): Binding => ({
   kind: 's3-root',
   partition: PARTITION,
@@ -56,7 +61,7 @@ export const s3RootBinding = (account: string, { id }: Pick<S3Root, 'id'>): Bind
 export interface S3RootParts {
   readonly rows: Rows;
   readonly engine: Engine;
-  /** Commits a new root together with its journal event. */
+  /** Commits a new root together with its audit event. */
   readonly commitRoot: (account: AccountId, root: S3Root, change: RowsChange) => Promise<void>;
   readonly now: () => number;
 }
@@ -68,7 +73,7 @@ export interface WrappedDataKey {
   readonly root: string | undefined;
 }
 
-/** Has the engine generate and unwrap data keys under the S3 roots of accounts. */
+/** Generates and unwraps data keys under the S3 root keys, by calling the key engine. */
 export class S3Roots {
   readonly #parts: S3RootParts;
   readonly #encoded = new WeakMap<Stored<S3Root>, ReturnType<typeof bound>>();
@@ -139,14 +144,18 @@ export class S3Roots {
   }
 }
 
-/** A wrapped data key has the 16 bytes of its root's UUID after the byte of its scheme. */
+/**
+ * Returns the id of the root key that wrapped a data key. The id is the 16-byte UUID after the scheme byte.
+ */
 const rootIdOf = (wrapped: Uint8Array): string =>
   wrapped
     .subarray(1, 17)
     .toHex()
     .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 
-/** The bytes are kept as long as the row, so they are copied out of Node's pool. */
+/**
+ * Encodes a root key for the engine. The result is cached, so the bytes are copied out of Node's buffer pool.
+ */
 const bound = ({ id, value }: Stored<S3Root>) => ({
   binding: new Uint8Array(encodeBinding(s3RootBinding(accountOfRoot(id), value))),
   token: new Uint8Array(Buffer.from(value.token, 'base64')),

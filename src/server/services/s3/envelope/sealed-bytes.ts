@@ -1,13 +1,19 @@
-/** How the envelope reads and writes sealed bytes, wherever they are stored. */
+/**
+ * The interfaces through which the encryption code reads and writes encrypted ("sealed") objects, whether
+ * they are in local files or in an external bucket.
+ */
 import type { Range } from './content.ts';
 
 /** A stored sealed object. All methods fail with ENOENT or MissingObject if it does not exist. */
 export interface SealedBytes {
   /** Returns the first bytes, up to `maxBytes`. A file is read synchronously, so the number MUST be small. */
   readSmall(maxBytes: number): Buffer | Promise<Buffer>;
-  /** Reads an object of at most a few MiB, like `open`, one `fill` from the start and `close`. */
+  /**
+   * Reads an object of at most a few MiB into the buffer. Equivalent to `open`, `fill` at offset 0, and
+   * `close`.
+   */
   readInto(buffer: Buffer): Promise<Buffer>;
-  /** The caller MUST close the source. */
+  /** Opens the object for random access. The caller MUST close the result. */
   open(): Promise<Source>;
 }
 
@@ -25,7 +31,7 @@ export interface Source {
 
 /** Receives the bytes of a sealed object in order. Each call MUST have settled before the next. */
 export interface Sink {
-  /** The caller may reuse the bytes once this has settled. */
+  /** Appends bytes. The caller may reuse the buffers once the promise has settled. */
   write(...parts: Uint8Array[]): Promise<void>;
   /** Resolves when the bytes are durable. */
   finish(): Promise<void>;

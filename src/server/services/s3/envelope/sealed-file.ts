@@ -1,7 +1,7 @@
 /**
- * Writes a sealed object: the header, the chunks as they arrive, and the sealed manifest. The file has no
- * effect until a row refers to it. `finish` makes it durable, except for a small object, which goes into a
- * pack.
+ * Writes an encrypted ("sealed") object: the header, the chunks as they arrive, and the manifest (layout.ts).
+ * The file has no effect until a database row refers to it. `finish` makes the file durable. A small object
+ * gets no file: `finish` returns its bytes, and the caller appends them to a shared pack file.
  */
 import { Gmac } from '../../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../../base/crypto/random.ts';
@@ -65,15 +65,18 @@ export class SealedFile {
     this.#add([header]);
   }
 
-  /** Copies the piece. If it returns a promise, the caller MUST wait for it before the next call. */
+  /**
+   * Encrypts a piece of plaintext, and keeps no reference to it. If a promise is returned, the caller MUST
+   * await it before the next call.
+   */
   write(piece: Buffer): Promise<void> | undefined {
     this.#add(this.#sealer.push(piece));
     return this.#readyBytes >= BATCH ? this.#flush() : undefined;
   }
 
   /**
-   * Resolves with the bytes of a small object, which has no file. Otherwise resolves when the sink has
-   * finished.
+   * Writes the last chunk and the manifest. For a small object, nothing is written and the whole ciphertext
+   * is returned instead.
    */
   async finish(sealedManifest: Uint8Array): Promise<Buffer | undefined> {
     this.#add([...this.#sealer.finish(), sealedManifest]);
@@ -116,7 +119,7 @@ export class SealedFile {
     for (const part of batch) this.#gmac.update(part);
     await this.#writing;
     this.#writing = this.#sink.write(...batch).then(() => {
-      // Header and manifest belong to the caller, and are smaller than a chunk.
+      // Free only the chunks. The header and the manifest belong to the caller, and are always smaller.
       for (const part of batch) if (part.length === CHUNK_SIZE) release(part);
     });
     // The next flush, `finish` or `abort` awaits the write.

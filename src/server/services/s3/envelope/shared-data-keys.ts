@@ -1,6 +1,7 @@
 /**
- * Objects written to a bucket within a second share one data key, which saves an engine call per object. Each
- * object key is still wrapped under a key derived for that object alone.
+ * A short-lived cache of SSE-S3 data keys. Objects that are written to a bucket within a second share one
+ * data key, which saves a call to the key engine per object. Each object's own key is still wrapped under a
+ * key that is derived for that object alone.
  */
 import type { AccountId } from '../../../../base/ids.ts';
 import type { WrappedDataKey } from './s3-root.ts';
@@ -9,7 +10,7 @@ import type { WrappedDataKey } from './s3-root.ts';
 const LIFE_MS = 1000;
 
 export interface SharedDataKey extends Pick<WrappedDataKey, 'root'> {
-  /** A timer erases it, so it MUST be used before yielding to the event loop. */
+  /** The data key. A timer erases it, so it MUST be used before yielding to the event loop. */
   readonly plaintext: Uint8Array;
   /** Base64. */
   readonly wrapped: string;
@@ -17,10 +18,10 @@ export interface SharedDataKey extends Pick<WrappedDataKey, 'root'> {
 
 /** Objects share a data key only if they have the same scope. */
 interface Scope {
-  /** Another account may soon own a bucket of the same name. */
+  /** The bucket's owner. It is included because the bucket's name may pass to another account. */
   readonly account: AccountId;
   readonly bucket: string;
-  /** The account's current root. A thief may have the one that it replaced. */
+  /** The account's current S3 root key. It is included because the previous root key may be compromised. */
   readonly root: string | undefined;
 }
 

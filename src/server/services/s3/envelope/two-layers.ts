@@ -1,6 +1,6 @@
 /**
- * The second layer of DSSE-KMS: a sealed object whose content is a sealed object, each under a key of its own
- * (docs/internals/formats/stored-object.md, "Two layers").
+ * Dual-layer encryption (DSSE-KMS). The object is encrypted twice, under independent keys: the plaintext of
+ * the outer layer is a complete encrypted object (docs/internals/formats/stored-object.md, "Two layers").
  */
 import type { ObjectBinding } from './binding.ts';
 import { ChunkSealer } from './chunk-sealer.ts';

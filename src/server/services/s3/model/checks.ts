@@ -1,4 +1,7 @@
-/** The digests that a client declares for its body: Content-MD5 and one checksum, in a header or trailer. */
+/**
+ * Verifies a request body against the digests that the client declares: Content-MD5, and one checksum in a
+ * header or trailer. Also formats checksums for responses.
+ */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import type { XmlElement } from '../../../platform/api/rest-xml/xml.ts';
@@ -23,7 +26,8 @@ export const checksumHeaders: SupportedHeaders = {
   ...Object.fromEntries(algorithms.map((name) => [PREFIX + name, 'any' as const])),
   'x-amz-checksum-type': ['FULL_OBJECT'],
   [NAMED]: names,
-  // minio-go sends it with the checksum of a body. S3 reads it only where it computes one itself.
+  // minio-go sends this header along with a checksum. S3 uses it only in operations that compute a new
+  // checksum.
   'x-amz-checksum-algorithm': 'any',
 };
 
@@ -132,7 +136,7 @@ export const checksumReply = (checksum: Checksum): readonly string[] => [
 ];
 
 /**
- * Returns the checksum header without validating it, for requests in which it covers the object, not the
+ * Returns the checksum header without validating it. Use it if the checksum covers the object instead of the
  * body.
  */
 export function givenChecksum(head: HttpHead): Checksum | undefined {

@@ -1,4 +1,6 @@
-/** Conditional requests (RFC 9110, section 13), in the order of its section 13.2.2. */
+/**
+ * Evaluates conditional requests, such as If-Match (RFC 9110, section 13), in the order of section 13.2.2.
+ */
 
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { invalidArgument, notImplemented, preconditionFailed } from '../errors.ts';
@@ -40,7 +42,7 @@ export function notModified(
     throw preconditionFailed(`${prefix}If-Unmodified-Since`);
   }
   if (noneMatch !== undefined) return listed(noneMatch, etag);
-  // S3 ignores a date in the future, with which a client whose clock is fast would keep stale data.
+  // S3 ignores a date in the future. Otherwise a client with a fast clock would keep stale data.
   const since = dateOf(head.get('if-modified-since'));
   return seconds(modified) <= since && since <= seconds(now);
 }
@@ -90,7 +92,7 @@ export function writeConditions(head: HttpHead): WriteConditions {
   return { ...(ifMatch !== undefined && { ifMatch }), ...(ifNoneMatch !== undefined && { ifNoneMatch }) };
 }
 
-/** The conditions that the object must fulfil for a deletion. Without any, the object need not exist. */
+/** The conditions that an object must meet to be deleted. If there are none, the object need not exist. */
 export interface DeleteConditions {
   readonly ifMatch?: string | undefined;
   /** Milliseconds since the epoch. */

@@ -1,6 +1,6 @@
 /**
- * Keys that clients send with each request: SSE-C (S3 user guide, "Using server-side encryption with
- * customer-provided keys").
+ * Parses and checks customer-provided keys (SSE-C), which clients send with each request (S3 user guide,
+ * "Using server-side encryption with customer-provided keys").
  */
 
 import { hash } from 'node:crypto';
@@ -50,7 +50,10 @@ const refused = (message: string, value?: string): RestXmlError => invalidArgume
 const missing = (what: string): RestXmlError =>
   refused(`Requests specifying Server Side Encryption with Customer provided keys must provide ${what}.`);
 
-/** S3 requires no MD5 for reads, and answers any wrong key in the same way, whatever its size. */
+/**
+ * Parses one set of SSE-C headers. As on S3, a read needs no MD5, and treats a key of the wrong size like any
+ * other wrong key.
+ */
 function parseKey(head: HttpHead, headers: SupportedHeaders, writes: boolean): CustomerKey | undefined {
   const [algorithm, key, given] = Object.keys(headers).map((name) => head.get(name));
   if (algorithm === undefined && key === undefined && given === undefined) return undefined;

@@ -1,6 +1,10 @@
 /**
- * The keys that an object was under before (docs/internals/formats/stored-object.md, "Earlier keys"). Backups
- * and older versions still have the content under them, so the custody report counts them.
+ * Tracks the keys that protected an object's content before its current key
+ * (docs/internals/formats/stored-object.md, "Earlier keys").
+ *
+ * After a copy, an overwrite or a re-encryption, backups and older versions may still hold the content under
+ * an earlier key. The custody report, which shows who can read the data, must therefore include those keys.
+ * Each object's row lists them in `earlier`.
  */
 
 import type { CallRecord } from '../../../../base/aws/call.ts';
@@ -8,13 +12,13 @@ import type { Wrap } from '../envelope/object-keys.ts';
 import type { ObjectRow, StoredBucket } from './rows.ts';
 import type { EarlierKey, Protection } from './tallies.ts';
 
-/** Stands for a history that was too long. */
+/** The placeholder for the oldest entries of a list that has exceeded MAX_ENTRIES. */
 export const UNKNOWN_MATERIAL = 'unknown';
 const MAX_ENTRIES = 8;
 
 /**
- * Returns `kms <key ARN> <material id>`, `customer`, `s3-root <account>` for the account's first root, or
- * `s3-root <account> <root id>`.
+ * Returns the name of the key material that protects an object: `kms <key ARN> <material id>`, `customer`,
+ * `s3-root <account>` for the account's first root key, or `s3-root <account> <root id>`.
  */
 export function materialOf(wrap: Protection, account: string): string {
   if (wrap.by === 'kms') return `kms ${wrap.keyArn} ${wrap.materialId}`;
@@ -23,7 +27,8 @@ export function materialOf(wrap: Protection, account: string): string {
 }
 
 /**
- * Adds a write's material to its event, from which the journal derives all materials that a bucket has used.
+ * Adds a write's key material to its audit event. The audit log then shows all materials that a bucket has
+ * used.
  */
 export function recordMaterial(
   record: CallRecord,
@@ -39,14 +44,17 @@ export function recordMaterial(
 }
 
 /**
- * Adds the material of a copy's source to its event, so that the journal can follow content from one key to
- * another.
+ * Adds the key material of a copy's source to the audit event, so that content can be traced from key to key.
  */
 export function recordSource(record: CallRecord, { wrap }: ObjectRow, { value }: StoredBucket): void {
   record.additionalEventData = { ...record.additionalEventData, takenFrom: materialOf(wrap, value.account) };
 }
 
-/** Returns the list for content that comes from `row`. A `copy` leaves that row in place, a `rekey` never. */
+/**
+ * Returns the earlier keys of content that is derived from `row`: the row's own earlier keys, and its current
+ * key. `how` determines whether the old row remains. It does after `copy`, and never after `rekey`. In the
+ * other cases, it may remain if the bucket is versioned.
+ */
 export function inheritKeys(
   how: 'copy' | 'overwrite' | 'rekey' | 'rewrap',
   row: Pick<ObjectRow, 'earlier' | 'wrap'>,
@@ -61,7 +69,10 @@ export function inheritKeys(
   ]);
 }
 
-/** Returns the list for an object under `wrap` that replaces `old`. */
+/**
+ * Returns the earlier keys of a new object under `wrap` that replaces `old`. `copied` are those from its
+ * sources.
+ */
 export function keysAfterWrite(
   copied: readonly EarlierKey[],
   old: ObjectRow | undefined,
@@ -74,7 +85,10 @@ export function keysAfterWrite(
   return mergeKeys(addsNothing ? copied : [...copied, ...inheritKeys('overwrite', old, bucket, time)]);
 }
 
-/** Returns one entry for each bucket and material. Those beyond the limit become a single unknown one. */
+/**
+ * Merges entries with the same bucket and material. If too many remain, the oldest become one
+ * UNKNOWN_MATERIAL entry.
+ */
 function mergeKeys(keys: readonly EarlierKey[]): readonly EarlierKey[] {
   if (keys.length < 2) return keys;
   const groups = Map.groupBy(keys, ({ bucket, material }) => `${bucket} ${material}`);
@@ -84,7 +98,7 @@ function mergeKeys(keys: readonly EarlierKey[]): readonly EarlierKey[] {
   return [{ ...oldest, material: UNKNOWN_MATERIAL, bucket: '' }, ...merged];
 }
 
-/** Combines two entries into one that counts for as long as either does. */
+/** Merges two entries conservatively, so that the result applies for as long as either entry would. */
 export const worstOf = (a: EarlierKey, b: EarlierKey): EarlierKey => ({
   ...a,
   time: Math.max(a.time, b.time),

@@ -1,11 +1,14 @@
 /**
- * The headers of a long operation, which are sent before it commits (S3 API reference, "CopyObject"). Once
- * they are sent, the operation must match them or fail.
+ * Lets a long operation send its response headers before it commits, so that the client does not time out (S3
+ * API reference, "CopyObject"). Once the headers are sent, the operation's result must match them, or the
+ * operation must fail.
  */
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import { orderOfId } from './versions/version-rows.ts';
 
-/** SDKs retry after this error, even in a response with status 200. */
+/**
+ * Returns the error for a request that lost a race. SDKs retry SlowDown, even in a response with status 200.
+ */
 export const overtaken = (): RestXmlError =>
   new RestXmlError(
     503,
@@ -13,6 +16,7 @@ export const overtaken = (): RestXmlError =>
     'Another request changed the object or its bucket meanwhile. Please try again.',
   );
 
+/** Holds the headers that an operation offers for early sending, and records whether they were sent. */
 export class EarlyReply {
   #headers: readonly string[] | undefined;
   #version: string | undefined;
@@ -36,8 +40,9 @@ export class EarlyReply {
   }
 
   /**
-   * Returns the version id to commit, given the next free one, and withdraws an offer that was not sent.
-   * Throws SlowDown if the id that was sent would not be the newest.
+   * Returns the version id to commit: the id that was already sent, or else `next`, the next free id. Headers
+   * that were not sent yet are withdrawn. Throws SlowDown if the id that was sent would no longer be the
+   * newest.
    */
   settle(next: string | undefined): string | undefined {
     if (!this.#isSent) this.#headers = undefined;

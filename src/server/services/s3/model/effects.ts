@@ -1,6 +1,12 @@
 import type { Effects } from '../../../platform/service/effects.ts';
 
-/** Conditions on tags count as met, so changing tags adds nothing. ACLs never grant access here. */
+/**
+ * Classifies every S3 action for the custody report, which shows who can read data. An action either reads
+ * data (`reads`), gives control of the resource (`resource`), or does neither (`none`).
+ *
+ * Changing tags is `none`, because the report already assumes that conditions on tags are met. Changing ACLs
+ * is `none`, because ACLs never grant access in Lockholm.
+ */
 export const effects = {
   GetObject: 'reads',
   GetObjectVersion: 'reads',
@@ -82,11 +88,14 @@ export const effects = {
   PutObjectVersionAcl: 'none',
   PutObjectVersionTagging: 'none',
   PutReplicationConfiguration: 'none',
-  // A move to another key also needs the permission to read.
+  // Moving objects to another key also requires the permission to read them.
   RekeyObjects: 'none',
   TagResource: 'none',
   UntagResource: 'none',
 } satisfies Effects;
 
-/** Only an action with an effect can be authorised. */
+/**
+ * An S3 action. The type is derived from `effects`, so code cannot authorise an action that is not
+ * classified.
+ */
 export type S3Action = `s3:${keyof typeof effects}`;

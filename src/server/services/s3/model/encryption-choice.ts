@@ -1,3 +1,8 @@
+/**
+ * The types that describe how a new object is encrypted. `chooseEncryption` in encryption.ts makes the
+ * choice.
+ */
+
 import type { RequestedKey } from './requested-key.ts';
 import type { BucketEncryption } from './rows.ts';
 
@@ -10,6 +15,6 @@ export type ObjectEncryption =
 export interface EncryptionChoice {
   readonly encryption: ObjectEncryption;
   readonly context: Readonly<Record<string, string>> | undefined;
-  /** Present if a request writes under a KMS key. */
+  /** The KMS key as policies see it. Present if the request writes under a KMS key. */
   readonly requestedKey?: RequestedKey | undefined;
 }

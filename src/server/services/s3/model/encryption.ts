@@ -1,6 +1,6 @@
 /**
- * Selects the encryption of an object from request headers and bucket defaults ("Protecting data with
- * encryption").
+ * Selects the encryption of a new object from the request headers and the bucket's default, and formats the
+ * encryption headers of responses (S3 user guide, "Protecting data with encryption").
  */
 
 import type { Call } from '../../../../base/aws/call.ts';
@@ -18,7 +18,10 @@ const SSE = 'x-amz-server-side-encryption';
 export const KEY_ID = `${SSE}-aws-kms-key-id`;
 const CONTEXT = `${SSE}-context`;
 const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
-/** Two layers: the outer one is under the S3 root. */
+/**
+ * Dual-layer encryption. The inner layer is under a KMS key, and the outer layer under the account's S3 root
+ * key.
+ */
 const DSSE = 'aws:kms:dsse';
 
 export const encryptionHeaders: SupportedHeaders = {
@@ -60,7 +63,7 @@ export function chooseEncryption(
   return { encryption, context, requestedKey: new RequestedKey(name, isOmitted, resolve) };
 }
 
-/** S3 ignores bucket keys under DSSE-KMS. */
+/** Whether the S3 Bucket Keys option applies. S3 ignores the option under DSSE-KMS. */
 export const usesBucketKey = ({ algorithm, bucketKey }: ObjectEncryption): boolean =>
   bucketKey === true && algorithm !== DSSE;
 
@@ -76,7 +79,8 @@ export function requestedEncryption(head: HttpHead): RequestedEncryption {
   if (algorithm !== 'aws:kms' && algorithm !== DSSE) {
     if (algorithm !== undefined && algorithm !== 'AES256') throw unknownAlgorithm(algorithm);
     const [name, value] = key !== undefined ? [KEY_ID, key] : [CONTEXT, context];
-    // An ignored key id would satisfy a policy that requires that key.
+    // Refuse a key id instead of ignoring it. An ignored id would still satisfy a policy that requires that
+    // key.
     if (value !== undefined) throw needsKms(name, value);
     if (hasCustomerKey(head)) return { encryption: { algorithm: 'SSE-C' } };
     return algorithm === undefined ? bucketKey : { ...bucketKey, encryption: { algorithm } };
@@ -154,7 +158,9 @@ export function encryptionReply({ wrap }: Pick<ObjectRow, 'wrap'>): readonly str
   return [SSE, algorithm, KEY_ID, wrap.keyArn, ...(wrap.of === 'bucket' ? [BUCKET_KEY, 'true'] : [])];
 }
 
-/** Returns the headers with which an upload would ask for this encryption, for the conditions of policies. */
+/**
+ * Returns the headers with which an upload would request this encryption, for evaluating policy conditions.
+ */
 export const encryptionConditions = (encryption: BucketEncryption): Readonly<Record<string, string>> => ({
   [SSE]: encryption.algorithm,
   ...(encryption.algorithm !== 'AES256' && encryption.key !== undefined && { [KEY_ID]: encryption.key }),
@@ -191,7 +197,10 @@ export function parseBucketEncryption(document: XmlNode): BucketEncryption {
   return { algorithm, ...more };
 }
 
-/** SSE-C is blocked unless the list is present and contains only `NONE`. */
+/**
+ * Whether `BlockedEncryptionTypes` allows SSE-C. It does only if the list is present and contains only
+ * `NONE`.
+ */
 function allowsCustomerKeys(blocked: XmlNode | undefined): boolean {
   const types = (blocked?.only('EncryptionType').all('EncryptionType') ?? []).map(({ token }) => token);
   if (!types.every((type) => type === 'SSE-C' || type === 'NONE')) throw malformedXml();

@@ -1,8 +1,9 @@
 /**
- * Lists keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one common prefix,
- * and the scan skips the rest of them.
+ * Lists a bucket's keys in UTF-8 byte order. Keys that are equal up to a delimiter are rolled up into one
+ * common prefix, and the scan skips the rest of them.
  *
- * A damaged row is listed too. If it were left out, `sync --delete` would delete the client's good copy.
+ * An object whose row is damaged is listed too. If it were omitted, `aws s3 sync --delete` would delete the
+ * client's good copy.
  */
 
 import type { DamagedRow } from '../../../platform/database/damage.ts';
@@ -45,7 +46,8 @@ const ESCAPED = /[^ #$%+-;=?-\ufffd]/g;
 const MAX_ESCAPED = 50_000;
 
 /**
- * Ends a page early if encoding it would hold the event loop. S3 may return fewer keys than requested, too.
+ * Limits the size of a page. It ends the page early if escaping the keys would block the event loop for too
+ * long. Clients accept that, because S3 may also return fewer keys than requested.
  */
 export class PageSize {
   #entries: number;
@@ -107,7 +109,10 @@ export async function listRows<Row>(
   }
 }
 
-/** A common prefix that was listed is not listed again. */
+/**
+ * Returns the scan position. If the last page ended with a common prefix, all keys with that prefix are
+ * skipped.
+ */
 function startAfter({ after, prefix, delimiter }: ListRequest): string {
   return commonPrefix(after, prefix, delimiter) === after && after !== '' ? after + LAST : after;
 }

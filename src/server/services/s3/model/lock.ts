@@ -183,7 +183,7 @@ export async function lockReply(
   ];
 }
 
-/** Formats a lock for the journal. */
+/** Formats an Object Lock setting for the audit log. */
 export const lockFacts = ({ retention, hold }: ObjectLock) => ({
   ...(retention && { mode: retention.mode, retainUntilDate: new Date(retention.until).toISOString() }),
   ...(hold !== undefined && { legalHold: hold ? 'ON' : 'OFF' }),

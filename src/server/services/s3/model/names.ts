@@ -6,7 +6,7 @@ const BUCKET = /^(?=.{3,63}$)[a-z0-9](?:[a-z0-9-]*[a-z0-9])?(?:\.[a-z0-9](?:[a-z
 const ADDRESS = /^[0-9]{1,3}(?:\.[0-9]{1,3}){3}$/;
 const PREFIXES = ['xn--', 'sthree-', 'amzn-s3-demo-'];
 const SUFFIXES = ['-s3alias', '--ol-s3', '.mrap', '--x-s3', '--table-s3'];
-/** Paths that the server itself answers. */
+/** Names that are reserved because the server itself answers these paths. */
 const RESERVED = ['healthz'];
 const KEY_BYTES = 1024;
 

@@ -1,3 +1,12 @@
+/**
+ * Keeps a call from reading the objects of a different bucket than the one it was authorised for.
+ *
+ * Row ids contain only the bucket's name. During a call, the bucket may be deleted and its name taken by
+ * another tenant. So after each read, the bucket is read again, and the call fails with NoSuchBucket unless
+ * the bucket still has the same bucket key, which is unique to it. In a high-availability cluster, this check
+ * first catches up with the changes of other nodes.
+ */
+
 import type { ScanOptions } from '../../../platform/database/contract.ts';
 import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import type { Table } from '../../../platform/database/table.ts';
@@ -7,14 +16,14 @@ import { bucketTable, getBucket, objectTable, type StoredBucket } from './rows.t
 import type { S3 } from './s3.ts';
 import { contentTables } from './versions/version-rows.ts';
 
-/** Parts are absent because they are found only through their upload, and are dropped after their bucket. */
+/**
+ * The tables whose reads are checked. Parts are omitted: they are found only through their upload, and are
+ * deleted after their bucket.
+ */
 const tablesOfBuckets: ReadonlySet<string> = new Set([...contentTables, uploadTable].map(({ name }) => name));
 
 /**
- * The rows as one call reads them. Row ids contain only a bucket's name, which another tenant can take during
- * the call. So each read rechecks the bucket afterwards, and rejects with NoSuchBucket unless it still has
- * the same bucket key. If another node can have replaced the bucket, the recheck first catches up with the
- * change feed.
+ * The view of the database for one call. It checks after each read that the pinned buckets were not replaced.
  */
 export class PinnedRows implements Rows {
   readonly #rows: Rows;
@@ -42,7 +51,8 @@ export class PinnedRows implements Rows {
     const read = () => this.#recheck(table, id, this.#rows.get(table, id));
     const cached = this.#catchUp && this.#rows.peek(table, id);
     if (cached === undefined) return read();
-    // If the recheck's catch-up evicts the row, it may be older than what this call has already scanned.
+    // If catching up has evicted the cached row, read it again. It may be older than rows this call has
+    // already seen.
     return read().then((found) => (this.#rows.peek(table, id) === cached ? found : read()));
   }
 

@@ -1,29 +1,34 @@
 /**
- * The KMS key under which a request writes, for policies and for the write.
+ * Resolves the KMS key of a write, so that policies evaluate the same key that the write uses.
  *
- * A client can name one key in four ways, or leave it to the bucket's default. A policy that saw only that
- * text would ban a key in one spelling and admit it in another. So policies see the key's ARN.
+ * A client can identify a key by id, ARN, alias or alias ARN, or rely on the bucket's default. If policies
+ * saw only the request's text, a Deny could be evaded with another spelling. Policies therefore see the key's
+ * ARN.
  *
- * The name is resolved only if KMS would let the caller use the key. Otherwise policies see the text, whether
- * or not it names a key: a caller can write policies of its own, and could use them to probe the aliases of
- * another account.
+ * The name is resolved only if KMS would let the caller use the key. Otherwise policies see the text as it
+ * is, whether or not such a key exists. Without this rule, callers could write policies that probe the
+ * aliases of another account.
  *
- * The write still gives KMS the name as it was written, because key policies can test `kms:RequestAlias`. An
- * alias can move in between, so the write fails unless KMS used the key that policies saw.
+ * The write still passes the original name to KMS, because key policies can test `kms:RequestAlias`. An alias
+ * can be repointed in between, so the write fails unless KMS used the key that the policies saw.
  */
 
 import type { ConditionValues } from '../../../../base/aws/call.ts';
 import { parseKmsArn } from '../../../../base/ids.ts';
 import { overtaken } from './early-reply.ts';
 
+/** The KMS key of one write. Its name is resolved at most once, and only if a policy tests the key. */
 export class RequestedKey {
   readonly #name: string;
   readonly #isOmitted: boolean;
   readonly #resolve: () => Promise<string | undefined>;
-  /** The key as policies see it. It is undefined until one of them tests the key, or the key is used. */
+  /** The key as policies see it. It is undefined until a policy tests the key, or the key is used. */
   #seen: Promise<string> | undefined;
 
-  /** `isOmitted` means that the name is a default. `resolve` finds its ARN, if the caller may use it. */
+  /**
+   * @param isOmitted Whether `name` is a default, because the request specified no key.
+   * @param resolve Returns the key's ARN, or undefined if the caller may not use the key.
+   */
   constructor(name: string, isOmitted: boolean, resolve: () => Promise<string | undefined>) {
     this.#name = name;
     this.#isOmitted = isOmitted;

@@ -1,4 +1,7 @@
-/** The rows of buckets and objects (docs/internals/formats/stored-object.md, "Row"). */
+/**
+ * The database rows and tables of buckets and objects (docs/internals/formats/stored-object.md, "Row").
+ * Noncurrent versions are in versions/version-rows.ts, and multipart uploads in multipart/upload-rows.ts.
+ */
 
 import type { Exposure } from '../../../../base/aws/migration.ts';
 import type { AccountId, Region } from '../../../../base/ids.ts';
@@ -23,6 +26,7 @@ import type { Lifecycle } from './lifecycle/lifecycle.ts';
 import type { Tags } from './tags.ts';
 import { type EarlierKey, versionCharges } from './tallies.ts';
 
+/** A bucket's default encryption. */
 export type BucketEncryption = (
   | { readonly algorithm: 'AES256' }
   /** `key` defaults to the AWS managed key `aws/s3`. */
@@ -62,6 +66,7 @@ export interface BucketLock {
   readonly default?: { readonly mode: LockMode; readonly days?: number; readonly years?: number };
 }
 
+/** A bucket's owner, keys and settings. */
 export interface BucketRow extends WrappedBucketKeys {
   readonly account: AccountId;
   readonly region: Region;
@@ -81,7 +86,7 @@ export interface BucketRow extends WrappedBucketKeys {
   readonly versioning?: 'Enabled' | 'Suspended';
   /** Present once a client has set it. MFA delete cannot be enabled. */
   readonly mfaDelete?: 'Disabled';
-  /** This and `configurations` are only returned to clients, and have no effect. */
+  /** Transfer acceleration. Like `configurations`, it is only stored and returned, and has no effect. */
   readonly acceleration?: 'Enabled' | 'Suspended';
   readonly configurations?: CostConfigurations;
   /** Absent if it was never set, which means that all settings are on; null once it was deleted. */
@@ -90,16 +95,16 @@ export interface BucketRow extends WrappedBucketKeys {
   readonly ownership?: Ownership | null;
   /** Present if Object Lock is enabled. Versioning can then no longer be suspended. */
   readonly lock?: BucketLock;
-  /** Absent until a rekey begins. */
+  /** The record of re-encryptions. Absent until the first one begins. */
   readonly rekeys?: Rekeys;
 }
 
-/** The passes of rekeys that have begun in a bucket, numbered from 1 (rekey/overtaken-write.ts). */
+/** The re-encryption passes that have begun in a bucket, numbered from 1. See rekey/overtaken-write.ts. */
 export interface Rekeys {
   readonly passes: number;
   /** The latest passes that moved a prefix to another key, newest first. */
   readonly moves: readonly { readonly pass: number; readonly prefix: string; readonly keyArn: string }[];
-  /** The number of the newest pass for which `moves` no longer has room, or 0. */
+  /** The number of the newest pass that was dropped from `moves` for lack of space, or 0. */
   readonly forgotten: number;
 }
 
@@ -142,18 +147,21 @@ export interface ObjectLock {
   readonly hold?: boolean;
 }
 
-/** The facts that a migrated version keeps about its source. Times are in ms since the epoch. */
+/**
+ * What a migrated version records about its original at the source. Times are in milliseconds since the
+ * epoch.
+ */
 export interface StatedVersion {
-  /** Its id at the source. */
+  /** The version id at the source. */
   readonly version: string;
-  /** Its date there. */
+  /** The modification time at the source. */
   readonly date: number;
   /**
-   * Its position among the copies of its key, from 1. A gap shows that a copy was deleted. A version that was
-   * retrieved from the backup has none.
+   * The version's position among the migrated versions of its key, from 1. A gap shows that one was deleted.
+   * Absent for a version that was retrieved from the backup.
    */
   readonly position?: number;
-  /** When it made its predecessor noncurrent. If absent, that was at the real time of the write. */
+  /** When the version made its predecessor noncurrent. If absent, the real time of the write applies. */
   readonly since?: number;
 }
 
@@ -161,24 +169,32 @@ export interface StatedVersion {
 export const lastModifiedOf = ({ modified, stated }: Pick<ObjectRow, 'modified' | 'stated'>): number =>
   stated?.date ?? modified;
 
+/** One version of an object: the location of its content, its wrapped key and its encrypted metadata. */
 export interface ObjectRow {
-  /** Identifies the stored content, or the part list of a multipart object. */
+  /** The unique random name of the stored content, or of the part list of a multipart object. */
   readonly generation: string;
-  /** Set if a rekey has replaced the content of the version `null`: the generation that the client wrote. */
+  /**
+   * The generation that the client originally wrote. Set if a re-encryption has replaced the content of the
+   * version `null`.
+   */
   readonly firstGeneration?: string;
-  /** The checksum of that content as it is stored, for backups. */
+  /** The checksum of the stored ciphertext, for backups. */
   readonly gmac: string;
   readonly size: number;
   /** The real time of the write, in milliseconds since the epoch. See `lastModifiedOf`. */
   readonly modified: number;
   readonly stated?: StatedVersion;
-  /** The sources of migrations that have had this content. Copies and rekeys keep them. */
+  /**
+   * The external services that held this content before a migration. Copies and re-encryptions keep the list.
+   */
   readonly exposures?: readonly Exposure[];
   readonly wrap: Wrap;
+  /** The keys that protected this content before `wrap`. See earlier-keys.ts. */
   readonly earlier: readonly EarlierKey[];
+  /** The object's metadata (`ObjectHead`), encrypted with the bucket key, in base64. */
   readonly head: string;
   /**
-   * Set if `head` was changed after the write: 32 hexadecimal digits that replace the generation in its
+   * Set if `head` was changed after the write. This random id then replaces the generation in the metadata's
    * binding.
    */
   readonly headId?: string;
@@ -196,17 +212,23 @@ export interface ObjectRow {
   readonly parts?: ObjectParts;
 }
 
-/** What a copied object or part remembers of its source. */
+/** What a copied object or part inherits from its source. */
 export interface CopiedFrom extends Partial<Pick<ObjectRow, 'earlier' | 'exposures'>> {
-  /** For a copy onto itself, the source's `attributesOf`. If-Match then requires that they are unchanged. */
+  /**
+   * Set if an object is copied onto itself: the source's `attributesOf`. If-Match then requires that it is
+   * unchanged.
+   */
   readonly self?: string;
 }
 
-/** Identifies the metadata, tags and lock of an object, which its ETag does not cover. */
+/**
+ * Returns a string that changes whenever an object's metadata, tags or lock change. The ETag does not cover
+ * these.
+ */
 export const attributesOf = ({ headId, generation, lock }: ObjectRow): string =>
   [headId ?? generation, lock?.hold, lock?.retention?.mode, lock?.retention?.until].join();
 
-/** The current version of each object: `<bucket>/<key>`. */
+/** The current version of each object. The row id is `<bucket>/<key>`. */
 export const objectTable = defineTable<ObjectRow>({
   name: 'object',
   sinceSchema: 9,
@@ -226,7 +248,7 @@ export const objectTable = defineTable<ObjectRow>({
 export type StoredBucket = Stored<BucketRow>;
 export type StoredObject = Stored<ObjectRow>;
 
-/** Buckets by owner: `<account>/<bucket>`. */
+/** The index of buckets by owner. The row id is `<account>/<bucket>`. */
 export const bucketsByAccount = defineIndex<Pick<BucketRow, 'region' | 'created'>>({
   name: 'bucket-by-account',
   sources: [
@@ -251,7 +273,7 @@ export const objectRowId = (bucket: string, key: string): string => `${bucket}/$
 export const getBucket = (rows: Rows, bucket: string): StoredBucket | Promise<StoredBucket | undefined> =>
   rows.peek(bucketTable, bucket) ?? rows.get(bucketTable, bucket);
 
-/** The reads that finding and listing versions needs. */
+/** The database methods that are needed to find and list versions. */
 export type VersionRows = Pick<Rows, 'peek' | 'get' | 'getTogether' | 'scan'>;
 
 /** Returns the row of an object's current version, synchronously if it is cached. */
@@ -264,7 +286,7 @@ export function getObject(
   return rows.peek(objectTable, rowId) ?? rows.get(objectTable, rowId);
 }
 
-/** Returns the binding for a hexadecimal generation. It does not depend on the object's version id. */
+/** Returns the identity to which an object's ciphertexts are bound. It does not depend on the version id. */
 export const bindingOf = (bucket: string, key: string, generation: string): ObjectBinding => ({
   bucket,
   key,
@@ -289,7 +311,10 @@ export const contentFile = ({
   ...(place ? { generation } : { sizes: sealedSizes(parts?.list ?? size) }),
 });
 
-/** The row of a part does not say whether it has one layer of encryption or two. */
+/**
+ * Returns the range of possible file sizes. It allows for two layers of encryption, which a part's row does
+ * not record.
+ */
 const sealedSizes = (size: number) => ({
   min: manifestOffset(size) + TAG_SIZE,
   max: manifestOffset(innerSize(size)) + MANIFEST_MAX,

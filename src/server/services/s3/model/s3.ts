@@ -40,30 +40,31 @@ export interface CustomerKeys {
 
 export type S3Call = Call<RowsChange> & CustomerKeys;
 
+/** The services and state that all S3 operations share. start.ts creates them. */
 export interface S3 {
   readonly rows: Rows;
   readonly names: ServerNames;
   readonly authorizer: Authorizer;
-  /** Replace users and roles in a policy by their unique ids, and back. */
+  /** Converts the users and roles in a policy from ARNs to unique ids, and back. */
   readonly principals: {
     /** Rejects with ServiceError for a user or role that does not exist. */
     toIds(policy: string): Promise<string>;
     toArns(policy: string): Promise<string>;
   };
   readonly keys: ObjectKeys;
-  /** Returns the ARN of the named key, or undefined unless the caller may get data keys from it. */
+  /** Returns the ARN of a KMS key, or undefined if the caller may not generate data keys with it. */
   findKeyArn(call: S3Call, key: string, context: EncryptionContext): Promise<string | undefined>;
   readonly content: ContentStore;
   /** Recently read part lists, by bucket, key and generation. */
   readonly partLists: LruCache<PartList>;
   readonly reclaimer: StorageReclaimer;
-  /** Has a file examined and mended. It returns at once. */
+  /** Reports a failed read, so that the file is checked and repaired in the background. */
   readonly reportDamage: (read: FailedRead) => void;
   readonly backupSpace: BackupSpace;
   readonly ledger: Pick<Ledger, 'reserve'>;
-  /** Present if other nodes write too. It brings the cache of rows up to date. */
+  /** Brings the row cache up to date. Present in a high-availability cluster, where other nodes write too. */
   readonly catchUp?: (() => Promise<unknown>) | undefined;
-  /** Present in the copy that one call receives. */
+  /** The objects that the current call has looked up. Present only in the per-call copy of this interface. */
   readonly objectReads?: ObjectReads;
   readonly clock: Pick<Clock, 'now'>;
   readonly disk: Pick<DiskReserve, 'problem' | 'reserve'>;
@@ -84,13 +85,14 @@ export interface S3 {
  */
 export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
 
+/** The bucket and the object key that a request addresses, and the results of its authorisation. */
 export interface S3Target {
   readonly name: string;
   readonly key: string;
   readonly bucket: StoredBucket | undefined;
   /** Present if the response may start before the operation ends. */
   readonly early?: EarlyReply | undefined;
-  /** Present if the operation declares `asked`. */
+  /** The encryption of the new object. Present if the operation declares `asked`. */
   readonly choice?: EncryptionChoice | undefined;
   /** The bucket that is copied from. */
   readonly from?: StoredBucket | undefined;
@@ -104,14 +106,16 @@ export interface S3Target {
   mayFrom?(action: S3Action): Promise<boolean>;
 }
 
-/** What a request asks of one object, apart from its headers. */
+/**
+ * The details of an action on one object that policy conditions can test, in addition to the request headers.
+ */
 export interface ObjectFacts extends ObjectName {
-  /** The ETag of an item of a batch. */
+  /** The ETag that an item of DeleteObjects requires. */
   readonly ifMatch?: string | undefined;
   /** The tags that a copy inherits from its source. */
   readonly newTags?: Tags;
   /** The tags that the object has, if the operation has read them already. */
   readonly tags?: Tags;
-  /** The encryption that the object gets, as the headers of an upload. */
+  /** The encryption that the object will get, expressed as the equivalent upload headers. */
   readonly encryption?: Readonly<Record<string, string>>;
 }

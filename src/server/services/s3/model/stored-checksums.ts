@@ -1,4 +1,4 @@
-/** The checksums of a stored object and of its parts. */
+/** Reads the checksums of a stored object and of its parts. */
 import { NO_DATA } from '../envelope/content.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { openPartSums, type PartList } from '../envelope/part-list.ts';

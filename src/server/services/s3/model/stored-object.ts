@@ -1,10 +1,11 @@
 /**
- * Looks up stored objects, and opens their heads, keys and content. The head has an object's metadata, and is
- * encrypted with the bucket key. The content is encrypted with a key of its own, which is wrapped in the row.
+ * Looks up stored objects, and decrypts their metadata, keys and content. The metadata (`head`) is encrypted
+ * with the bucket key. The content is encrypted with the object's own key, which is stored wrapped in the
+ * object's row.
  *
  * Readers take no lock, so an object can be overwritten, and its file removed, after its row was read. That
- * must not be reported as lost data. If the content is missing, `useObject` therefore reads the row again: it
- * retries if the object has changed, and reports the loss only if the row still names that content.
+ * must not be reported as data loss. If the content is missing, `useObject` therefore reads the row again: it
+ * retries if the object has changed, and reports the loss only if the row still refers to that content.
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
@@ -50,12 +51,11 @@ export const bucketKeyOf = ({ id, value }: StoredBucket, { keys }: Pick<S3, 'key
   keys.bucketKey(value.account, value, { [CONTEXT_KEY]: bucketArn(id) });
 
 /**
- * Caches decrypted heads for as long as their rows are cached. Decrypting them takes most of the time of a
- * listing.
+ * Caches decrypted metadata for as long as its row is cached. Decryption takes most of the time of a listing.
  */
 const heads = new WeakMap<ObjectRow, ObjectHead>();
 
-/** Decrypts an object's head with the bucket key. Rejects with AlteredObject if it is not authentic. */
+/** Decrypts an object's metadata with the bucket key. Rejects with AlteredObject if it is not authentic. */
 export async function openHead(
   bucket: StoredBucket,
   key: string,
@@ -181,9 +181,11 @@ export async function checkCustomerKey(
 }
 
 /**
- * Opens the content, which the caller MUST read or close. `range` is the range that will be read, by default
- * everything: a bucket is asked for it at once, so pass NO_DATA if only the manifest is needed. Rejects with
- * ENOENT if the file was removed in the meantime.
+ * Opens an object's content, which the caller MUST read or close.
+ *
+ * @param range The range that will be read, by default everything. It is prefetched from an external bucket,
+ *   so pass NO_DATA if only the manifest is needed.
+ * @throws ENOENT if the file has been removed in the meantime.
  */
 export async function openObject(
   bucket: StoredBucket,
@@ -359,7 +361,7 @@ export async function useObject<T>(
 const mayBeGone = (error: unknown): boolean =>
   isMissingFile(error) || error instanceof MissingObject || error instanceof AlteredObject;
 
-/** Whether the index still refers to this content. */
+/** Whether the version's current row still refers to this content. */
 async function isStored(
   bucket: StoredBucket,
   key: string,

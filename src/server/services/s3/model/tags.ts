@@ -1,4 +1,7 @@
-/** Tags of buckets and objects (S3 user guide, "Categorizing your objects using tags"). */
+/**
+ * Parses, validates and formats the tags of buckets and objects (S3 user guide, "Categorizing your objects
+ * using tags").
+ */
 
 import { isReservedTagKey, isTagText } from '../../../../base/aws/tags.ts';
 import type { RestXmlError } from '../../../platform/api/rest-xml/error.ts';

@@ -1,7 +1,11 @@
 /**
- * Tallies the rows of a bucket by the key material that protects them, for custody answers
- * (docs/internals/formats/store.md, "Tallies"). A peak is the worst time of the rows, so that of the oldest
- * version is stored negated.
+ * Defines the per-bucket counters ("tallies") that show which key material protects a bucket's objects. They
+ * let the custody report, which shows who can read the data, avoid a scan of every object
+ * (docs/internals/formats/store.md, "Tallies").
+ *
+ * Each row contributes to a few named tallies. For each name, the database keeps the number of rows and a
+ * `peak`, which is the highest time that any of them has contributed. Versions need the oldest time instead,
+ * so they contribute their time negated.
  */
 
 import { latestExposures } from '../../../../base/aws/exposures.ts';
@@ -18,27 +22,34 @@ export type Protection =
   | Pick<Extract<Wrap, { by: 's3-root' }>, 'by' | 'root'>
   | Pick<Extract<Wrap, { by: 'customer' }>, 'by'>;
 
+/** A key that protected an object's content in the past. See earlier-keys.ts. */
 export interface EarlierKey {
-  /** A result of `materialOf`, or `UNKNOWN_MATERIAL`. */
+  /** The key material: a result of `materialOf`, or `UNKNOWN_MATERIAL`. */
   readonly material: string;
-  /** The bucket that had the content under it. Empty if the material is unknown. */
+  /** The bucket in which the content was stored under this key. Empty if the material is unknown. */
   readonly bucket: string;
-  /** When the content was last taken from there, in milliseconds since the epoch. */
+  /** When the content was last copied or moved away from this key, in milliseconds since the epoch. */
   readonly time: number;
-  /** Whether that row may have outlived `time`, as an older version or as the source of a copy. */
+  /**
+   * Whether the old row may still have existed after `time`, as a noncurrent version or as the source of a
+   * copy.
+   */
   readonly remains: boolean;
-  /** Whether the object still has the object key of that time. */
+  /** Whether the object key was only rewrapped, and so is still the one that this key protected. */
   readonly isRewrapped: boolean;
 }
 
-/** A summary of rows. Its counts are exact. Its times may be those of rows that have been deleted since. */
+/**
+ * The decoded tallies of a bucket. The counts are exact, but a time may come from a row that has since been
+ * deleted.
+ */
 export interface TalliedRows {
   readonly versions: readonly { readonly wrap: Protection; readonly count: number }[];
   /** The materials of unfinished uploads. */
   readonly uploads: readonly Protection[];
   /** The earlier keys of versions, and of the parts of unfinished uploads. */
   readonly earlier: readonly EarlierKey[];
-  /** The sources of migrations that have had the content of versions or parts. */
+  /** The external services that held the content of versions or parts before a migration. */
   readonly exposures: readonly Exposure[];
   /** When the oldest version was written, in milliseconds since the epoch. Infinity if there is none. */
   readonly oldest: number;
@@ -54,10 +65,16 @@ interface TalliedVersion {
 
 type Counted = Omit<RowTally, 'bucket'>;
 
-/** Versions are tallied by period, so a deleted one keeps its bucket's time back by less than this. */
+/**
+ * Versions are grouped into periods of this length. A deleted version can therefore make `oldest` too early,
+ * but by less than one period.
+ */
 const PERIOD_MS = 30 * DAY_MS;
 const DAMAGED: Counted = { name: UNREADABLE, peak: 0 };
-/** The longest real name has about 270 characters. A forged one must not make a recount's commit fail. */
+/**
+ * The form of a valid tally name. Real names have at most about 270 characters. The limit keeps a forged row
+ * from making the commit of a recount fail.
+ */
 const NAME = /^[ -~]{1,512}$/;
 
 function nameOf(wrap: Protection): string {
@@ -82,7 +99,10 @@ const ofExposures = (
   exposures: readonly Exposure[] = [],
 ): readonly Counted[] => exposures.map(({ source, time }) => ({ name: `${kind} ${source}`, peak: time }));
 
-/** Charges a row whose id begins with a bucket's name, and the content of its `size`, to that bucket. */
+/**
+ * Defines the accounting for a table whose row ids begin with a bucket name. Each row's `size`, and the
+ * tallies that `count` returns, are charged to that bucket.
+ */
 const toBucketOfId = <Row extends object>(count: (value: Row) => readonly Counted[]): Charges<Row> => ({
   of: ({ id, value }) => ({ bucket: bucketOf(id), contentBytes: 'size' in value ? Number(value.size) : 0 }),
   tallies({ id, value }) {
@@ -93,7 +113,10 @@ const toBucketOfId = <Row extends object>(count: (value: Row) => readonly Counte
 
 const bucketOf = (id: string): string => id.slice(0, id.indexOf('/'));
 
-/** A recount also reads damaged rows. Each counts as unreadable, which makes its bucket's content unknown. */
+/**
+ * Calls `count` on a row that may be damaged, as during a recount. A damaged row is tallied as unreadable, so
+ * that the bucket's keys are reported as unknown.
+ */
 function countSafely<Row>(count: (value: Row) => readonly Counted[], value: Row): readonly Counted[] {
   try {
     const all = count(value);
@@ -146,7 +169,7 @@ export function readTallies(tallies: readonly Tally[]): TalliedRows | undefined 
     else if (kind === 'exposed-part') exposedParts.push({ source: words.join(' '), time: peak });
     else return undefined;
   }
-  // Parts outlive their upload for a moment, and even their bucket.
+  // Parts are deleted shortly after their upload or bucket, so ignore them if there is no upload.
   const hasParts = uploads.length > 0;
   const exposures = latestExposures(hasParts ? [...exposed, ...exposedParts] : exposed);
   return { versions, uploads, earlier: hasParts ? [...earlier, ...ofParts] : earlier, exposures, oldest };

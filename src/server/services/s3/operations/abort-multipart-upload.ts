@@ -3,7 +3,7 @@ import { dropParts, requireUpload } from '../model/multipart/uploads.ts';
 import { operation } from '../operation.ts';
 
 /**
- * S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused once it has
+ * S3 API reference, "AbortMultipartUpload". A part that is still being uploaded is refused when its body has
  * arrived.
  */
 export const abortMultipartUpload = operation<string>('AbortMultipartUpload', {

@@ -1,7 +1,7 @@
 /**
- * Reads of bucket settings that cannot be changed yet. They return the same as a new bucket on AWS, which
- * matches how buckets behave here. Clients query these settings routinely, and treat any other error as a
- * failure.
+ * The Get and List operations for bucket features that Lockholm does not implement, such as logging and
+ * replication. They return what a new bucket on AWS returns, which matches how buckets behave here. Clients
+ * query these settings routinely, and would treat any other error as a failure.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';

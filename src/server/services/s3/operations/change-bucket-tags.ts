@@ -1,3 +1,8 @@
+/**
+ * Adds and removes individual bucket tags. TagResource, UntagResource and the Resource Groups Tagging API
+ * share this code.
+ */
+
 import { assertDefined } from '../../../../base/ids.ts';
 import { bucketTable } from '../model/rows.ts';
 import { bucketTagLimit, checkTags, type Tags } from '../model/tags.ts';
@@ -8,7 +13,7 @@ export interface TagChange {
   readonly remove: readonly string[];
 }
 
-/** Sets and removes single tags and keeps the rest. */
+/** The common part of the operations that set or remove some tags, and keep the rest. */
 export const tagChange: Omit<S3Operation<TagChange>, 'name' | 'action' | 'method' | 'on' | 'decode'> = {
   readOnly: false,
   bucketTags: ({ put }) => put,
@@ -25,7 +30,9 @@ export const tagChange: Omit<S3Operation<TagChange>, 'name' | 'action' | 'method
   },
 };
 
-/** The tagging API runs this. S3 has no such request, so it is not in the operation table. */
+/**
+ * The operation that the tagging API calls. No S3 request selects it, so it is not in the operation table.
+ */
 export const changeBucketTags = operation<TagChange>('PutBucketTagging', {
   ...tagChange,
   method: 'PUT',

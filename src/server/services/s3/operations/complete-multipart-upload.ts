@@ -65,7 +65,7 @@ export const completeMultipartUpload = operation<Input>('CompleteMultipartUpload
   readOnly: false,
   isLong: true,
   body: 'document',
-  // The limit for 10,000 parts, each with its ETag and the longest checksum.
+  // This fits 10,000 parts, each with its ETag and the longest checksum.
   bodyLimit: 2.5 * 1024 ** 2,
   headers: {
     ...checksumHeaders,

@@ -1,6 +1,7 @@
 /**
- * Bucket settings that only concern AWS's bill or speed. They are validated, stored and returned, and have no
- * effect. A setting that promises protection or a copy of data belongs in refused-settings.ts.
+ * The operations on bucket settings that concern only cost or performance on AWS: transfer acceleration,
+ * analytics, Intelligent-Tiering and metrics. The settings are validated, stored and returned, but have no
+ * effect. A setting that promises protection or a copy of data belongs in refused-settings.ts instead.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
@@ -44,7 +45,7 @@ function checkLimits(configurations: readonly CostConfiguration[]): void {
   );
 }
 
-/** Defines the four operations on the configurations of one kind, which a bucket has several of. */
+/** Defines the Put, Delete, Get and List operations for one kind of configuration. */
 function configurations(kind: ConfigurationKind, marker: string, listRoot: string): readonly S3Operation[] {
   const root = `${kind}Configuration` as const;
   const route = { on: 'bucket', marker: [marker], query: ['id'] } as const;

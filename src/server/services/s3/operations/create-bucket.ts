@@ -27,7 +27,10 @@ interface Input {
   readonly ownership: Ownership | undefined;
 }
 const LOCK = 'x-amz-bucket-object-lock-enabled';
-/** In this Region, re-creating a bucket that the caller owns succeeds, for the sake of old clients. */
+/**
+ * In this Region, creating a bucket that the caller already owns succeeds, for compatibility with old
+ * clients.
+ */
 const FIRST_REGION = 'us-east-1';
 
 /** S3 API reference, "CreateBucket". */
@@ -118,7 +121,10 @@ function present(name: string, bucket: BucketRow, input: Input, wanted: Region, 
   throw bucketIsYours(name);
 }
 
-/** A repeated request changes nothing, so it may succeed only if the bucket already has what it asks for. */
+/**
+ * Whether an existing bucket has the requested settings. A repeated CreateBucket changes nothing, so it may
+ * succeed only in that case.
+ */
 const hasSettings = (bucket: BucketRow, { isLockable, ownership, tags = {} }: Input): boolean =>
   (!isLockable || bucket.lock !== undefined) &&
   (ownership === undefined || ownership === ownershipOf(bucket)) &&

@@ -31,7 +31,10 @@ interface Input {
   readonly kept: KeptHeaders;
   readonly checksum: UploadChecksum | undefined;
   readonly lock: ObjectLock | undefined;
-  /** A retrieval is checked before its parts are stored, because any writer could complete the upload. */
+  /**
+   * Set if `lockholm backup retrieve` starts the upload. The retrieval is checked now, before any part is
+   * stored, because any writer could complete the upload.
+   */
   readonly retrieved: Retrieved | undefined;
 }
 

@@ -22,7 +22,8 @@ export const deleteBucket = operation('DeleteBucket', {
     const prefix = `${name}/`;
     for (const table of contentTables)
       if (await hasRows(rows, table, prefix)) throw bucketNotEmpty(name, table === versionTable);
-    // The bucket's key is deleted with it, so the tallies must confirm that no damage has hidden an object.
+    // The bucket's encryption key is deleted with it, which would make an object that is hidden by database
+    // damage unrecoverable. So the bucket's object counters (tallies) must also show that it is empty.
     const tallies = await rows.tallies(name);
     // A bucket that was deleted concurrently has no tallies either. The commit reports that conflict.
     if (tallies === undefined && (await rows.get(bucketTable, name))?.mac === bucket.mac)

@@ -63,8 +63,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
       else
         asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
     }
-    // The call succeeds even if every object is refused, so its event has no error that would show the
-    // attempt.
+    // The call succeeds even if every object is denied, so record the denials in the audit event explicitly.
     const [first] = refused.keys();
     if (first) call.record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
     const allowed = removals.filter((removal) => !refused.has(removal) && !malformed.has(removal));

@@ -1,7 +1,10 @@
 import { changeBucket } from '../model/buckets/change-bucket.ts';
 import { operation } from '../operation.ts';
 
-/** S3 API reference, "DeletePublicAccessBlock": the settings of the account remain. */
+/**
+ * S3 API reference, "DeletePublicAccessBlock". It deletes the bucket's settings. The account's settings
+ * remain.
+ */
 export const deletePublicAccessBlock = operation('DeletePublicAccessBlock', {
   method: 'DELETE',
   on: 'bucket',

@@ -29,8 +29,8 @@ export const getObject = operation<ObjectReadRequest>('GetObject', {
 });
 
 /**
- * A small object is verified before the response starts. A large one is verified chunk by chunk as it is
- * sent.
+ * Returns the response body. A small object is verified before the response starts, and a large one chunk by
+ * chunk as it is sent.
  */
 function streamOf(reader: Content, range: Range, counted: DisposableStack) {
   const chunks = reader.bytes(range) ?? reader.read(range);

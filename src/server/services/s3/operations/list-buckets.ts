@@ -47,7 +47,8 @@ export const listBuckets = operation<Input>('ListBuckets', {
       }
       full = page.length === PAGE;
     }
-    // A bucket can be in a Region that AWS does not have, so a name is refused only if it finds none.
+    // A bucket can be in a Region that AWS does not have, so refuse an unknown Region only if it has no
+    // buckets.
     if (
       region !== undefined &&
       found.length === 0 &&

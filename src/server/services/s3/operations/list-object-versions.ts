@@ -37,7 +37,7 @@ interface Input extends ListParameters {
   readonly keyMarker: string;
   /** Empty for none. */
   readonly versionMarker: string;
-  /** Whether the entries show what they keep of the source of a migration. */
+  /** Whether to include each version's migration details, which is a Lockholm extension. */
   readonly showsSources: boolean;
 }
 interface Listing {
@@ -157,7 +157,7 @@ async function list(input: Input, bucket: StoredBucket, rows: VersionRows): Prom
     order: await orderOfMarker(input, bucket, rows),
     page: delimiter === '' ? max + 1 : PAGE_OF_PREFIXES,
   });
-  // A common prefix that the marker is in is not listed again.
+  // If the marker is inside a common prefix, that prefix has already been listed.
   const passed = commonPrefix(keyMarker, prefix, delimiter);
   if (passed !== undefined) reader.skip(passed);
   const size = new PageSize(max);
@@ -166,7 +166,8 @@ async function list(input: Input, bucket: StoredBucket, rows: VersionRows): Prom
     if (next === undefined) return { entries, truncated: false };
     const common = commonPrefix(next.key, prefix, delimiter);
     if (common !== undefined) reader.skip(common);
-    // Keys that continue a prefix with the highest code point are skipped only a page at a time.
+    // `skip` does not always pass keys in which U+10FFFF follows the prefix, so the same prefix may appear
+    // again.
     if (common !== undefined && (common === passed || common === entries.at(-1))) continue;
     if (!size.admit(common ?? next.key)) return { entries, truncated: true };
     entries.push(common ?? next);
@@ -174,8 +175,8 @@ async function list(input: Input, bucket: StoredBucket, rows: VersionRows): Prom
 }
 
 /**
- * If the marker is a deleted `null` version, the listing restarts its key: duplicates are better than
- * omissions.
+ * Returns the sequence number of the version marker. If the marker is a `null` version that has been deleted,
+ * the listing restarts at the key's newest version, because duplicates are better than omissions.
  */
 async function orderOfMarker(
   { keyMarker, versionMarker }: Input,

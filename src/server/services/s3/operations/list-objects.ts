@@ -26,7 +26,7 @@ export const listObjects = operation<Input>('ListObjects', {
   async run(input, target, _, s3) {
     const bucket = assertDefined(target.bucket, 'bucket');
     const { marker, encoding, prefix, delimiter } = input;
-    // A common prefix that the marker is in is not listed again.
+    // If the marker is inside a common prefix, that prefix has already been listed.
     const after = commonPrefix(marker, prefix, delimiter) ?? marker;
     const listing = await list(s3.rows, bucket.id, { ...input, after });
     const encode = encoderOf(encoding);

@@ -26,7 +26,9 @@ interface Input {
 }
 const MAX_PAGE_SIZE = 1000;
 
-/** S3 API reference, "ListParts". Under SSE-KMS it needs the key, as on AWS. */
+/**
+ * S3 API reference, "ListParts". Under SSE-KMS, the caller needs permission to use the KMS key, as on AWS.
+ */
 export const listParts = operation<Input>('ListParts', {
   method: 'GET',
   on: 'object',

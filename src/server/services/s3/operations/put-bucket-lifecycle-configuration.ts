@@ -43,7 +43,10 @@ export const putBucketLifecycleConfiguration = operation<Input>('PutBucketLifecy
   },
 });
 
-/** Like transitions, the setting is stored and returned, and has no effect. */
+/**
+ * Parses the minimum object size for transitions. Like transitions, it is stored and returned, but has no
+ * effect.
+ */
 function parseMinimumSize(text: string = minimumSizes[0]): MinimumSize {
   const known = minimumSizes.find((size) => size === text);
   if (known === undefined) throw invalidRequest(`Invalid TransitionDefaultMinimumObjectSize found: ${text}`);

@@ -24,7 +24,8 @@ export const putBucketPolicy = operation<Input>('PutBucketPolicy', {
     checkDocument(head, body, 'optional');
     const bucket = assertDefined(target.bucket, 'bucket');
     const policy = await validateBucketPolicy(body.toString(), bucket, call, s3);
-    // A restore needs the unique ids, because a name may belong to another user or role in the backup.
+    // Log the policy with unique ids too. A restore needs them, because a name may belong to another user or
+    // role in the backup.
     if (policy !== body.toString()) call.record.additionalEventData = { storedPolicy: policy };
     await changeBucket(target, { policy }, call);
     return { status: 204 };

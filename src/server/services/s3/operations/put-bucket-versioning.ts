@@ -16,7 +16,8 @@ interface Input {
 }
 
 /**
- * S3 API reference, "PutBucketVersioning". The exclusive lock waits for writes that use the previous setting.
+ * S3 API reference, "PutBucketVersioning". A concurrent write cannot commit under the previous setting,
+ * because its commit is conditional on the bucket's row.
  */
 export const putBucketVersioning = operation<Input>('PutBucketVersioning', {
   method: 'PUT',

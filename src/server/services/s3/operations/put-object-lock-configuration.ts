@@ -15,8 +15,9 @@ interface Input {
 }
 
 /**
- * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. The
- * exclusive lock waits for writes that use the previous default retention.
+ * S3 API reference, "PutObjectLockConfiguration". Object Lock cannot be disabled once it is enabled. A
+ * concurrent write cannot commit with the previous default retention, because its commit is conditional on
+ * the bucket's row.
  */
 export const putObjectLockConfiguration = operation<Input>('PutObjectLockConfiguration', {
   method: 'PUT',

@@ -38,12 +38,17 @@ interface Input {
   readonly conditions: WriteConditions;
   readonly lock: ObjectLock | undefined;
   readonly sourceVersion: SourceVersion | undefined;
-  /** Forms need no digest under Object Lock, because S3 documents no such requirement. */
+  /**
+   * Whether this is a form upload. S3 does not document that forms need a digest under Object Lock, so they
+   * do not.
+   */
   readonly isForm: boolean;
   readonly isBulk: boolean;
 }
 
-/** A copy of more bytes is checked before its body too, and not only in its commit. */
+/**
+ * A migration's write of more than this size is checked before its body is read, as well as at the commit.
+ */
 const LARGE_BODY = 1024 ** 2;
 
 /** S3 API reference, "PutObject". */

@@ -1,7 +1,10 @@
 /**
- * Bucket settings that promise protection, or a copy of data or events, and are not implemented. Storing one
- * would mislead. A request that disables one or sets its default succeeds, as on AWS. Any other fails with
- * NotImplemented and the name of the operation. Requester Pays would shut out anonymous callers.
+ * The Put and Delete operations for bucket features that Lockholm does not implement: logging, notifications,
+ * replication, website hosting and Requester Pays.
+ *
+ * Storing such a setting would mislead, because it promises protection or a copy of data or events. Requester
+ * Pays, for example, would shut out anonymous callers. A request that disables a feature or sets its default
+ * succeeds, as on AWS. Any other request fails with NotImplemented and the name of the operation.
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';

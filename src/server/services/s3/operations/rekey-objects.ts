@@ -1,3 +1,11 @@
+/**
+ * RekeyObjects, the Lockholm-specific operation behind `lockholm key rekey`. It re-encrypts a bucket's
+ * objects in place, under new key material or another KMS key (docs/internals/decisions/rekey.md).
+ *
+ * A pass over a bucket takes many calls. The first call records the pass, and may change the bucket's default
+ * key. Later calls process the uploads in progress, and then the object versions.
+ */
+
 import { assertDefined } from '../../../../base/ids.ts';
 import { isConflict } from '../../../platform/database/conflict.ts';
 import { accessDenied, invalidArgument } from '../errors.ts';
@@ -32,10 +40,7 @@ interface Page {
   readonly defaultKey?: string;
 }
 
-/**
- * Lockholm's own operation, which S3 does not have (docs/internals/decisions/rekey.md). It gives one page of
- * a bucket's versions and uploads new keys, and returns the marker of the next page.
- */
+/** Processes one page of a re-encryption pass, and returns the marker of the next page. */
 export const rekeyObjects = operation<Input>('RekeyObjects', {
   method: 'POST',
   on: 'bucket',
@@ -52,7 +57,7 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
     isEstimate: request.query.has('estimate'),
     waitsForBackup: !request.query.has('despite-backup'),
   }),
-  // The response names versions and uploads.
+  // The response lists versions and uploads, so the caller needs permission to list both.
   alsoNeeds: () => ['s3:ListBucketVersions', 's3:ListBucketMultipartUploads'],
   audit: ({ keyId, prefix, isExact, isEstimate, waitsForBackup }) => ({
     ...(keyId !== undefined && { keyId }),
@@ -77,7 +82,10 @@ export const rekeyObjects = operation<Input>('RekeyObjects', {
   },
 });
 
-/** Changes nothing. The response has no `BackupBytes` if the server has no repository. */
+/**
+ * Estimates the backup space that one page needs, and changes nothing. The response has no `BackupBytes` if
+ * the server has no backup repository.
+ */
 async function estimatePage(rekey: Rekey, position: Position): Promise<S3Answer> {
   if (!rekey.s3.backupSpace.hasRepository) return { xml: ['RekeyObjectsResult', {}] };
   const from = position.at === 'versions' ? { after: position.after, order: position.order } : undefined;
@@ -86,7 +94,7 @@ async function estimatePage(rekey: Rekey, position: Position): Promise<S3Answer>
   return { xml: ['RekeyObjectsResult', { BackupBytes: String(bytes), ...marker }] };
 }
 
-/** A call has one commit, so a page ends with the first step that may have used it. */
+/** Runs one step of the pass. A call can commit only once, so each step is a page of its own. */
 async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
   switch (position.at) {
     case 'default key': {
@@ -109,9 +117,11 @@ async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
 }
 
 /**
- * Records the pass in the bucket, for the writes that are in progress. If the whole bucket moves, the same
- * commit makes the key its default, so that new objects are not left behind. Resolves with the ARN of the key
- * if the default changed.
+ * Records the pass in the bucket's row, where writes in progress will see it
+ * (model/rekey/overtaken-write.ts). If the whole bucket moves to a key, the same commit makes that key the
+ * default, so that new objects use it too.
+ *
+ * @returns The key's ARN, if the default has changed.
  */
 async function beginPass(rekey: Rekey): Promise<string | undefined> {
   const { bucket, prefix, call } = rekey;
@@ -124,13 +134,17 @@ async function beginPass(rekey: Rekey): Promise<string | undefined> {
   return encryption && keyArn;
 }
 
-/** Returns the ARN of the new key. For part of a bucket, a refusal is reported with each version instead. */
+/**
+ * Returns the ARN of the requested key, if any. If only a prefix is moved, a KMS denial does not fail the
+ * call here, but is reported for each version later.
+ */
 async function findDestination({ bucket, keyId, prefix, may, call, s3 }: Rekey): Promise<string | undefined> {
   if (keyId === undefined) return undefined;
   const arn = bucket.value.encryption.bucketKey ? bucketArn(bucket.id) : objectArn(bucket.id, `${prefix}*`);
   const context = contextOf(arn, undefined);
   if (prefix === '') return (await s3.keys.currentMaterial(call, keyId, context)).keyArn;
-  // A caller who cannot move anything must not make the uploads of others fail.
+  // A recorded move makes concurrent uploads retry, so record it only if the caller is allowed to move
+  // objects.
   return (await may('s3:PutEncryptionConfiguration')) ? s3.findKeyArn(call, keyId, context) : undefined;
 }
 

@@ -104,8 +104,8 @@ function checkOwner(keyArn: string, { value }: StoredBucket): void {
 }
 
 /**
- * Refuses SSE-C, DSSE-KMS and locked objects. An attacker could otherwise destroy a locked object by moving
- * it to another KMS key and deleting that key.
+ * Refuses SSE-C, DSSE-KMS and locked objects. Without the lock check, an attacker could destroy a locked
+ * object by moving it to another KMS key and deleting that key.
  */
 async function checkObject({ value }: StoredObject, s3: S3): Promise<void> {
   const { wrap } = value;

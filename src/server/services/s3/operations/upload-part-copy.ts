@@ -90,7 +90,10 @@ export const uploadPartCopy = operation<Input>('UploadPartCopy', {
   },
 });
 
-/** An invalid range is reported only once the source is open, because the error can reveal its size. */
+/**
+ * Returns the range to prefetch, or NO_DATA if it is invalid. The error is thrown only after the source has
+ * been opened successfully, because it can reveal the source's size.
+ */
 function rangeToRead(text: string | undefined, size: number): Range {
   try {
     return parseSourceRange(text, size);
@@ -99,7 +102,10 @@ function rangeToRead(text: string | undefined, size: number): Range {
   }
 }
 
-/** Unlike a GetObject range, this one must have both ends and lie entirely within the source. */
+/**
+ * Parses `x-amz-copy-source-range`. Unlike a GetObject range, it must have both ends and lie within the
+ * source.
+ */
 function parseSourceRange(text: string | undefined, size: number): Range {
   if (text === undefined) return { start: 0, end: size };
   const [, first, last] = /^bytes=([0-9]{1,15})-([0-9]{1,15})$/.exec(text) ?? [];

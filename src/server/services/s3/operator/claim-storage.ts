@@ -4,7 +4,11 @@ import { BucketError } from '../../../platform/bucket/errors.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import type { BucketUpkeep } from '../model/storage/bucket-upkeep.ts';
 
-/** Lets this server delete unused content again, after a copy of it has used the same prefix. */
+/**
+ * Defines the operator call behind `lockholm recover --claim-bucket`. If a clone of this server has used the
+ * same prefix of the external content bucket, garbage collection stops (../content/bucket/ownership.ts). This
+ * call makes this server the owner again, so that garbage collection resumes.
+ */
 export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
   operatorOperation({
     name: 'ClaimStorage',
@@ -25,7 +29,8 @@ export const claimStorage = (upkeep: BucketUpkeep | undefined) =>
     async run(_, call) {
       if (upkeep === undefined)
         throw new ServiceError('NotFoundException', 'This server keeps its objects in its data folder.');
-      // The approval is spent first, because the change of the marker cannot be undone.
+      // Commit first, which uses up the custodians' approval, because rewriting the ownership marker cannot
+      // be undone.
       await call.commit({});
       await upkeep.takeOver().catch((error: unknown) => {
         throw error instanceof BucketError ? new ServiceError('ConflictException', error.message) : error;

@@ -1,7 +1,7 @@
 /**
- * Unsigned requests. They are accepted only if the bucket policy might allow them; others are refused before
- * anything is written to disk. Accepted requests are authorised like any other and journalled for the
- * bucket's owner, so they are rate-limited.
+ * Screens unsigned requests. A request is accepted only if the bucket policy might allow it. Other requests
+ * are refused before anything is written to disk. Accepted requests are authorised like any other and written
+ * to the bucket owner's audit log, which is why they are rate-limited.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -40,7 +40,7 @@ export class AnonymousAccess {
   }
 
   /**
-   * Admits the request with the anonymous caller, or rejects with ServiceError. It still has to be
+   * Accepts the request as anonymous, or rejects with ServiceError. An accepted request still has to be
    * authorised.
    */
   async accept(

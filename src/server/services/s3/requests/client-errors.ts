@@ -1,6 +1,7 @@
 /**
- * Server faults that persist until the operator or client acts. SDKs retry after 500, 502, 503 and 504, so
- * these faults get other status codes. The cause is logged.
+ * Maps server-side storage failures to the errors that S3 clients receive. SDKs retry after 500, 502, 503 and
+ * 504, so a failure that persists until the operator or the client acts gets another status code. The cause
+ * is logged.
  */
 
 import type { ServiceError } from '../../../../base/errors.ts';

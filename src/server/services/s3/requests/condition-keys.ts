@@ -1,5 +1,6 @@
 /**
- * The policy condition keys of S3 requests (service authorization reference, "Condition keys for Amazon S3").
+ * Supplies the values of S3's condition keys for policy evaluation (service authorization reference,
+ * "Condition keys for Amazon S3").
  */
 
 import type { ConditionValues } from '../../../../base/aws/call.ts';
@@ -47,10 +48,12 @@ interface Requested {
 }
 
 /**
- * Returns a lookup function for the request's condition keys, in lower case. `uploadHeader` returns an
- * encryption header of the request's multipart upload, since parts do not repeat them. `requested` returns
- * values from the decoded input. The keys that describe the signature are in
- * server/platform/auth/request-context.ts.
+ * Returns a function that looks up the request's condition keys by lowercase name. The keys that describe the
+ * signature are in server/platform/auth/request-context.ts.
+ *
+ * @param uploadHeader Returns an encryption header of the request's multipart upload, which parts do not
+ *   repeat.
+ * @param requested Returns values from the decoded input.
  */
 export const conditionsOf =
   (
@@ -114,7 +117,8 @@ export const withLock =
   };
 
 /**
- * Adds the facts and the tags of the object that is acted on. Tags are read only if a policy asks for them.
+ * Adds the condition keys of one object, such as its version and tags. Tags are read only if a policy tests
+ * them.
  */
 export const withObject =
   (
@@ -138,7 +142,7 @@ export const withObject =
     return known ? valuesIn(known) : existing().then(valuesIn);
   };
 
-/** `value` is that of an encryption header, in which a key is named by its ARN. */
+/** Returns the condition values of an encryption header. For the key id header, `value` is the key's ARN. */
 const encryptionValues = (header: string, value: string | undefined): ConditionValues =>
   header === KEY_ID && value !== undefined ? keyValues(value) : listOf(value);
 

@@ -30,8 +30,8 @@ const commonHeaders: SupportedHeaders = {
   'x-amz-expected-bucket-owner': 'any',
 };
 /**
- * A write must never ignore these headers. Object reads always evaluate them, and they do not apply to
- * listings.
+ * The conditional headers that a write must never ignore. Object reads always evaluate them, and they do not
+ * apply to listings.
  */
 const CONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
 /** Client-defined parameters, which S3 ignores. The AWS SDKs send the operation's name as `x-id`. */
@@ -93,7 +93,10 @@ function checkPart(query: RequestTarget['query']): void {
   if (number === undefined && upload !== undefined) throw uploadMethodNotAllowed();
 }
 
-/** Conditions and `x-amz-...` parameters pass here, because `checkSupported` checks them as headers. */
+/**
+ * Whether the operation accepts a query parameter. Conditions and `x-amz-...` parameters are accepted here,
+ * because `checkSupported` later checks them as headers.
+ */
 function isKnown({ method, marker, query, body }: S3Operation, name: string): boolean {
   // The signature of a form does not cover its query.
   if (QUERY_CONDITIONS.includes(name)) return body !== 'form';

@@ -17,7 +17,7 @@ export interface FormFields {
 }
 
 const FILE = 'file';
-/** Bytes (S3 API reference, "POST Object", "Description"). */
+/** The maximum total size of the fields, in bytes (S3 API reference, "POST Object", "Description"). */
 export const MAX_FIELDS_SIZE = 20 * 1024;
 const FIELDS_MS = 60_000;
 const LINE_END = Buffer.from('\r\n');
@@ -94,7 +94,10 @@ export class FormReader {
     }
   }
 
-  /** The client is not authenticated yet, so all fields must arrive within a minute. */
+  /**
+   * Receives more data for the fields. The client is not authenticated yet, so all fields must arrive within
+   * a minute.
+   */
   async #receiveFields(): Promise<void> {
     if (performance.now() - this.#began > FIELDS_MS) throw requestTimeout();
     if (!(await this.#receive())) throw malformedForm();

@@ -1,6 +1,6 @@
 /**
- * Refuses requests that might not reach the bucket or object that their client named.
- * platform/api/bucket-host.ts explains how that can happen.
+ * Refuses requests whose host name is ambiguous, because they could reach a different bucket or object than
+ * the client intended. platform/api/bucket-host.ts explains how that can happen.
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { HostMeaning, ServerNames } from '../../../platform/api/bucket-host.ts';
@@ -34,7 +34,7 @@ export async function checkBucketInHost(
   { names, rows }: { readonly names: ServerNames; readonly rows: Rows },
 ): Promise<void> {
   const meaning = names.meaningOf(head);
-  // A page that calls its own origin, as the console does, has not put a bucket in front of it.
+  // A web page that calls its own origin, as the console does, has not added a bucket to the host name.
   if (head.get('sec-fetch-site') === 'same-origin') return;
   if (meaning.is === 'reserved' && (await getBucket(rows, meaning.bucket)) !== undefined)
     throw invalidRequest(
@@ -46,14 +46,14 @@ export async function checkBucketInHost(
   const [inPath, ...inHost] = await Promise.all(
     [bucket, ...leadingBucketNames(host)].map((name) => getBucket(rows, name)),
   );
-  // The buckets of unrelated accounts do not count, or a tenant could stop all others by creating one.
+  // Ignore the buckets of unrelated accounts. Otherwise a tenant could block all others by creating a bucket.
   const meant = inHost.find(
     (found) => found && [account, inPath?.value.account].includes(found.value.account),
   );
   if (meant !== undefined) throw ambiguousHost(host, host.slice(meant.id.length + 1));
 }
 
-/** Returns `one` and `one.two` for `one.two.example`. */
+/** Returns the bucket names with which a host name may begin: `one` and `one.two` for `one.two.example`. */
 function leadingBucketNames(host: string): readonly string[] {
   const labels = host.slice(0, BUCKET_AND_DOT).split('.').slice(0, -1);
   return labels.map((_, last) => labels.slice(0, last + 1).join('.')).filter(isBucketName);
@@ -73,7 +73,7 @@ export async function followNodeNames(names: ServerNames, rows: Rows, feed: Chan
     for (const { value } of nodes) names.addMachine(value.host);
     known = new Set(nodes.map(({ id }) => id));
   };
-  // Every heartbeat changes a row, so only the rows of new nodes are worth a read.
+  // Every heartbeat changes a row, so reload only when a new node appears.
   feed.watch(
     nodeTable,
     (changes) => (changes === 'unknown' || changes.some(({ id }) => !known.has(id))) && load(),

@@ -1,5 +1,5 @@
 /**
- * Headers that clients send but that have no effect on S3. The list comes from the service model and from
+ * Headers that clients send but that can safely be ignored. The list comes from the service model and from
  * captured requests, which test/server/services/s3/clients.test.ts replays. All other unsupported headers are
  * refused.
  */
@@ -18,11 +18,11 @@ interface IgnoredHeaders {
 const table: readonly IgnoredHeaders[] = [
   {
     headers: {
-      // AWS SDK for C++, and with it Apache Arrow.
+      // Sent by the AWS SDK for C++, and therefore by Apache Arrow.
       'x-amz-api-version': ['2006-03-01'],
-      // AWS SDKs in browsers.
+      // Sent by AWS SDKs in browsers.
       'x-amz-user-agent': 'any',
-      // It matters only for Requester Pays buckets, which are not supported.
+      // This header matters only for Requester Pays buckets, which are not supported.
       'x-amz-request-payer': ['requester'],
       // Objects are never archived, so none has a restore status.
       'x-amz-optional-object-attributes': ['RestoreStatus'],
@@ -36,7 +36,7 @@ const table: readonly IgnoredHeaders[] = [
   {
     methods: ['GET', 'HEAD', 'DELETE'],
     headers: {
-      // AWS SDK for Java 2: the checksum of a body that these requests do not have.
+      // The AWS SDK for Java 2 sends checksum headers even with requests that have no body.
       'x-amz-te': ['append-md5'],
       'x-amz-checksum-': 'any',
       'x-amz-sdk-checksum-algorithm': 'any',
@@ -44,7 +44,7 @@ const table: readonly IgnoredHeaders[] = [
   },
   // Velero sends an empty tag set.
   { methods: ['PUT', 'POST'], headers: { 'x-amz-tagging': [''] } },
-  // s3fs-fuse, s3cmd and the AWS CRT client, which copy large objects by a multipart upload.
+  // Sent by s3fs-fuse, s3cmd and the AWS CRT client when they copy a large object with a multipart upload.
   { exceptCopies: true, headers: { 'x-amz-metadata-directive': 'any', 'x-amz-tagging-directive': 'any' } },
   {
     methods: ['GET', 'POST', 'DELETE'],
@@ -72,8 +72,8 @@ export function isSupported(headers: SupportedHeaders, name: string, value: stri
 }
 
 /**
- * Parameters of GET and HEAD that S3 acts on (its service model), so an operation must support them. S3
- * ignores all others, which browsers and caches add.
+ * The GET and HEAD parameters that have a meaning in S3's service model. They are refused unless the
+ * operation supports them. S3 ignores all other parameters, such as those that browsers and caches add.
  */
 export const readParameters: ReadonlySet<string> = new Set([
   ...['abac', 'accelerate', 'acl', 'analytics', 'annotation', 'annotation-prefix', 'annotationName'],

@@ -1,6 +1,6 @@
 /**
- * The policy of a form: which fields it may have, and how large its file may be. Source: S3 API reference,
- * "Creating a POST policy"; the messages are recorded answers of S3.
+ * Checks a browser form upload against its signed POST policy, which limits the form's fields and the size of
+ * its file. Source: S3 API reference, "Creating a POST policy". The error messages were recorded from S3.
  */
 import { accessDenied, invalidPolicyDocument } from '../errors.ts';
 
@@ -57,7 +57,10 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z$/;
 
 type Scalar = string | number | boolean | null;
 
-/** Values are compared as text. Converting a list or an object can throw, as it does for `{"toString":0}`. */
+/**
+ * Returns a JSON value if it is a scalar, and throws otherwise. Values are compared as text, and converting a
+ * list or an object to text can throw, as it does for `{"toString":0}`.
+ */
 function scalarOf(json: unknown): Scalar {
   if (typeof json === 'object' && json !== null)
     throw invalidPolicyDocument('Invalid JSON: expected a string or a number, not a list or an object.');

@@ -1,4 +1,7 @@
-/** Browser uploads by HTML form (S3 API reference, "POST Object"). */
+/**
+ * Converts a browser's HTML form upload into the equivalent PutObject request (S3 API reference, "POST
+ * Object").
+ */
 import { HttpHead } from '../../../../base/net/http-head.ts';
 import { RestXmlError } from '../../../platform/api/rest-xml/error.ts';
 import type { Payload } from '../../../platform/api/rest-xml/payload.ts';
@@ -54,7 +57,7 @@ export class PostedForm implements Payload {
     return this.verified ? this.#size : this.#bodyLength;
   }
 
-  /** Keyed by name in lower case. If several fields have one name, the first counts. */
+  /** The form's fields, by lowercase name. If a name is repeated, the first value is used. */
   get fields(): Fields {
     return this.#fields;
   }
@@ -126,7 +129,10 @@ export class PostedForm implements Payload {
   }
 }
 
-/** Replaces the variable in all fields. The sender is not yet authenticated, so the growth is bounded. */
+/**
+ * Replaces `${filename}` in all fields. The inserted text is limited, because the client is not authenticated
+ * yet.
+ */
 function insertFileName(fields: Map<string, string>, path: string): void {
   // Some browsers send the whole path.
   const fileName = path.replace(/^.*[\\/]/s, '');

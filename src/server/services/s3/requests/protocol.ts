@@ -1,10 +1,10 @@
 /**
- * S3's REST-XML protocol. Method, path, query and, for virtual-hosted buckets, the host name select the
+ * S3's REST-XML protocol. The method, path, query and, for virtual-hosted buckets, the host name select the
  * operation (S3 API reference).
  *
  * S3 differs from the other services in two ways. A body can be 5 GiB, far too much to buffer, so the content
- * of an object is streamed and checked while it is read. And a request can be signed in a header, a URL or a
- * form, or not at all. So `route` chooses for each request both how its body is read and how it is
+ * of an object is streamed and checked while it is read. Also, a request can be signed in a header, a URL or
+ * a form, or not at all. So `route` chooses for each request both how its body is read and how it is
  * authenticated. The pipeline then treats it like any other call.
  */
 import { hash } from 'node:crypto';
@@ -125,7 +125,7 @@ export class S3Protocol implements Protocol {
     try {
       if (isVersion2(credentialText(head))) throw oldSignature();
       const named = accountRequest(head) ?? parseRequestTarget(head, this.#names);
-      // Clients of S3 Control put the account in front of the host name.
+      // Skip the host name check for S3 Control, whose clients put the account id in front of the host name.
       if (named.on !== 'account') checkAddress(head, this.#names.meaningOf(head));
       if (isAccessPoint(named.bucket)) throw notImplemented('access points');
       const copies = (head.get(COPY_SOURCE) ?? named.query.get(COPY_SOURCE)) !== undefined;
@@ -256,7 +256,10 @@ export class S3Protocol implements Protocol {
     return bound;
   }
 
-  /** Version 2 names no Region, so the call is made in that of its bucket. */
+  /**
+   * Verifies a Signature Version 2 request. Such a signature has no Region, so the call runs in the bucket's
+   * Region.
+   */
   async #authenticateV2(
     head: HttpHead,
     signed: SignedV2,

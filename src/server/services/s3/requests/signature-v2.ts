@@ -1,7 +1,7 @@
 /**
- * URLs with Signature Version 2 (S3 user guide, "Signing and authenticating REST requests"). It signs only
- * some parameters, so a URL is refused if its operation reads any other:
- * docs/internals/decisions/signature-version-2.md.
+ * Parses presigned URLs with Signature Version 2 (S3 user guide, "Signing and authenticating REST requests").
+ * Version 2 signs only some query parameters, so a URL is refused if its operation would read an unsigned one
+ * (docs/internals/decisions/signature-version-2.md).
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { SignedV2 } from '../../../platform/auth/authenticator.ts';
@@ -20,7 +20,10 @@ const signedParameters = [
   'versionId',
   ...overrideParameters,
 ].sort();
-/** boto3 repeats the last two headers in the query. Only the headers count. */
+/**
+ * The parameters that belong to the signature. boto3 also repeats two headers in the query, where they are
+ * ignored.
+ */
 const ownParameters = ['AWSAccessKeyId', 'Expires', 'Signature', 'content-md5', 'content-type'];
 
 export const isPresignedV2 = ({ query }: RequestTarget): boolean => query.has('AWSAccessKeyId');
@@ -70,8 +73,8 @@ export function parsePresignedV2(
 }
 
 /**
- * Throws if an unsigned parameter could select or change the operation. That is so for most operations on
- * buckets.
+ * Throws if an unsigned parameter could select or change the operation. Only operations on objects are
+ * accepted, because most bucket operations have such parameters.
  */
 function checkCovered(
   { name, on, marker, requires, query: read = [] }: S3Operation,

@@ -1,4 +1,8 @@
-/** The further permissions of a write that copies a version from a migration's source, or from the backup. */
+/**
+ * Determines the additional permissions that a write needs if it copies a version during a migration, or
+ * restores one with `lockholm backup retrieve`. Such a write states the version's original id and date in its
+ * headers (model/migration/source-version.ts).
+ */
 
 import type { Call, Target } from '../../../../base/aws/call.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
@@ -18,11 +22,14 @@ interface Write {
   readonly bucket: StoredBucket | undefined;
   readonly key: string;
   readonly conditions: ConditionsOf;
-  /** The version's tags. They are undefined if the request does not begin an object. */
+  /** The version's tags. Undefined unless the request creates an object or starts an upload. */
   readonly tags: Tags | undefined;
 }
 
-/** `target` is that of the write itself. */
+/**
+ * Returns the additional authorisation targets, or none for an ordinary request. `target` is the write's own
+ * target.
+ */
 export function statedTargets(
   head: HttpHead,
   target: Target,
@@ -37,8 +44,8 @@ export function statedTargets(
 }
 
 /**
- * The caller must be allowed to read the version under its old name, as for CopyObject. Otherwise a
- * retrieval into another bucket would get around a Deny.
+ * Returns the read permissions that a retrieval needs. As for CopyObject, the caller must be allowed to read
+ * the version in its original bucket. Otherwise a retrieval into another bucket would bypass a Deny.
  */
 async function readTargets(
   retrieved: Retrieved,
@@ -54,7 +61,8 @@ async function readTargets(
   const named = await getBucket(rows, retrieval.bucket);
   // The name of a deleted bucket can pass to another account.
   const from = named?.value.account === account ? named : undefined;
-  // The custody report follows copies by this resource, also from a bucket that no longer exists.
+  // The custody report traces copies through this resource in the audit event, even if the source bucket is
+  // gone.
   if (named === from && retrieval.bucket !== bucket.id) call.record.resources.push(resource);
   if (tags === undefined) return [];
   const { version } = retrieved;

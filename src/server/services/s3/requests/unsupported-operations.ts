@@ -1,7 +1,10 @@
-/** The operations of S3's model that have no handler, so that a refusal can name them. */
+/**
+ * The S3 operations that Lockholm does not implement, so that the NotImplemented error can name the
+ * operation.
+ */
 import type { RequestTarget } from '../operations/shared/request.ts';
 
-/** By the query parameter that selects them, and then by method. */
+/** The operation names, by the query parameter that selects them and then by HTTP method. */
 const operations: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   abac: { PUT: 'PutBucketAbac' },
   annotation: {

@@ -1,6 +1,10 @@
 /**
- * Keeps content in a bucket. Content that no object names has a row from before its first byte is sent, and
- * only such a row causes a deletion (docs/internals/decisions/object-content.md#in-a-bucket).
+ * The ContentStore for an external S3 bucket, and its garbage collection.
+ *
+ * Content that no object refers to is listed in the table `unused-content`. An upload inserts its row before
+ * it sends the first byte, and deletes ("adopts") the row in the commit that creates the object. Deleting an
+ * object inserts a row again. Garbage collection deletes only content that is listed there, after a grace
+ * period (docs/internals/decisions/object-content.md#in-a-bucket).
  */
 import type { Clock } from '../../../../../base/clock.ts';
 import { randomBytes, randomUUID } from '../../../../../base/crypto/random.ts';
@@ -19,13 +23,14 @@ interface UnusedContent {
   readonly generations: readonly string[];
   /** Milliseconds since the epoch. */
   readonly since: number;
-  /** Set before the first deletion. The content can then no longer be adopted. */
+  /** Set before deletion starts. An upload can then no longer adopt the content. */
   readonly isDeleting?: true;
 }
 
 /**
- * The id is the generation of an upload, or random for released content. A restore fills a new prefix, which
- * has none.
+ * Content that no object refers to. The row id is the content's name (generation) for an upload, and random
+ * for deleted objects. The table is not backed up, because a restore writes to a new prefix without unused
+ * content.
  */
 export const unusedContentTable = defineTable<UnusedContent>({
   name: 'unused-content',
@@ -40,10 +45,14 @@ export const unusedContentTable = defineTable<UnusedContent>({
 });
 
 const GENERATIONS_PER_ROW = 250;
-/** The row of an upload has a fixed size, so a shared commit stays below 64 KiB. */
+/**
+ * The number of uploads that share one commit. Their rows have a fixed size, so the commit stays below 64
+ * KiB.
+ */
 const UPLOADS_PER_COMMIT = 250;
 const DELETIONS_AT_ONCE = 8;
 
+/** Returns a ContentStore that keeps each piece of content as one object in `bucket`. */
 export function bucketStore(
   bucket: ContentBucket,
   rows: Rows,
@@ -52,7 +61,7 @@ export function bucketStore(
 ): ContentStore {
   const unused = (id: string, generations: readonly string[]): RowsChange =>
     unusedContentTable.insert(id, { generations, since: clock.now() });
-  // Uploads that begin at about the same time share the commit of their rows.
+  // Uploads that start at about the same time insert their rows in one commit.
   const beginning: RowsChange[] = [];
   const commitBeginning = coalesceRuns(async () => {
     for (const group of inGroups(beginning.splice(0), UPLOADS_PER_COMMIT))
@@ -76,8 +85,8 @@ export function bucketStore(
         finish: async (sealedManifest) => void (await writer.finish(sealedManifest)),
       };
     },
-    // A row from a folder's backup may name a pack, but the restore has given its content an object of its
-    // own.
+    // A row that was restored from a server with folder storage may still refer to a pack. Ignore that,
+    // because the restore has stored the content as a separate object.
     locate: ({ generation }) => bucket.locate(generation),
     rewrite: async ({ generation }) => bucket.sinkFor(generation),
     list: (prefix) => bucket.list(prefix),
@@ -85,7 +94,8 @@ export function bucketStore(
     async adopt(generation) {
       const row = await rows.get(unusedContentTable, generation);
       if (row !== undefined && !row.value.isDeleting) return unusedContentTable.delete(row);
-      // The upload may have ended after the deletion.
+      // Garbage collection has taken this upload. Its content may have arrived afterwards, so list it as
+      // unused again.
       await rows.commit(unused(randomUUID(), [generation]));
       throw new RestXmlError(400, 'RequestTimeout', 'The upload took more than a day. Retry it.');
     },
@@ -98,19 +108,20 @@ export function bucketStore(
   };
 }
 
+/** The inputs of one garbage collection. */
 export interface Collection {
   readonly bucket: Pick<ContentBucket, 'remove'>;
   readonly rows: Rows;
   /** A trusted time, in milliseconds since the epoch. */
   readonly now: number;
   /**
-   * How long unused content is kept, in milliseconds. Transfers in progress may need it, and so may the
-   * original of a copy.
+   * How long unused content is kept, in milliseconds. A transfer in progress may still need it. If this
+   * server is a clone, the original server may need it too.
    */
   readonly graceMs: number;
-  /** When the last dispute ended. The time before it does not count for `graceMs`. */
+  /** When the last ownership dispute (ownership.ts) ended. The grace period restarts at that time. */
   readonly settled: number;
-  /** Asked before each batch. The collection ends if it resolves with false. */
+  /** Called before each batch. The collection stops if the result is false. */
   readonly mayDelete: () => Promise<boolean>;
 }
 
@@ -144,7 +155,8 @@ async function deleteBatch(
     const marked = await Promise.all(due.map(({ id }) => rows.get(unusedContentTable, id)));
     await rows.commit(joinChanges(marked.flatMap((row) => (row ? [unusedContentTable.delete(row)] : []))));
   } catch (error) {
-    // An upload has adopted its content at the last moment. The next collection deletes the rest.
+    // An upload has adopted its content at the last moment. The next collection deletes the rest of the
+    // batch.
     if (!isConflict(error)) throw error;
   }
   return true;

@@ -1,4 +1,8 @@
-/** Sealed objects in the bucket of another S3 store (docs/internals/formats/content-bucket.md). */
+/**
+ * Reads and writes encrypted object content in an external S3 bucket. Each piece of content is stored as
+ * `content/<generation>`, where the generation is its unique random name
+ * (docs/internals/formats/content-bucket.md).
+ */
 import { PassThrough } from 'node:stream';
 import { type Proxies, proxiesIn } from '../../../../../base/net/proxy.ts';
 import { BucketClient } from '../../../../platform/bucket/client.ts';
@@ -18,7 +22,9 @@ export type ObjectSettings = Pick<
   'objects' | 'objectsEndpoint' | 'objectsRegion' | 'objectsCa' | 'objectsCredentials' | keyof Proxies
 >;
 
-/** Returns the bucket that the settings name for content, if any. */
+/**
+ * Returns the settings of the bucket for object content, or undefined if content is kept in the data folder.
+ */
 export const contentBucketOf = (settings: ObjectSettings): BucketSettings | undefined =>
   settings.objects === null || settings.objectsEndpoint === null
     ? undefined
@@ -31,10 +37,7 @@ export const contentBucketOf = (settings: ObjectSettings): BucketSettings | unde
         proxies: proxiesIn(settings),
       };
 
-/**
- * Returns the generation that a reference names, or undefined if it does not refer to the content of an
- * object.
- */
+/** Returns the generation in a file reference, or undefined if the reference is not to object content. */
 export function generationOf({ path, range, generation }: FileRef): string | undefined {
   const name = range === 'whole' ? path.slice(path.lastIndexOf('/') + 1) : generation;
   return path.startsWith('objects/') && GENERATION.test(name ?? '') ? name : undefined;
@@ -45,15 +48,18 @@ function keyOf(generation: string): string {
   return FOLDER + generation;
 }
 
-/** Reading fails with MissingObject or AlteredObject. Any other failure of the store is a BucketError. */
+/**
+ * The external bucket that holds object content. Reads of missing or damaged content fail with MissingObject
+ * or AlteredObject. Any other failure of the store is a BucketError.
+ */
 export class ContentBucket {
   readonly settings: BucketSettings;
   readonly client: BucketClient;
   readonly #staging: Staging;
 
   /**
-   * `folder` takes the incomplete parts that do not fit in memory. `uploadMemory` is the budget in bytes for
-   * the complete parts that are on their way to the store.
+   * @param folder Where incomplete parts are spooled if they do not fit in memory.
+   * @param uploadMemory The memory budget, in bytes, for complete parts that are being sent to the store.
    */
   constructor(settings: BucketSettings, folder: string, uploadMemory?: number) {
     this.settings = settings;
@@ -75,7 +81,8 @@ export class ContentBucket {
   }
 
   /**
-   * The object appears whole when the sink finishes, or not at all. `prepare` runs before the first request.
+   * Returns a sink that uploads content. The object appears atomically when the sink finishes. `prepare` runs
+   * before the first request.
    */
   sinkFor(generation: string, prepare: () => Promise<unknown> = async () => undefined): Sink {
     const pipe = new PassThrough({ objectMode: true, highWaterMark: 1 }).on('error', () => undefined);

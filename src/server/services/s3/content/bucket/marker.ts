@@ -1,4 +1,7 @@
-/** The object that says which server owns a prefix (docs/internals/formats/content-bucket.md, "Marker"). */
+/**
+ * The ownership marker: a small JSON object in the external content bucket that identifies the server that
+ * owns the prefix. See ownership.ts, and "Marker" in docs/internals/formats/content-bucket.md.
+ */
 
 import { randomUUID } from '../../../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../../../base/text/canonical-json.ts';
@@ -7,17 +10,20 @@ import { BucketError } from '../../../../platform/bucket/errors.ts';
 
 export interface Marker {
   readonly owner: string;
-  /** The owner replaces it regularly, so a copy of its data folder soon has another. */
+  /** A random value that the owner replaces regularly. A clone of the server soon has a different value. */
   readonly lease: string;
 }
 
 export const MARKER_KEY = 'owner.json';
 /**
- * Relative to the data folder. A restore leaves its marker there, because it cannot write rows without the
- * seal.
+ * The file, relative to the data folder, in which a restore saves its marker. A restore cannot write database
+ * rows, because it runs without unsealing.
  */
 export const RESTORED_MARKER = `objects/${MARKER_KEY}`;
-/** No server has this lease, so none deletes anything. */
+/**
+ * The lease of a prefix that two servers have used. It matches neither server's lease, so neither deletes
+ * anything.
+ */
 export const DISPUTED = 'disputed';
 
 export const newMarker = (): Marker => ({ owner: randomUUID(), lease: randomUUID() });
@@ -25,7 +31,7 @@ export const newMarker = (): Marker => ({ owner: randomUUID(), lease: randomUUID
 export const encodeMarker = ({ owner, lease }: Marker): Buffer =>
   Buffer.from(canonicalJson({ format: 1, lease, owner }));
 
-/** Anything that is not a marker of this format counts as the marker of an unknown server. */
+/** Parses a marker. Invalid text yields an empty owner, and so counts as the marker of an unknown server. */
 export function parseMarker(text: string): Marker {
   const [, lease = '', owner = ''] =
     /^\{"format":1,"lease":"([\w-]+)","owner":"([\w-]+)"\}$/.exec(text) ?? [];
@@ -37,15 +43,16 @@ export async function readMarker(client: BucketClient): Promise<Marker | undefin
   return bytes && parseMarker(bytes.toString());
 }
 
+/** Returns the error for a prefix that is already in use. */
 export const notEmpty = ({ url }: BucketClient): BucketError =>
   new BucketError(
     'refused',
     `${url} is not empty, and may have the objects of another server. Choose an unused prefix. Nothing was deleted.`,
   );
 
-/** Rejects with BucketError unless the store works and the prefix is unused. */
+/** Checks that the prefix is empty and that the store works. Rejects with BucketError otherwise. */
 export async function checkUnused(client: BucketClient): Promise<void> {
-  // An interrupted check of access may have left its probe.
+  // Ignore the probe object that an interrupted `checkAccess` may have left.
   for await (const { key } of client.list()) if (!key.startsWith('probe/')) throw notEmpty(client);
   await client.checkAccess();
 }

@@ -1,15 +1,17 @@
 /**
- * Decides whether this server may use a prefix, and whether it may delete from it.
- *
- * A copy of the server has the same rows, so its deletions could destroy objects of the original. The marker
- * in the bucket therefore has a lease, which the leader replaces hourly. Two servers choose different leases,
- * so one of them finds a lease that it does not know, and marks the prefix as disputed. Each lease is
- * committed an hour before it is written to the marker, so a failover that loses the last commits still knows
+ * Decides whether this server may use a prefix of the external content bucket, and whether it may delete from
  * it.
  *
- * A copy whose original is off finds nothing, and a reboot looks the same. A clone of a running machine does
- * not even start, so no process knows that it alone has some content. All unused content is therefore kept
- * for weeks (bucket-store.ts).
+ * A clone of the server, such as a copied VM, has the same database, so its deletions could destroy objects
+ * of the original. To detect a clone, the marker in the bucket (marker.ts) contains a random value, the
+ * lease, which the leader replaces hourly. Two servers choose different leases, so one of them finds an
+ * unknown lease and marks the prefix as disputed, which stops all deletions. Each lease is committed to the
+ * database an hour before it is written to the marker, so it is still recognised after a failover that loses
+ * the last commits.
+ *
+ * Detection is not immediate. If the original is switched off, the start of a clone looks like a reboot. A
+ * clone of a running machine does not even go through startup. No process can therefore be sure that it is
+ * the only user of some content, and all unused content is kept for weeks (bucket-store.ts).
  */
 
 import { randomUUID } from '../../../../../base/crypto/random.ts';
@@ -20,6 +22,7 @@ import { defineTable, joinChanges } from '../../../../platform/database/table.ts
 import type { ContentBucket } from './content-bucket.ts';
 import { DISPUTED, encodeMarker, MARKER_KEY, type Marker, notEmpty, readMarker } from './marker.ts';
 
+/** The database's record of the prefix that this server owns. */
 export interface PrefixClaim extends Marker {
   readonly url: string;
   readonly endpoint: string;
@@ -32,8 +35,8 @@ export interface PrefixClaim extends Marker {
 }
 
 /**
- * One row, if the content is in a bucket. Backups leave it out, so a restored server has no claim to the
- * prefix.
+ * This server's claim: one row, if content is in a bucket. It is not backed up, so a restored server has no
+ * claim.
  */
 export const claimTable = defineTable<PrefixClaim>({
   name: 'content-claim',
@@ -48,7 +51,7 @@ export const claimTable = defineTable<PrefixClaim>({
 });
 
 /**
- * The stores that have ever had this server's content, by endpoint. `since` is in milliseconds since the
+ * The endpoints of all stores that have ever held this server's content. `since` is in milliseconds since the
  * epoch.
  */
 export const contentProviderTable = defineTable<{ readonly since: number }>({
@@ -64,13 +67,21 @@ export const contentProviderTable = defineTable<{ readonly since: number }>({
 });
 
 const CLAIM = 'claim';
-/** This is a little less than the hour between two renewals, whose timer may be early. */
+/**
+ * The minimum time between two leases. It is a little under an hour, because the hourly timer may fire early.
+ */
 const LEASE_MS = 55 * 60_000;
 
-/** Bypasses the cache, because the leader renews the lease without waiting for other nodes. */
+/**
+ * Reads the claim. It bypasses the cache, because the leader renews the lease without waiting for other
+ * nodes.
+ */
 export const getClaim = async (rows: Rows): Promise<Stored<PrefixClaim> | undefined> =>
   (await rows.getTogether([[claimTable, CLAIM]]))[0];
 
+/**
+ * Keeps the claim in the database and the marker in the bucket consistent, and detects clones of this server.
+ */
 export class Ownership {
   readonly #bucket: ContentBucket;
   readonly #rows: Rows;
@@ -81,8 +92,8 @@ export class Ownership {
   }
 
   /**
-   * Records the claim and its provider. This MUST precede the first content that the server sends there. It
-   * conflicts if another node has begun the first claim meanwhile.
+   * Records the claim and the store's endpoint. This MUST be done before any content is sent to the store.
+   * Rejects with a conflict if another node has started the first claim in the meantime.
    */
   async record(marker: Marker, previous: string | null, now: number): Promise<void> {
     const { url, endpoint } = this.#bucket.settings;
@@ -107,7 +118,7 @@ export class Ownership {
     return url === this.#bucket.settings.url && endpoint === this.#bucket.settings.endpoint;
   }
 
-  /** Writes the first marker. If another server was faster, it withdraws the claim and rejects. */
+  /** Writes the first marker. If another server has written one first, this deletes the claim and rejects. */
   async createMarker(): Promise<void> {
     const { client } = this.#bucket;
     const claim = await this.#claim();
@@ -120,7 +131,7 @@ export class Ownership {
   }
 
   /**
-   * Resolves with true if the marker is this server's. If a copy has replaced it, this marks the prefix as
+   * Returns whether the marker is this server's. If a clone has changed the lease, the prefix is marked as
    * disputed.
    */
   async verify(): Promise<boolean> {
@@ -128,8 +139,8 @@ export class Ownership {
   }
 
   /**
-   * Like `verify`, for the leader. It also writes the marker, with the next lease if that is due at the time
-   * `now`.
+   * Like `verify`, but also rewrites the marker, with the next lease if a renewal is due. Only the leader
+   * calls it.
    */
   async renew(now: number): Promise<boolean> {
     const own = await this.#findOwn();
@@ -151,7 +162,7 @@ export class Ownership {
     const found = await readMarker(client);
     if (found !== undefined && found.owner !== owner)
       throw new BucketError('refused', `${url} belongs to another server.`);
-    // A copy may know both leases of the claim, so both are replaced.
+    // A clone may have both the current and the previous lease, so replace both.
     const previous = randomUUID();
     const lease = randomUUID();
     await this.#rows.commit(claimTable.update(claim, { ...claim.value, previous, lease, settled: now }));

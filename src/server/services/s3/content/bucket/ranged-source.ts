@@ -1,7 +1,9 @@
 /**
- * Reads a sealed object from a bucket with ranged GETs. The store is far away, so `prefetch` sends a request
- * at once, and several can be on their way together. A response then waits in its connection until `fill`
- * asks for it: only its first chunk is taken from there, however large the range is.
+ * Reads encrypted content from an external bucket with ranged GET requests.
+ *
+ * To hide the store's latency, `prefetch` sends a request at once, and several requests can be in flight.
+ * Only the first chunk of each response is read ahead. The rest stays in the connection until `fill` needs
+ * it, so a large range does not take more memory.
  */
 import type { BucketClient } from '../../../../platform/bucket/client.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';

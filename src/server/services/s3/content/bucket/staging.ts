@@ -1,6 +1,7 @@
 /**
- * Collects each part of an upload before the bucket's client sees it. The client has a budget of memory for
- * parts, and slow senders would otherwise hold all of it.
+ * Buffers each part of an upload to the external content bucket until the part is complete, and only then
+ * passes it to the BucketClient. The client has a memory budget for parts, which slow uploaders would
+ * otherwise exhaust.
  */
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,12 +18,12 @@ interface StagedPart {
   readonly blocks: Buffer[];
   /** The bytes in `blocks`. */
   size: number;
-  /** Has the `spooled` bytes that follow the blocks. */
+  /** The temporary file for the `spooled` bytes that follow the blocks. */
   file: FileHandle | undefined;
   spooled: number;
 }
 
-/** Keeps incomplete parts in memory up to a limit, and beyond it in files without a name. */
+/** Keeps incomplete parts in memory up to a limit, and spools the rest to unlinked temporary files. */
 export class Staging {
   readonly #folder: string;
   readonly #idle: Buffer[] = [];
@@ -35,8 +36,8 @@ export class Staging {
   }
 
   /**
-   * Yields a copy of the bytes, but pauses only between parts. Throws a full disk's error if a part fits
-   * nowhere.
+   * Yields a copy of the input, but holds each part back until it is complete. Throws an error with the code
+   * `full` if a part fits neither in memory nor on the disk.
    */
   async *inWholeParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
     const part: StagedPart = { blocks: [], size: 0, file: undefined, spooled: 0 };
@@ -63,7 +64,7 @@ export class Staging {
     }
   }
 
-  /** Takes back chunks that `inWholeParts` has yielded. */
+  /** Makes the chunks that `inWholeParts` has yielded available for reuse. */
   recycle(chunks: readonly Uint8Array[]): void {
     for (const { buffer } of chunks)
       if (this.#blocks.has(buffer) && this.#idle.length < MAX_IDLE_BLOCKS)

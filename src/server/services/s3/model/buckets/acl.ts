@@ -48,8 +48,9 @@ const isPublic = ({ canned, grants }: RequestedAcl): boolean =>
   publicLists.some((each) => each === canned) || grants.some(({ grantee }) => publicGroups.includes(grantee));
 
 /**
- * Throws if the headers of a write grant access to others, or if the object would not belong to the bucket's
- * owner. `public-read` is accepted if the object is public anyway.
+ * Checks the ACL headers of a write. Throws if they grant access to anyone but the bucket's owner, or if the
+ * object would belong to another account. `public-read` is accepted if the bucket policy already makes the
+ * object public.
  */
 export async function checkAcl(
   { createsBucket, headers = {} }: { readonly createsBucket?: true; readonly headers?: SupportedHeaders },

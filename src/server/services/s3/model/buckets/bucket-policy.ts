@@ -15,7 +15,7 @@ import type { StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
 import { isBlocked, reachOf } from './public-access.ts';
 
-/** Bytes (S3 user guide, "Policies and permissions in Amazon S3"). */
+/** The maximum policy size (S3 user guide, "Policies and permissions in Amazon S3"). */
 const MAX_POLICY_BYTES = 20 * 1024;
 const ACTION = /^(?:\*|s3:.+)$/i;
 
@@ -52,7 +52,7 @@ function checkStatement(
   if (!resource?.values.every((name) => isResourceOfBucket(name, bucket, budget)))
     throw malformedPolicy('Policy has invalid resource');
   if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
-  // No caller here has a canonical user id or the token of an identity provider.
+  // These principal types could never match an S3 caller in Lockholm.
   if (principal?.values.some(({ kind }) => kind === 'CanonicalUser' || kind === 'Federated'))
     throw malformedPolicy('Invalid principal in policy');
 }

@@ -1,3 +1,5 @@
+/** Helpers for the operations that set or delete one setting in a bucket's row. */
+
 import { assertDefined } from '../../../../../base/ids.ts';
 import { type BucketRow, bucketTable } from '../rows.ts';
 import type { S3Call, S3Target } from '../s3.ts';

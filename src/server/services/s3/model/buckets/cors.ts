@@ -11,7 +11,7 @@ const ID_MAX = 255;
 export interface CorsRule {
   readonly id?: string;
   readonly methods: readonly string[];
-  /** Each may have one `*`. */
+  /** The allowed origins. Each may contain one `*`. */
   readonly origins: readonly string[];
   /** Headers that a request may have; each may have one `*`. */
   readonly headers: readonly string[];
@@ -87,7 +87,7 @@ export interface CorsRequest {
   readonly headers: readonly string[];
 }
 
-/** The fixed cost of one comparison, in steps. */
+/** The fixed cost of one comparison, in steps of the StepBudget that limits a request's CPU time. */
 const COMPARISON_STEPS = 10;
 
 /**

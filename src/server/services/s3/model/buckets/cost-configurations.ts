@@ -1,7 +1,8 @@
 /**
- * The configurations of analytics, Intelligent-Tiering and metrics (S3 API reference,
- * "PutBucketAnalyticsConfiguration" and its siblings). They only concern AWS's bill or speed, so they have no
- * effect here. Each is validated, and stored in the bucket's row as the XML elements to return.
+ * Parses a bucket's analytics, Intelligent-Tiering and metrics configurations (S3 API reference,
+ * "PutBucketAnalyticsConfiguration" and related operations). They concern only cost and performance on AWS,
+ * so they have no effect here. Each is validated, and stored in the bucket's row as the XML elements to
+ * return.
  */
 import { malformedXml, type XmlElement, type XmlNode } from '../../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument } from '../../errors.ts';
@@ -9,7 +10,7 @@ import { objectTagLimit, parseTagList } from '../tags.ts';
 
 export type ConfigurationKind = 'Analytics' | 'IntelligentTiering' | 'Metrics';
 export type CostConfiguration = XmlElement & { readonly Id: string };
-/** Each list is sorted by id. */
+/** A bucket's configurations, by kind. Each list is sorted by id. */
 export type CostConfigurations = { readonly [Kind in ConfigurationKind]?: readonly CostConfiguration[] };
 
 const ID_MAX = 64;
@@ -32,7 +33,9 @@ const parsers: Readonly<Record<ConfigurationKind, (document: XmlNode) => XmlElem
   Metrics: (document) => parseFilter(document.only('Id', 'Filter'), ['Prefix', 'AccessPointArn']),
 };
 
-/** Parses a document, which must have the id of its request. Throws MalformedXML or InvalidArgument. */
+/**
+ * Parses a configuration, whose `Id` must equal the request's `id`. Throws MalformedXML or InvalidArgument.
+ */
 export function parseConfiguration(
   kind: ConfigurationKind,
   id: string,
@@ -60,7 +63,10 @@ function oneOf(parent: XmlNode, name: string, values: readonly string[]): string
 const textsOf = (parent: XmlNode, names: readonly string[]): XmlElement =>
   Object.fromEntries(names.flatMap((name) => (parent.one(name) ? [[name, parent.one(name)?.text]] : [])));
 
-/** A filter has one condition, or several within `And`. `texts` names the conditions other than tags. */
+/**
+ * Parses a filter: one condition, or several within `And`. `texts` lists the allowed conditions other than
+ * tags.
+ */
 function parseFilter(document: XmlNode, texts: readonly string[]): XmlElement {
   const names = ['And', 'Tag', ...texts];
   const filter = document.one('Filter')?.only(...names);

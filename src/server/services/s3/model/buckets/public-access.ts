@@ -1,4 +1,7 @@
-/** Block Public Access. Source: S3 user guide, "Blocking public access to your Amazon S3 storage". */
+/**
+ * The Block Public Access settings of buckets and accounts, and the test for whether a bucket policy is
+ * public. Source: S3 user guide, "Blocking public access to your Amazon S3 storage".
+ */
 
 import { LruCache, MIB } from '../../../../../base/lru-cache.ts';
 import { StepBudget } from '../../../../../base/scheduling/step-budget.ts';
@@ -21,7 +24,7 @@ export const blockOf = (isOn: (name: (typeof blockSettings)[number]) => boolean)
   RestrictPublicBuckets: isOn('RestrictPublicBuckets'),
 });
 
-/** The default for buckets, as on AWS since April 2023. */
+/** The default for new buckets, as on AWS since April 2023. */
 export const everythingBlocked = blockOf(() => true);
 
 /** Returns `block` with the settings of `minimum` turned on, or undefined if they are all on already. */
@@ -55,7 +58,7 @@ export interface AccountBlock {
   readonly settings: PublicAccessBlock | null;
 }
 
-/** Block Public Access for all buckets of an account: `<account>`. */
+/** The account-wide Block Public Access settings. The row id is the account id. */
 export const accountBlockTable = defineTable<AccountBlock>({
   name: 'public-access-block',
   sinceSchema: 9,
@@ -90,12 +93,13 @@ export async function isBlocked(
 
 export interface PolicyReach {
   /**
-   * Public by AWS's definition: it grants access that is not limited to fixed accounts, networks or the like.
+   * Whether the policy is public as AWS defines it: it grants access that is not limited to fixed accounts,
+   * networks or the like.
    */
   readonly isPublic: boolean;
-  /** It may grant access to anonymous callers, possibly under a condition. */
+  /** Whether the policy may grant access to anonymous callers, possibly under a condition. */
   readonly isOpen: boolean;
-  /** The same for a single action. */
+  /** Like `isOpen`, for a single action. */
   readonly isOpenFor: (action: string) => boolean;
 }
 

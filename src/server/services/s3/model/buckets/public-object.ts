@@ -1,3 +1,8 @@
+/**
+ * Tests whether a bucket policy already makes an object public. If it does, a `public-read` ACL adds no
+ * access, and can be accepted (acl.ts).
+ */
+
 import type { Call } from '../../../../../base/aws/call.ts';
 import { ServiceError } from '../../../../../base/errors.ts';
 import { anonymous } from '../../../../platform/auth/anonymous.ts';
@@ -9,7 +14,7 @@ import type { Tags } from '../tags.ts';
 import { isBlocked, policyReach } from './public-access.ts';
 
 const EXISTING_TAG = 's3:existingobjecttag/';
-/** A reader with no relation to the writer. The address is reserved for documentation (RFC 5737). */
+/** A simulated anonymous client. Its address is reserved for documentation (RFC 5737). */
 const stranger = {
   caller: anonymous,
   sourceIp: '192.0.2.1',
@@ -20,8 +25,8 @@ const stranger = {
 };
 
 /**
- * Whether the bucket policy lets anonymous clients read an object with this key and these tags. It grants
- * nothing.
+ * Whether the bucket policy lets anonymous clients read an object with this key and these tags. This is only
+ * a simulation, and grants no access.
  */
 export async function isPublicObject(
   { id, value }: StoredBucket,
@@ -33,7 +38,7 @@ export async function isPublicObject(
   const { policy, account } = value;
   if (policy === undefined || !policyReach(value).isPublic) return false;
   if (await isBlocked('RestrictPublicBuckets', value, rows)) return false;
-  // The record is a copy, so that this decision is not journalled as the caller's.
+  // Copy the audit record, so that the simulated decision is not logged as part of the real call.
   const read = { ...call, ...stranger, account, record: { ...call.record, allowedBy: [] } };
   const conditions = (name: string) =>
     name.startsWith(EXISTING_TAG) ? tagValues(tags, name.slice(EXISTING_TAG.length)) : undefined;

@@ -5,7 +5,8 @@ import type { Tags } from '../tags.ts';
 import type { LifecycleRule } from './lifecycle.ts';
 
 /**
- * The properties that rules filter on. `tags` is a function because tags are sealed and few rules need them.
+ * The properties that rules filter on. `tags` is a function because tags are encrypted and few rules need
+ * them.
  */
 export interface Expirable {
   readonly key: string;
@@ -77,8 +78,8 @@ export function abortReply(
 }
 
 /**
- * Returns the `x-amz-expiration` header of a current version, if a rule expires it and no rule needs an
- * unknown size.
+ * Returns the `x-amz-expiration` header of a current version, if a rule expires it. The header is omitted if
+ * the size is not known yet and any rule filters by size.
  */
 export async function expirationReply(
   { value: { lifecycle } }: StoredBucket,

@@ -5,7 +5,7 @@
  * These deletions cannot be undone, and clients keep writing during a run. So a run first scans for what is
  * due, and then expires it in batches. Each batch rereads the bucket and its objects: an object that was
  * overwritten is skipped, and if the rules have changed, so is the whole batch. No run starts while the clock
- * may be wrong. A damaged row keeps the versions of its key from expiring, and no others.
+ * may be wrong. A damaged row prevents expiry only for the versions of the same object key.
  */
 
 import { type Clock, DAY_MS } from '../../../../../base/clock.ts';
@@ -49,7 +49,7 @@ import type { LifecycleRule } from './lifecycle.ts';
 import { LONG_RUN_ROWS, readLongRuns, recordLongRun } from './long-runs.ts';
 import { History, type Noncurrent } from './version-history.ts';
 
-/** The objects that one commit expires, or the upload that it aborts, for the journal. */
+/** The objects that one commit expires, or the upload that it aborts, for the audit log. */
 export interface Ended {
   readonly name: 'ExpireObjects' | 'AbortMultipartUpload';
   readonly rules: readonly string[];
@@ -59,12 +59,12 @@ export interface Ended {
 export interface LifecycleParts {
   readonly s3: S3;
   readonly clock: Clock;
-  /** Ends a run at the next bucket. */
+  /** If it aborts, the run stops before the next bucket. */
   readonly signal?: AbortSignal;
   readonly isSuspended: BackupView['isSuspended'];
-  /** False while the clock may be wrong, or the server may be behind its backup repository. */
+  /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
-  /** Commits a change with its event. */
+  /** Commits a change together with its audit event. */
   readonly commit: (bucket: StoredBucket, ended: Ended, change: RowsChange) => Promise<void>;
 }
 
@@ -87,7 +87,7 @@ export async function runLifecycles(parts: LifecycleParts, done = new Map<string
   if (!(await parts.mayDestroy(now))) return;
   const { rows } = parts.s3;
   const day = Math.floor(now / DAY_MS);
-  // Neither a damaged record nor a full disk may keep objects from expiring.
+  // Ignore errors here, so that neither a damaged record nor a full disk keeps objects from expiring.
   for (const [bucket, state] of await readLongRuns(rows, day).catch(() => []))
     done.getOrInsert(bucket, state);
   let failure: Error | undefined;
@@ -136,7 +136,7 @@ class BucketRun {
     this.#now = now;
   }
 
-  /** Returns the number of rows that it has scanned. */
+  /** Applies the rules to the bucket, and returns the number of rows that were scanned. */
   async run(): Promise<number> {
     await this.#expireCurrent();
     if (this.#bucket.value.versioning !== undefined) await this.#expireOlder();
@@ -174,7 +174,8 @@ class BucketRun {
           const current = await getPastDamage(rows, objectTable, objectRowId(id, key));
           history = isDamaged(current) ? undefined : new History(key, current);
         }
-        // The age and the rank of a version depend on its neighbours.
+        // A version's age and rank depend on its neighbours, so a damaged row makes the run skip the whole
+        // key.
         if (isDamaged(row)) {
           history = undefined;
           this.#due = this.#due.filter((due) => due.key !== key);
@@ -255,7 +256,7 @@ class BucketRun {
             joinChanges(bucketTable.expect(this.#bucket), uploadTable.delete(upload)),
           );
         } catch (error) {
-          // It was completed or aborted just now, or the rules have changed.
+          // The upload was just completed or aborted, or the rules have changed.
           if (isConflict(error)) continue;
           throw error;
         }
@@ -297,7 +298,7 @@ class BucketRun {
     await retryConflicts(() => this.#expire(due));
   }
 
-  /** Objects that changed since they were read are left to another run. */
+  /** Expires a batch in one commit. Objects that have changed since the scan are left for a later run. */
   async #expire(due: readonly Due[]): Promise<void> {
     const { s3, commit } = this.#parts;
     const bucket = await getBucket(s3.rows, this.#bucket.id);

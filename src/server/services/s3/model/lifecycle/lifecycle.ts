@@ -1,4 +1,7 @@
-/** The lifecycle configuration of a bucket (S3 user guide, "Lifecycle configuration elements"). */
+/**
+ * Parses, validates and formats a bucket's lifecycle configuration (S3 user guide, "Lifecycle configuration
+ * elements"). lifecycle-runner.ts applies the rules.
+ */
 import { DAY_MS, parseIsoDate } from '../../../../../base/clock.ts';
 import { randomBytes } from '../../../../../base/crypto/random.ts';
 import { malformedXml, type XmlElement, type XmlNode } from '../../../../platform/api/rest-xml/xml.ts';
@@ -11,8 +14,8 @@ export interface LifecycleFilter {
   readonly prefix?: string;
   readonly tags?: Tags;
   /**
-   * The keys of several tags as they were written, because a stored row sorts its members. Terraform waits
-   * until it reads them in that order. Rules of 0.3.0 lack it.
+   * The order in which the client listed the tags, if there are several. The stored row sorts `tags`, but
+   * Terraform waits until it reads them back in its own order. Rules stored by 0.3.0 lack this member.
    */
   readonly tagOrder?: readonly string[];
   /** The object must be larger than `over` bytes and smaller than `under` bytes. */

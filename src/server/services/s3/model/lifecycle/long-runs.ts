@@ -1,5 +1,5 @@
 /**
- * Remembers the lifecycle runs that read many rows, so that a restart does not repeat them on the same day.
+ * Records the lifecycle runs that scanned many rows, so that a restart does not repeat them on the same day.
  */
 
 import { ignoreConflict } from '../../../../platform/database/conflict.ts';
@@ -7,10 +7,15 @@ import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { scanSkippingDamage } from '../../../../platform/database/scan-all.ts';
 import { defineTable, untypedTable } from '../../../../platform/database/table.ts';
 
-/** A run that reads fewer rows is as cheap to repeat as to record. */
+/**
+ * Only runs that scan at least this many rows are recorded. A shorter run is as cheap to repeat as to record.
+ */
 export const LONG_RUN_ROWS = 1000;
 
-/** The last long run of a bucket, by its name. `state` names the bucket's row and the day. */
+/**
+ * The last long run of each bucket, by bucket name. `state` identifies the version of the bucket's row and
+ * the day.
+ */
 export const longRunTable = defineTable<{ readonly day: number; readonly state: string }>({
   ...untypedTable('lifecycle-run'),
   sinceSchema: 15,
@@ -18,7 +23,7 @@ export const longRunTable = defineTable<{ readonly day: number; readonly state: 
   onReset: 'clear',
 });
 
-/** Returns the states of the runs of `day`, by bucket, and deletes the other records. */
+/** Returns the `state` of each bucket's run on `day`, and deletes the records of other days. */
 export async function readLongRuns(rows: Rows, day: number): Promise<ReadonlyMap<string, string>> {
   const states = new Map<string, string>();
   for await (const row of scanSkippingDamage(rows, longRunTable, ''))

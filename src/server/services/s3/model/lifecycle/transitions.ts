@@ -1,6 +1,7 @@
 /**
  * Transitions between storage classes (S3 user guide, "Transitioning objects using Amazon S3 Lifecycle").
- * They only change AWS's bill, so they are validated, stored and returned, and no object is ever moved.
+ * They affect only the cost on AWS, so here they are validated, stored and returned, and no object is ever
+ * moved.
  */
 import { malformedXml } from '../../../../platform/api/rest-xml/xml.ts';
 import { invalidArgument, invalidRequest } from '../../errors.ts';

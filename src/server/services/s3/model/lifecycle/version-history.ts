@@ -1,4 +1,7 @@
-/** Gives each noncurrent version of a key its age and rank, which lifecycle rules need. */
+/**
+ * Computes how long each noncurrent version of an object has been noncurrent, and how many newer noncurrent
+ * versions there are. Lifecycle rules need both.
+ */
 import type { StoredObject } from '../rows.ts';
 import { orderOf, type StoredVersion, type VersionRow } from '../versions/version-rows.ts';
 
@@ -22,7 +25,9 @@ export class History {
   readonly key: string;
   /** The newest version, if it is not in table `object`: a delete marker. */
   top: StoredVersion | undefined;
-  /** The number of versions that are kept, not counting `top`. */
+  /**
+   * The number of versions that are kept, not counting `top`. The caller adds those that it does not expire.
+   */
   left = 0;
   #since: number | undefined;
   #count = 0;

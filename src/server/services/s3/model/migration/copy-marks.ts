@@ -1,13 +1,18 @@
 /**
- * Makes the copying of versions safe to repeat (docs/internals/decisions/migration.md).
+ * Makes it safe to repeat the copying of object versions during a migration from another S3 service, the
+ * "source" (docs/internals/decisions/migration.md).
  *
- * Each key has a copy mark, which names the last version that was copied from the source. It is written in
- * that version's commit, and outlives it. A copy must name the marked version as its predecessor, so a killed
- * or a concurrent run cannot add a version twice, and a version that was deleted here does not come back. The
- * marked version must also still be the newest, so a copy never replaces or hides what was written here.
+ * Each object key has a copy mark: a row that identifies the last version that was copied from the source.
+ * The mark is written in the same commit as that version, and remains if the version is deleted. Two rules
+ * apply to a new copy:
+ * - The request must state the marked version as its predecessor. An interrupted or concurrent migration
+ *   therefore cannot add a version twice, or bring back a version that was deleted here.
+ * - The marked version must still be the newest. A copy therefore never replaces or hides what an application
+ *   has written here.
  *
- * A mirrored deletion rewinds the mark to the newest remaining copy, in the same commit. After the cutover of
- * a bucket, both copies and mirrored deletions are rejected.
+ * When the migration mirrors a deletion at the source, the same commit rewinds the mark to the newest
+ * remaining copy. After a bucket's cutover, which ends its migration, copies and mirrored deletions are
+ * rejected.
  */
 
 import { hash } from 'node:crypto';
@@ -33,7 +38,10 @@ interface CopyMark extends Pick<SourceVersion, 'source' | 'version' | 'date'> {
   readonly copies: number;
 }
 
-/** `<account>/<bucket>/<SHA-256 of the key>`. The hash keeps a name from outliving its object. */
+/**
+ * The copy marks. The row id is `<account>/<bucket>/<SHA-256 of the key>`. The key is hashed so that the name
+ * of a deleted object is not retained.
+ */
 export const copyMarkTable = defineTable<CopyMark>({
   name: 'copy-mark',
   sinceSchema: 15,
@@ -61,7 +69,10 @@ async function readMark(rows: Rows, bucket: StoredBucket, key: string) {
 const isIntact = (mark: CopyMark | undefined, newest: VersionRow | undefined): boolean =>
   mark === undefined ? newest === undefined : newest?.stated?.version === mark.version;
 
-/** Returns a version's id, and its date in whole seconds, as a listing shows it. The id `null` recurs. */
+/**
+ * Returns a version's id and its date in whole seconds, as in a listing. The date is needed because the id
+ * `null` is reused.
+ */
 const listedNameOf = (row: VersionRow): string =>
   `${versionIdOf(row)}:${Math.floor(lastModifiedOf(row) / 1000)}`;
 
@@ -78,9 +89,11 @@ export async function describeCopy(rows: Rows, bucket: StoredBucket, key: string
 }
 
 /**
- * Returns the member `stated` of the version that `versions` is about to add, and the change of its copy
- * mark. Rejects with SourceVersionExists, ChangedSinceCopy or BucketCutOver. `now` is the real time of the
- * write.
+ * Checks that a version may be copied from the source.
+ *
+ * @param now The real time of the write, in milliseconds since the epoch.
+ * @returns The `stated` member for the new version's row, and the change that advances the copy mark.
+ * @throws SourceVersionExists, ChangedSinceCopy or BucketCutOver.
  */
 export async function prepareCopy(
   { source, version, date: given, after, retrieved }: SourceVersion,
@@ -95,7 +108,8 @@ export async function prepareCopy(
   // The mark is read last, so that a concurrent copy is not mistaken for a write of an application.
   const newest = await versions.newest();
   if (retrieved) {
-    // A retrieval brings back what was deleted, so it ignores the mark, and `after` names the newest version.
+    // A retrieval from the backup (retrieval.ts) restores deleted versions, so it ignores the mark. Its
+    // `after` identifies the newest existing version instead.
     await requireRetrieval(retrieved, { bucket, key }, now, rows);
     if (after !== (newest && listedNameOf(newest))) throw sourceVersionExists(key);
     return { stated: { date: Math.min(given, now), version }, change: {} };
@@ -106,7 +120,8 @@ export async function prepareCopy(
   if (mark?.version !== after || mark?.version === version) throw sourceVersionExists(key);
   if (!isIntact(mark, newest)) throw changedSinceCopy(key);
   const date = Math.min(given, now);
-  // Under lifecycle rules, an earlier time would make the predecessor expire before an ordinary write does.
+  // If the bucket has lifecycle rules, omit `since`. A backdated time would make the previous version expire
+  // sooner than it would after an ordinary write.
   const since =
     newest === undefined || bucket.value.lifecycle !== undefined
       ? undefined
@@ -119,7 +134,9 @@ export async function prepareCopy(
   };
 }
 
-/** Returns the condition that the bucket still mirrors the source. Rejects with BucketCutOver. */
+/**
+ * Returns a commit condition that the bucket is not cut over. Rejects with BucketCutOver if it already is.
+ */
 async function requireMirror(rows: Rows, bucket: StoredBucket, source: string): Promise<RowsChange> {
   const { state, unchanged } = await readCutover(rows, bucket.value.account, source, bucketArn(bucket.id));
   if (state !== 'mirror') throw bucketCutOver();
@@ -173,7 +190,10 @@ interface CopyMarkJobs {
 const dropAt = (marks: MarksOfBucket, due: number) =>
   schedulerOf<CopyMarkJobs>()('drop-copy-marks', 'bucket', marks, due);
 
-/** Returns the change that has the marks of a bucket deleted, for the commit that deletes the bucket. */
+/**
+ * Returns the change that schedules the deletion of a bucket's marks. Include it in the commit that deletes
+ * the bucket.
+ */
 export async function scheduleDropMarks(rows: Rows, bucket: StoredBucket, now: number): Promise<RowsChange> {
   const marks = { prefix: prefixOf(bucket), bucketCreated: bucket.value.created };
   return (await hasRows(rows, copyMarkTable, marks.prefix)) ? dropAt(marks, now) : {};

@@ -1,6 +1,8 @@
 /**
- * The records of `lockholm migrate` (docs/internals/decisions/migration.md). The server interprets only the
- * cutover records. The table is defined here because each mirror write to a bucket depends on one.
+ * The table in which `lockholm migrate` stores its records (docs/internals/decisions/migration.md). The
+ * server interprets only the cutover records, which show whether a resource is still mirrored from its
+ * source. The table is defined in the S3 service because every migration write to a bucket checks such a
+ * record.
  */
 
 import { hash } from 'node:crypto';
@@ -9,13 +11,13 @@ import { toAccountOfId } from '../../../../platform/database/charges.ts';
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { defineTable } from '../../../../platform/database/table.ts';
 
-/** `<account>/<source>/<SHA-256 of the name>`. */
+/** The migration records. The row id is `<account>/<source>/<SHA-256 of the name>`. */
 export const migrationRecordTable = defineTable<{ readonly name: string; readonly value: string }>({
   name: 'migration-record',
   sinceSchema: 15,
   secret: 'none',
   backup: 'sync',
-  // Without its cutover record, a resource that is in use would be mirrored again.
+  // If a cutover record were lost, a resource that is already in use would be mirrored again.
   isDeciding: true,
   onReset: 'clear',
   token: 'none',

@@ -1,9 +1,11 @@
 /**
- * The writes of `lockholm backup retrieve` (docs/internals/decisions/retrieval.md).
+ * Authorises the writes of `lockholm backup retrieve`, which restores individual objects from a backup
+ * (docs/internals/decisions/retrieval.md).
  *
- * Such a write differs from that of a migration in two ways that a tenant must not be able to claim: it adds
- * no exposure, and it states the keys that the content was under. So it needs the token of a retrieval, which
- * only the operator's call returns. The row of that retrieval names the bucket that the versions were in.
+ * These writes resemble those of a migration, but have two privileges that a tenant must not be able to
+ * claim. They are not recorded as having been exposed to an external source, and they declare the keys that
+ * protected the content earlier. Each write therefore needs a retrieval token, which only the operator can
+ * obtain. The retrieval's row records the bucket that the versions came from.
  */
 
 import { hash } from 'node:crypto';
@@ -19,6 +21,7 @@ import type { StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import type { EarlierKey } from '../tallies.ts';
 
+/** The operator's permission to restore the objects under `path` from `bucket` into `toBucket`. */
 export interface Retrieval {
   /** The hexadecimal SHA-256 of the token. */
   readonly tokenHash: string;
@@ -26,11 +29,11 @@ export interface Retrieval {
   /** The key of one object, a prefix that ends with a slash, or empty for the whole bucket. */
   readonly path: string;
   readonly toBucket: string;
-  /** In milliseconds since the epoch. */
+  /** When the token expires, in milliseconds since the epoch. */
   readonly expires: number;
 }
 
-/** An account has one row, which its next retrieval replaces. */
+/** The retrievals. Each account has at most one row, which its next retrieval replaces. */
 export const retrievalTable = settingTable.as<Retrieval>();
 export const retrievalRowId = (account: AccountId): string => `retrieval/${account}`;
 
@@ -38,24 +41,29 @@ export const retrievalRowId = (account: AccountId): string => `retrieval/${accou
 export const isSelected = (path: string, key: string): boolean =>
   path === '' || path.endsWith('/') ? key.startsWith(path) : key === path;
 
-/** The facts about a version that the backup has, and no reply of S3 shows. */
+/** The details of a backed-up version that ordinary S3 responses do not include. */
 export interface VersionHistory {
   /** The keys that the content has been under, including the one in the backup. */
   readonly earlier: readonly EarlierKey[];
-  /** Its id in the backup, unless that is `null`. */
+  /** The version's id in the backup, unless that is `null`. */
   readonly version?: string;
-  /** `ObjectRow.modified`, if its id is `null`. It tells the version from a later one with that id. */
+  /**
+   * `ObjectRow.modified`, if the version id is `null`. It distinguishes the version from a later one with
+   * that id.
+   */
   readonly modified?: number;
-  /** Its data key as KMS encrypted it, in base64. `of` is as in `Wrap`. */
+  /** The version's data key as KMS encrypted it, in base64. `of` has the same meaning as in `Wrap`. */
   readonly wrap?: { readonly keyArn: string; readonly dataKey: string; readonly of?: 'bucket' };
 }
 
-/** The facts that a write of a retrieval states besides the version's name and date. */
+/** The token and the history that a retrieval sends with each write. */
 export interface Retrieved extends VersionHistory {
   readonly token: string;
 }
 
-/** Returns undefined for any other request. Throws InvalidArgument. */
+/**
+ * Parses the retrieval headers. Returns undefined if the request is not a retrieval. Throws InvalidArgument.
+ */
 export function requestedRetrieval(head: HttpHead): Retrieved | undefined {
   const token = head.get(statedHeaders.retrieval);
   if (token === undefined) return undefined;
@@ -107,8 +115,9 @@ export async function requireRetrieval(
 }
 
 /**
- * Has KMS decrypt the version's old data key for the caller, exactly as a read of that version would. So a
- * disabled key, deleted material, a Deny and a condition on the encryption context all stop the write.
+ * Checks that KMS lets the caller decrypt the version's old data key, exactly as for a read of that version.
+ * The write therefore fails if the key is disabled, its material is deleted, or a Deny or a condition on the
+ * encryption context forbids the read.
  */
 export async function requireOldKey(
   retrieved: Retrieved,

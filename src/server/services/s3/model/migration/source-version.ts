@@ -1,6 +1,7 @@
 /**
- * The headers by which a write states that it copies a version from the source of a migration
- * (docs/internals/decisions/migration.md).
+ * Parses the Lockholm-specific headers with which `lockholm migrate` marks a write as the copy of a version
+ * from another S3 service, the "source" (docs/internals/decisions/migration.md). The headers state the
+ * version's original id and date. `lockholm backup retrieve` uses them too.
  */
 
 import type { Target } from '../../../../../base/aws/call.ts';
@@ -22,18 +23,21 @@ export interface SourceVersion {
   readonly source: string;
   /** The id of the version at the source. */
   readonly version: string;
-  /** Its date there, in milliseconds since the epoch. */
+  /** The version's date at the source, in milliseconds since the epoch. */
   readonly date: number;
   /** The version of the same key that was copied last, if any. */
   readonly after: string | undefined;
-  /** The places from which the source had it in turn. */
+  /** The earlier sources that have held the content, if it was migrated before. */
   readonly exposures: readonly Exposure[];
-  /** Set if the version returns from the backup, which is not a source that has had it. */
+  /**
+   * Set if the version is retrieved from the backup. The backup is not recorded as an exposure of the
+   * content.
+   */
   readonly retrieved: Retrieved | undefined;
 }
 
 const NAMES = Object.values(statedHeaders);
-/** The journal shows this as the source of a retrieved version. No source can have the name. */
+/** The source that the audit log shows for a retrieved version. It is not a valid name for a real source. */
 const BACKUP = 'the backup';
 const MAX_VERSION_LENGTH = 1024;
 const ISO_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{1,9})?(?:Z|[+-]\d\d:\d\d)$/;
@@ -42,7 +46,7 @@ export const sourceVersionHeaders: SupportedHeaders = Object.fromEntries(NAMES.m
 
 const isStating = (head: HttpHead): boolean => NAMES.some((name) => head.get(name) !== undefined);
 
-/** Returns what the request states, or undefined for an ordinary one. Throws InvalidArgument. */
+/** Parses the headers. Returns undefined if the request has none of them. Throws InvalidArgument. */
 export function requestedSourceVersion(head: HttpHead): SourceVersion | undefined {
   if (!isStating(head)) return undefined;
   const read = <Value>(name: string, convert: (text: string) => Value | undefined): Value => {
@@ -88,8 +92,8 @@ function toExposures(text: string): readonly Exposure[] | undefined {
 }
 
 /**
- * Returns the further permission that a request with any of these headers needs. It has no bucket policy, so
- * that only the administrators of the bucket's account can grant it.
+ * Returns the additional permission that a request with any of these headers needs. The bucket policy is left
+ * out of the target, so that only the administrators of the bucket's account can grant the permission.
  */
 export const sourceVersionTargets = (
   head: HttpHead,
@@ -106,7 +110,7 @@ export const sourceVersionTargets = (
       ]
     : [];
 
-/** Returns the request parameters that the journal shows for a statement. */
+/** Returns the source, version and date as request parameters for the audit log. */
 export const sourceVersionAudit = (stated: SourceVersion | undefined): JsonObject =>
   stated === undefined
     ? {}

@@ -21,11 +21,11 @@ export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<Dro
   readonly deletionGuard: DeletionGuard;
   readonly clock: Clock;
   readonly isSuspended: BackupView['isSuspended'];
-  /** The age at which uploads are removed; 0 keeps them. It is read again for each run. */
+  /** The age in days at which uploads are removed, or 0 to keep them. It is read again for each run. */
   readonly days: number;
-  /** False while the clock may be wrong, or the server may be behind its backup repository. */
+  /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
-  /** Commits the removal of an upload together with its journal event. */
+  /** Commits the removal of an upload together with its audit event. */
   readonly commit: (upload: StoredUpload, bucket: StoredBucket, change: RowsChange) => Promise<void>;
 }
 
@@ -58,7 +58,7 @@ async function removeAbandoned(parts: AbandonedParts): Promise<void> {
     try {
       await parts.commit(upload, bucket, uploadTable.delete(upload));
     } catch (error) {
-      // It was completed or aborted just now.
+      // The upload was just completed or aborted.
       if (isConflict(error)) continue;
       throw error;
     }

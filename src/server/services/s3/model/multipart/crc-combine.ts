@@ -10,7 +10,7 @@ export const canCombine = (algorithm: Algorithm): boolean => fields[algorithm] !
 
 export interface Piece {
   readonly crc: Buffer;
-  /** Bytes. */
+  /** The size of the piece in bytes. */
   readonly size: number;
 }
 

@@ -1,9 +1,10 @@
 /**
- * Removes the unfinished uploads that outlive their bucket.
+ * Removes the unfinished multipart uploads of a deleted bucket.
  *
- * A bucket can have more uploads than one commit should delete, and a DeleteBucket that fails must lose none.
- * So the bucket goes first, with one page of them, and the others follow. No call reaches them meanwhile,
- * because they have no bucket. A new bucket gets the name only once they are gone.
+ * A bucket can have more uploads than one commit should delete, and a DeleteBucket that fails must not lose
+ * any. DeleteBucket therefore deletes the bucket together with the first page of uploads, and the rest are
+ * deleted afterwards. In the meantime, no request can reach them, because their bucket does not exist. The
+ * bucket's name can be reused only after they are gone.
  */
 
 import { isConflict } from '../../../../platform/database/conflict.ts';
@@ -17,7 +18,10 @@ import { type DropParts, dropParts } from './uploads.ts';
 /** A commit deletes at most this many uploads, so that it does not hold up other changes. */
 export const UPLOADS_PER_COMMIT = 500;
 
-/** Deletes the uploads under a bucket's name, with their parts. It ends if a bucket has that name. */
+/**
+ * Deletes the uploads of the deleted bucket `name`, and their parts. It stops if a bucket with that name
+ * exists.
+ */
 export async function dropUploadsOfDeletedBucket(
   name: string,
   parts: DropParts,
@@ -43,7 +47,8 @@ export async function dropUploadsOfDeletedBucket(
 }
 
 /**
- * Finishes that for all buckets, after a stop or a failure. It reads one upload of each bucket that exists.
+ * Deletes the uploads of all deleted buckets, to finish cleanups that were interrupted. The scan reads only
+ * one upload of each existing bucket.
  */
 export async function dropUploadsOfDeletedBuckets(parts: DropParts, checkOpen?: () => void): Promise<void> {
   for (let after = ''; ; ) {
@@ -55,7 +60,7 @@ export async function dropUploadsOfDeletedBuckets(parts: DropParts, checkOpen?: 
     if (upload === undefined) return;
     const name = upload.id.slice(0, upload.id.indexOf('/'));
     await dropUploadsOfDeletedBucket(name, parts, checkOpen).catch(ignoreDamage);
-    // The digit zero is the character after the slash. The id of a damaged row may have no slash.
+    // Skip to the next bucket: `0` is the character after `/`. The id of a damaged row may have no slash.
     after = isDamaged(upload) ? upload.id : `${name}0`;
   }
 }

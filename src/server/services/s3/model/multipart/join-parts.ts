@@ -1,4 +1,7 @@
-/** Checks the parts that a client lists against the uploaded parts, and writes the part list. */
+/**
+ * The core of CompleteMultipartUpload: checks the client's list of parts against the uploaded parts, and
+ * writes the part list that represents the new object.
+ */
 
 import { createHash } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -48,7 +51,8 @@ export interface Joined {
   readonly checksum: Checksum | undefined;
   readonly upload: StoredUpload;
   /**
-   * The part rows. The commit MUST delete them, which fails if a part was replaced and its old file removed.
+   * The rows of the parts. The commit MUST delete them, so that it conflicts if a part has been replaced
+   * since it was read.
    */
   readonly unchanged: readonly StoredPart[];
 }
@@ -146,8 +150,8 @@ export async function writePartList(
 }
 
 /**
- * A composite checksum proves nothing about the content unless the client confirms the checksum of every
- * part.
+ * Throws InvalidRequest if the checksum type is COMPOSITE and a listed part has no checksum. A composite
+ * checksum proves nothing about the content unless the client confirms the checksum of every part.
  */
 function checkPartSums(parts: readonly NamedPart[], checksum: UploadChecksum | undefined): void {
   const missing = checksum?.type === 'COMPOSITE' && parts.find((part) => part.checksum === undefined);
@@ -181,7 +185,7 @@ async function findParts(
   for (const [index, { number, etag, checksum }] of named.entries()) {
     if (index % PARTS_AT_ONCE === PARTS_AT_ONCE - 1) await turn();
     const part = stored.get(number);
-    // After a restore there may be rows of parts whose files were not put back.
+    // After a restore, a part may have a row but no file.
     if (part === undefined || content.isMissing(part.value.generation)) {
       await checkUnchanged(upload, number, part, rows);
       throw invalidPart(number, etag);

@@ -60,7 +60,7 @@ export async function putPart(
     modified: call.time,
     size: manifest.size,
   };
-  // The commit charges the same bytes.
+  // Release the reservation first, because the commit adds the same bytes to the account's usage.
   reservation[Symbol.dispose]();
   try {
     await replacePart(value, upload, number, { name, key }, call, s3);
@@ -75,7 +75,10 @@ export async function putPart(
   return withChecksum(asked?.algorithm ?? checks.checksum?.algorithm);
 }
 
-/** Rejects with NoSuchUpload when the upload was completed or aborted meanwhile. */
+/**
+ * Commits a part's row, replacing any part with the same number. Rejects with NoSuchUpload if the upload has
+ * been completed or aborted in the meantime.
+ */
 async function replacePart(
   value: PartRow,
   upload: StoredUpload,
@@ -87,7 +90,7 @@ async function replacePart(
   const id = partRowId(upload.id, number);
   const old = await retryConflicts(async () => {
     const open = await requireUpload(target, upload.id.slice(-32), s3.rows);
-    // A rekey has replaced the key that this part was encrypted with.
+    // A re-encryption of the bucket has replaced the key that this part was encrypted with.
     if (open.mac !== upload.mac) throw overtaken();
     const stored = await s3.rows.get(partTable, id);
     const content = joinChanges(

@@ -1,9 +1,14 @@
+/** The ids of multipart uploads: the start time followed by random bytes, as 32 hexadecimal digits. */
+
 import { randomBytes } from '../../../../../base/crypto/random.ts';
 
 const TIME_DIGITS = 12;
 const RANDOM_SIZE = 10;
 
-/** The id starts with the time, because S3 lists the uploads of a key in the order in which they began. */
+/**
+ * Returns a new id. It starts with the time, because S3 lists the uploads of a key in the order in which they
+ * began.
+ */
 export const newUploadId = (time: number): string =>
   time.toString(16).padStart(TIME_DIGITS, '0') + randomBytes(RANDOM_SIZE).toString('hex');
 

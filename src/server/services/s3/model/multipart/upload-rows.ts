@@ -1,4 +1,4 @@
-/** The rows of multipart uploads and of their parts. */
+/** The database tables for multipart uploads in progress and for their parts. */
 
 import { accountInArn } from '../../../../../base/ids.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
@@ -16,21 +16,21 @@ export interface UploadChecksum {
 export interface UploadRow {
   /** Milliseconds since the epoch. */
   readonly created: number;
-  /** When a rekey last replaced its object key, in milliseconds since the epoch. */
+  /** When a re-encryption last replaced its object key, in milliseconds since the epoch. */
   readonly rekeyed?: number;
   /** Set if an object with this key existed when the upload began. */
   readonly existed?: true;
-  /** The ARN of the caller that began the upload, or the account of a root. Absent if anonymous. */
+  /** The ARN of the caller that began the upload, or the account id for a root user. Absent if anonymous. */
   readonly initiator?: string;
   readonly wrap: Wrap;
   readonly head: string;
   /** The checksum algorithm and type for the parts and the object, if the client specified them. */
   readonly checksum?: UploadChecksum;
-  /** The lock of the object. */
+  /** The Object Lock settings that were requested for the object. */
   readonly lock?: ObjectLock;
 }
 
-/** Multipart uploads in progress: `<bucket>/<key>`, U+0001, `<upload id>`. */
+/** Multipart uploads in progress. The row id is `<bucket>/<key>`, U+0001, `<upload id>`. */
 export const uploadTable = defineTable<UploadRow>({
   name: 'upload',
   sinceSchema: 9,
@@ -50,9 +50,11 @@ export const uploadTable = defineTable<UploadRow>({
 export type StoredUpload = Stored<UploadRow>;
 
 /**
- * Returns since when an upload has had its object key, and the accounts that may ask KMS to unwrap it. A
- * thief who had the files and could act in one of them since then can decrypt every later part. `owner` is
- * the bucket's account.
+ * Returns when the upload got its object key, and which accounts may ask KMS to unwrap that key. An attacker
+ * who had the server's files and access to one of these accounts since that time can decrypt every later
+ * part.
+ *
+ * @param owner The account that owns the bucket.
  */
 export function exposureOf({ created, rekeyed = created, wrap }: UploadRow, owner: string) {
   const accounts = wrap.by === 'kms' ? [owner, accountInArn(wrap.keyArn) ?? owner] : [];
@@ -68,7 +70,7 @@ export interface PartRow extends CopiedFrom {
   readonly head: string;
 }
 
-/** Their parts: `<row of the upload>/<part number>`. */
+/** The uploaded parts. The row id is `<row id of the upload>/<part number>`. */
 export const partTable = defineTable<PartRow>({
   name: 'upload-part',
   sinceSchema: 9,

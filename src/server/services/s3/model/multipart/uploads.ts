@@ -1,5 +1,6 @@
 /**
- * Multipart uploads that are neither completed nor aborted (docs/internals/formats/stored-object.md, "Row").
+ * Looks up multipart uploads in progress, unwraps their keys, and deletes the parts of uploads that have
+ * ended (docs/internals/formats/stored-object.md, "Row").
  */
 
 import { isConflict, retryConflicts } from '../../../../platform/database/conflict.ts';
@@ -20,7 +21,10 @@ import type { S3, S3Call, S3Target } from '../s3.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
 import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
 
-/** Sorts before every character that is usual in keys, so that uploads are in the order of their keys. */
+/**
+ * Separates the key from the upload id in a row id. It sorts before all usual characters, so that uploads
+ * sort by key.
+ */
 const SEPARATOR = '\u0001';
 const ID = /^[0-9a-f]{32}$/;
 const ID_SIZE = 32;
@@ -29,10 +33,7 @@ export const PARTS_MAX = 10_000;
 
 export const uploadRowId = (bucket: string, key: string, id: string): string =>
   `${bucket}/${key}${SEPARATOR}${id}`;
-/**
- * Returns the table and id of a part's row. `upload` is the upload's row id. The padding sorts parts by
- * number.
- */
+/** Returns the id of a part's row. `upload` is the upload's row id. The padding sorts parts by number. */
 export const partRowId = (upload: string, number: number): string =>
   `${upload}/${String(number).padStart(PART_DIGITS, '0')}`;
 
@@ -76,8 +77,8 @@ export async function requireUpload(
 }
 
 /**
- * Throws a conflict if a rekey has replaced the upload's key since its row was read. Call it after reading
- * parts, whose heads that key opens.
+ * Throws a conflict if a re-encryption has replaced the upload's key since its row was read. Call it after
+ * reading parts, because their metadata is encrypted with that key.
  */
 export async function checkSameKey(upload: StoredUpload, rows: Rows): Promise<void> {
   const present = await rows.get(uploadTable, upload.id);
@@ -115,8 +116,8 @@ export function openUpload(
 }
 
 /**
- * Returns the key that seals the part heads, which the caller erases. This is the object key, except under
- * SSE-C without checksums: clients complete and list such uploads without sending their key.
+ * Returns the key that encrypts the parts' metadata, which the caller erases. This is the object key, except
+ * under SSE-C without checksums: clients complete and list such uploads without sending their key.
  */
 export async function openPartHeadKey(
   use: 'complete' | 'list',
@@ -137,11 +138,14 @@ export async function openPartHeadKey(
 export const keptAlgorithm = (upload: StoredUpload): Algorithm | undefined =>
   hasOwnHeadKey(upload) ? undefined : (upload.value.checksum?.algorithm ?? DEFAULT_ALGORITHM);
 
-/** Whether the part heads are sealed under `ownHeadKey` instead of the object key. See `openPartHeadKey`. */
+/**
+ * Whether the parts' metadata is encrypted with `ownHeadKey` instead of the object key. See
+ * `openPartHeadKey`.
+ */
 export const hasOwnHeadKey = ({ value }: StoredUpload): boolean =>
   value.wrap.by === 'customer' && value.checksum === undefined;
 
-/** Derives a key for the upload's part heads from the bucket key. The caller erases it. */
+/** Derives a key for the metadata of the upload's parts from the bucket key. The caller erases it. */
 export async function ownHeadKey(
   bucket: StoredBucket,
   key: string,
@@ -175,8 +179,8 @@ export interface DropParts {
 }
 
 /**
- * Deletes the parts that remain of a completed or aborted upload. Completion has deleted the rows of those it
- * used.
+ * Deletes the remaining parts of a completed or aborted upload. A completion has already deleted the rows of
+ * the parts that it used.
  */
 export async function dropParts(upload: string, { rows, content }: DropParts): Promise<void> {
   const dropPage = async (): Promise<number> => {
@@ -185,7 +189,7 @@ export async function dropParts(upload: string, { rows, content }: DropParts): P
     const page = found.flatMap((part) => (isDamaged(part) ? [] : part));
     if (page.length === 0) return 0;
     const gone = page.map(({ value }) => value.generation);
-    // The rows go first, so that no backup names a removed file.
+    // Delete the rows before the files, so that no backup refers to a deleted file.
     await rows.commit(joinChanges(page.map(partTable.delete), content.release(gone))).catch((error) => {
       if (!isConflict(error)) content.leaveToSweep();
       throw error;
@@ -198,8 +202,9 @@ export async function dropParts(upload: string, { rows, content }: DropParts): P
 }
 
 /**
- * Deletes the parts that a stop, a crash or a failure has left of completed and aborted uploads. Rejects with
- * UnconfirmedError, and deletes nothing, if the row of an upload may only be hidden by damage.
+ * Deletes the parts of completed and aborted uploads whose cleanup was interrupted. Rejects with
+ * UnconfirmedError, and deletes nothing, if an upload's row might be missing only because the database is
+ * damaged.
  */
 export async function dropEndedParts(
   parts: DropParts,
@@ -208,7 +213,8 @@ export async function dropEndedParts(
 ): Promise<void> {
   const ended = new Set(await Array.fromAsync(findMissingUploads(parts.rows, checkOpen)));
   if (ended.size === 0) return;
-  // An upload's row precedes its parts, and its id is never reused, so one that the snapshot lacks has ended.
+  // An upload's row is written before its parts, and its id is never reused. So an upload that is missing
+  // from the snapshot has ended.
   await deletionGuard.read(async (snapshot) => {
     for await (const { id } of snapshot.scan(uploadTable)) {
       checkOpen?.();

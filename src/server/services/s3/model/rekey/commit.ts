@@ -1,4 +1,7 @@
-/** Commits one page of a rekey together with its event. */
+/**
+ * Commits one page of a re-encryption (RekeyObjects): switches the rows to their new content, and writes the
+ * audit event.
+ */
 
 import type { JsonObject } from '../../../../../base/text/json.ts';
 import { isRefusedCommit } from '../../../../platform/api/errors.ts';
@@ -14,7 +17,7 @@ import type { Rekey } from './planner.ts';
 
 /** The switch of one version or upload to its new content. */
 export interface Replacement {
-  /** Names it in the journal. */
+  /** Identifies the version or upload in the audit log. */
   readonly name: JsonObject;
   readonly from: Wrap;
   readonly to: Wrap;
@@ -23,8 +26,11 @@ export interface Replacement {
 }
 
 /**
- * Rejects with a conflict if a row has changed, after which the caller may read it again and retry. Rejects
- * with SlowDown if the bucket has changed, because the page was authorised against its earlier policy.
+ * Commits the replacements atomically.
+ *
+ * @throws A conflict if a row has changed. The caller may then reread the row and retry.
+ * @throws SlowDown if the bucket has changed, because the page was authorised against the earlier bucket
+ *   policy.
  */
 export async function commitReplacements(
   replacements: readonly Replacement[],
@@ -47,7 +53,8 @@ export async function commitReplacements(
     await call.commit(joinChanges(bucketTable.expect(bucket), changes, adoptions));
   } catch (error) {
     call.record.additionalEventData = before;
-    // After any other error the commit may have succeeded. The sweep at the next start then decides.
+    // After an indeterminate error, the commit may have succeeded. Keep the content, and let the sweep at the
+    // next start remove whatever is unreferenced.
     if (!isRefusedCommit(error)) {
       keep(replacements);
       s3.content.leaveToSweep();

@@ -1,4 +1,7 @@
-/** The content that a rekey has encrypted again, until a commit refers to it. */
+/**
+ * Re-encrypts the content of one version or upload under a new object key, for RekeyObjects. The new content
+ * is tracked until a commit refers to it, and is freed if no commit does.
+ */
 
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
 import { ServiceError } from '../../../../../base/errors.ts';
@@ -32,7 +35,10 @@ export interface ObjectKeyPair {
   readonly wrap: Wrap;
 }
 
-/** A rekey calls KMS as fast as it can, and so may reach the account's request quota. */
+/**
+ * The retry policy for KMS calls. A re-encryption calls KMS as fast as it can, and may exceed the request
+ * quota.
+ */
 const WHILE_THROTTLED = {
   isTransient: (error: unknown) => error instanceof ServiceError && error.code === 'ThrottlingException',
   attempts: 8,
@@ -40,8 +46,8 @@ const WHILE_THROTTLED = {
 };
 
 /**
- * The content of one version or upload. Disposing of it erases the keys, and frees the content unless `keep`
- * was called.
+ * The re-encrypted content of one version or upload. Disposing of it erases the keys, and frees the content
+ * unless `keep` was called.
  */
 export class NewContent implements Disposable {
   readonly #rekey: Rekey;
@@ -57,8 +63,8 @@ export class NewContent implements Disposable {
   }
 
   /**
-   * Unwraps the old object key and creates a new one, with the caller's rights in KMS. `from` and `to` are
-   * the generations that they are bound to.
+   * Unwraps the old object key and creates a new one, using the caller's KMS permissions. `generations` has
+   * the content ids to which the old and the new key are bound.
    */
   async createKeys(
     { wrap: old, head: { context } }: Candidate,
@@ -69,7 +75,8 @@ export class NewContent implements Disposable {
     const wrapped = { generation: generations.from, wrap: old, context };
     const from = await retry(() => openKey(wrapped, bucket, this.#key, call, s3), WHILE_THROTTLED);
     this.#objectKeys.push(from);
-    // The key of an upload stays bound to its id, and a data key MUST NOT wrap two keys for one generation.
+    // An upload's key stays bound to the upload id, and a data key MUST NOT wrap two keys for the same id. So
+    // use a new data key in that case.
     const keys = generations.from === generations.to ? s3.keys.withoutSharedDataKeys() : s3.keys;
     return retry(async () => {
       const made = createObjectKey({ encryption, context }, this.#key, generations.to, bucket, call, {
@@ -80,7 +87,10 @@ export class NewContent implements Disposable {
     }, WHILE_THROTTLED);
   }
 
-  /** Encrypts an object or a part again, as `generation`, and verifies its checksum on the way. */
+  /**
+   * Re-encrypts an object or a part under the new name `generation`, and verifies its checksum in the same
+   * pass.
+   */
   async reencrypt(
     kind: 'object' | 'part',
     source: Pick<ObjectRow, 'generation' | 'place' | 'size'>,
@@ -114,7 +124,9 @@ export class NewContent implements Disposable {
     }
   }
 
-  /** Encrypts an object's parts again, and writes their new list. `old` is the old list's generation. */
+  /**
+   * Re-encrypts the parts of an object, and writes a new part list. `old` is the generation of the old list.
+   */
   async reencryptParts(list: PartList, old: string, keys: ObjectKeyPair): Promise<WrittenPartList> {
     const { bucket, s3 } = this.#rekey;
     const parts = await Array.fromAsync(list.parts, async (part) => {
@@ -130,13 +142,13 @@ export class NewContent implements Disposable {
     return written;
   }
 
-  /** Frees one part that is no longer wanted. */
+  /** Frees one part that is no longer needed. */
   discard(generation: string): void {
     const index = this.#written.findIndex((written) => written.generation === generation);
     if (index !== -1) for (const written of this.#written.splice(index, 1)) discard(written, this.#rekey.s3);
   }
 
-  /** Returns what the commit that refers to the content MUST include. */
+  /** Returns the change that MUST be part of the commit that refers to the content. */
   async adopt(): Promise<RowsChange> {
     const { content } = this.#rekey.s3;
     // The commit replaces as many bytes as it adds.
@@ -145,7 +157,10 @@ export class NewContent implements Disposable {
     return joinChanges(await Array.fromAsync(files, ({ generation }) => content.adopt(generation)));
   }
 
-  /** MUST be called if a commit that refers to the content has succeeded, or may have. */
+  /**
+   * Keeps the content on disposal. It MUST be called if a commit that refers to the content succeeded, or may
+   * have.
+   */
   keep(): void {
     this.#isKept = true;
   }

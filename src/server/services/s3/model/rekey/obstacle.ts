@@ -1,4 +1,7 @@
-/** The reasons why a rekey leaves one version behind, and continues with the others. */
+/**
+ * The outcomes of re-encrypting one version or upload. An Obstacle is a failure that affects only that item,
+ * so the re-encryption reports it and continues with the others.
+ */
 
 import { ServiceError } from '../../../../../base/errors.ts';
 import { isMissingFile } from '../../../../../base/files/missing-files.ts';
@@ -6,8 +9,9 @@ import { QuotaError } from '../../../../platform/api/limits.ts';
 import { AlteredObject, MissingObject } from '../../envelope/object-errors.ts';
 
 /**
- * The message is shown to the caller. It MUST be the same for all versions with this obstacle, because
- * clients group by it, and their memory and output grow with the number of groups.
+ * The reason why one item cannot be re-encrypted. The message is shown to the caller. It MUST NOT vary
+ * between items with the same problem, because clients group items by message, and their memory use and
+ * output grow with the number of groups.
  */
 export class Obstacle extends Error {
   override readonly name = 'Obstacle';
@@ -25,7 +29,7 @@ const MORE_SPACE: Readonly<Record<QuotaError['code'], string>> = {
   full: 'Ask the operator to free disk space.',
 };
 
-/** Returns the obstacle that an error stands for. Rethrows an error that does not concern one version. */
+/** Converts an error into an Obstacle. Rethrows the error if it is not specific to one item. */
 export function toObstacle(error: unknown): Obstacle {
   if (error instanceof Obstacle) return error;
   if (error instanceof AlteredObject || error instanceof MissingObject || isMissingFile(error))

@@ -1,10 +1,10 @@
 /**
- * Keeps a slow write from landing behind a rekey.
+ * Keeps a slow write from being stored under an old key after a re-encryption (RekeyObjects) has passed it.
  *
- * A write gets its key before it reads its body, and has no row until the end. A rekey that runs in between
- * cannot find it, and would report success while the object is then stored under the old key. So each pass
- * of a rekey first records itself in the bucket's row, on which every write's commit depends. A write either
- * commits before that, and the pass finds it, or sees the record and checks its key again.
+ * A write gets its key before it reads its body, but has no database row until the end. A re-encryption that
+ * runs in between cannot find the object, and would wrongly report success. So each re-encryption pass first
+ * records itself in the bucket's row, and every write's commit is conditional on that row. Either the write
+ * commits first, and the pass finds the object, or the write sees the record and checks its key again.
  */
 
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
@@ -15,9 +15,12 @@ import { bucketArn, objectArn } from '../names.ts';
 import type { Rekeys, StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 
-/** Every write reads the bucket's row, so that keeps only this many moves to another key. */
+/**
+ * The maximum number of recorded moves to another key. It is small because every write reads the bucket's
+ * row.
+ */
 export const MAX_MOVES = 16;
-/** No name of an object is longer. */
+/** Prefixes are truncated to this length, which no object key exceeds. */
 const MAX_PREFIX = 1024;
 const NO_REKEYS: Rekeys = { passes: 0, moves: [], forgotten: 0 };
 
@@ -39,7 +42,10 @@ export interface Write {
   readonly before: StoredBucket;
 }
 
-/** Rejects with SlowDown, which clients retry, if a rekey has begun meanwhile that would move this object. */
+/**
+ * Rejects with SlowDown, which clients retry, if a pass that would re-encrypt this object began during the
+ * write.
+ */
 export async function checkNotOvertaken(write: Write, bucket: StoredBucket, call: S3Call, s3: S3) {
   if (bucket.value.rekeys?.passes === write.before.value.rekeys?.passes) return;
   if (isUnderWantedKey(write, bucket) && (await hasNewestMaterial(write, bucket, call, s3))) return;

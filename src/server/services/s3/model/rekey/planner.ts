@@ -1,14 +1,15 @@
 /**
- * Decides whether a version needs new keys, and whether the caller may give it them
+ * Decides whether an object version needs re-encryption, and whether the caller is allowed to re-encrypt it
  * (docs/internals/decisions/rekey.md).
  *
- * The owner of a key can destroy the data under it. Moving a version to another key is therefore
- * authorised like a copy followed by the permanent deletion of the original. New material that KMS generated
- * for the same key leaves that owner as it is, and needs only the action of the rekey itself. Imported
- * material can be deleted at once, so it counts as another key.
+ * The owner of a KMS key can destroy the data under it. Moving a version to another key is therefore
+ * authorised like a copy followed by the permanent deletion of the original. Moving it to rotated material of
+ * the same key does not change that owner, and needs only `s3:RekeyObjects`. Imported material is an
+ * exception: it can be deleted at once, so it is treated as another key.
  *
- * An upload is judged as the version that it will become. The right to abort it is not enough: its client
- * would notice an abort, but completes a moved upload, and then relies on it.
+ * An upload in progress is authorised like the version that it will become. The permission to abort the
+ * upload is not enough: its client would notice an abort, but would complete a moved upload and then rely on
+ * the object.
  */
 
 import type { CurrentMaterial } from '../../../../platform/service/data-keys.ts';
@@ -29,23 +30,25 @@ export interface Candidate extends Pick<ObjectRow, 'earlier' | 'lock' | 'modifie
   readonly key: string;
   /** Absent for an upload, and in a bucket that never had versions. */
   readonly version: string | undefined;
-  /** If it is set, `lock` is the one that the upload would get if it were completed now. */
+  /**
+   * Whether this is an upload. If so, `lock` is the lock that the object would get if it were completed now.
+   */
   readonly isUpload: boolean;
-  /** Whether a thief may have unwrapped the key of this upload, and can no longer unwrap a new one. */
+  /** Whether an attacker may have unwrapped this upload's key during a compromise that has since ended. */
   readonly isKeyStolen?: boolean;
   readonly head: ObjectHead;
-  /** The head as it is stored, in base64. */
+  /** The encrypted metadata as it is stored, in base64. */
   readonly sealedHead: string;
 }
 
-/** Where a version goes. */
+/** The encryption and the key material that a version should have. */
 export interface Destination {
   readonly encryption: BucketEncryption;
   /** Absent under SSE-S3. */
   readonly material: CurrentMaterial | undefined;
 }
 
-/** What one call of RekeyObjects works with. */
+/** The parameters and dependencies of one RekeyObjects call. */
 export interface Rekey {
   readonly bucket: StoredBucket;
   readonly prefix: string;
@@ -53,23 +56,30 @@ export interface Rekey {
   readonly isExact: boolean;
   /** The KMS key that all versions move to. If it is absent, each version keeps its key. */
   readonly keyId: string | undefined;
-  /** The backup's space for this page. It is absent if the caller has chosen not to wait for the backup. */
+  /**
+   * The backup space that is reserved for this page. Undefined if the caller has chosen not to wait for the
+   * backup.
+   */
   readonly claim: BulkClaim | undefined;
   readonly may: S3Target['may'];
   readonly call: S3Call;
   readonly s3: S3;
 }
 
+/** Chooses and authorises the destination of each candidate in one RekeyObjects call. */
 export class Planner {
   readonly #rekey: Rekey;
-  /** By key identifier. KMS is asked once in each call. */
+  /** The current material of each KMS key, cached so that KMS is asked only once per call. */
   readonly #materials = new Map<string, CurrentMaterial>();
 
   constructor(rekey: Rekey) {
     this.#rekey = rekey;
   }
 
-  /** Returns undefined if the candidate needs no new keys. Rejects with Obstacle, or with an error of KMS. */
+  /**
+   * Returns the candidate's destination, or undefined if it needs no re-encryption. Rejects with Obstacle or
+   * a KMS error.
+   */
   async plan(candidate: Candidate): Promise<Destination | undefined> {
     if (candidate.wrap.by === 'customer') {
       if (this.#rekey.keyId === undefined) return undefined;
@@ -82,15 +92,19 @@ export class Planner {
   }
 
   /**
-   * Authorises the change again, for the row that the commit replaces and the wrap that it writes. A lock may
-   * have been added, or a key rotated, while the content was encrypted. Rejects with Obstacle.
+   * Repeats the authorisation just before the commit, with the current row and the key material that was
+   * actually used. A lock may have been added, or a key rotated, during the re-encryption. Rejects with
+   * Obstacle.
    */
   confirm(candidate: Candidate, { encryption, material }: Destination, wrap: Wrap): Promise<void> {
     const used = material && wrap.by === 'kms' ? { ...material, materialId: wrap.materialId } : material;
     return this.#authorise(candidate, { encryption, material: used });
   }
 
-  /** Keeps the layers and the encryption context, which key policies may depend on. */
+  /**
+   * Returns the destination. It keeps the number of layers and the encryption context, which key policies may
+   * test.
+   */
   async #destinationOf({ key, wrap, head }: Candidate): Promise<Destination> {
     const { bucket, keyId = wrap.by === 'kms' ? wrap.keyArn : undefined, call, s3 } = this.#rekey;
     if (keyId === undefined) return { encryption: { algorithm: 'AES256' }, material: undefined };
@@ -108,7 +122,8 @@ export class Planner {
 
   async #isAt({ wrap, earlier, sealedHead }: Candidate, { material }: Destination): Promise<boolean> {
     const { bucket, s3 } = this.#rekey;
-    // UpdateObjectEncryption keeps the object key, which the holders of the earlier key may have.
+    // UpdateObjectEncryption only rewraps the object key, so the holders of the earlier KMS key may still
+    // have it.
     if (earlier.some(({ isRewrapped }) => isRewrapped)) return false;
     const bucketKey = await bucketKeyOf(bucket, s3);
     if (bucketKey.numberOf(Buffer.from(sealedHead, 'base64')) !== bucketKey.newest) return false;
@@ -127,7 +142,7 @@ export class Planner {
     if (!isAnotherKey(candidate.wrap, material)) return;
     for (const action of actionsToMove(candidate, bucket))
       if (!(await may(action, { key, version, tags }))) throw lacks(action);
-    // A bucket policy demands a key with conditions on uploads.
+    // Bucket policies enforce a particular KMS key through conditions on s3:PutObject.
     if (!(await may('s3:PutObject', { ...facts, version: undefined, newTags: tags })))
       throw new Obstacle('You may not upload it under that key (s3:PutObject). Check the bucket policy.');
     if (!(await may('s3:PutEncryptionConfiguration'))) throw lacks('s3:PutEncryptionConfiguration');

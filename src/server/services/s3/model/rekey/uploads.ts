@@ -1,10 +1,10 @@
 /**
- * Gives uploads in progress new keys, so that their clients can still complete them.
+ * Re-encrypts multipart uploads in progress, in such a way that their clients can still complete them.
  *
- * All parts of an upload share its object key, so they must switch in one commit. Parts that arrive while the
- * others are encrypted again make that commit conflict. They are then encrypted too, and the commit is
- * retried. A part that is still being received at the commit has the old key, and `putPart` refuses it with
- * an error after which clients send it again.
+ * All parts of an upload share one object key, so they must switch to the new key in one commit. If a part
+ * arrives while the others are being re-encrypted, that commit conflicts. The new part is then re-encrypted
+ * too, and the commit is retried. A part that is still being received during the commit has the old key, so
+ * `putPart` rejects it with an error that makes the client send it again.
  */
 
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
@@ -34,12 +34,15 @@ import { type Outcome, type Result, toObstacle } from './obstacle.ts';
 import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
 
 const MAX_ROWS = 1000;
-/** An upload whose client sends parts faster than this catches up is left to the next pass. */
+/**
+ * The maximum number of commit attempts. If new parts keep arriving, the upload is left for the next pass.
+ */
 const MAX_ROUNDS = 4;
 
 /**
- * Looks at the uploads that follow the name `after`, and stops at the first that it encrypts again. Resolves
- * with what was done, and with the name to continue after unless there are no more uploads.
+ * Examines the uploads that sort after `after`, and stops once it has tried to re-encrypt one.
+ *
+ * @returns The outcome for each upload, and the position of the next page, which is undefined after the last.
  */
 export async function rekeyUploads(rekey: Rekey, after: string) {
   const { bucket, prefix, isExact, call, s3 } = rekey;
@@ -107,7 +110,8 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
   let isCommitting = false;
   try {
     const keys = await content.createKeys(candidate, destination, { from: uploadId, to: uploadId });
-    // The head is the same, so sealing it again under an unchanged bucket key repeats the ciphertext.
+    // Reusing the nonce is safe here: the metadata is unchanged, so the same bucket key yields the same
+    // ciphertext.
     const bucketKey = await bucketKeyOf(bucket, s3);
     const head = bucketKey.sealHead(bindingOf(bucket.id, key, uploadId), candidate.head).toString('base64');
     /** The new rows, by the generation of the old part. */
@@ -138,7 +142,7 @@ async function rekeyUpload(planned: Planned, planner: Planner, rekey: Rekey): Pr
     await retryConflicts(attempt, () => ++rounds < MAX_ROUNDS);
   } catch (error) {
     if (isConflict(error)) return 'changed';
-    // The error of a commit concerns the whole call.
+    // A failed commit fails the whole call, and not only this upload.
     if (isCommitting) throw error;
     return (await hasChanged(upload, parts, rekey)) ? 'changed' : toObstacle(error);
   }
@@ -170,7 +174,10 @@ const listParts = (upload: StoredUpload, { s3 }: Rekey): Promise<readonly Stored
 const generationsOf = (parts: readonly StoredPart[]): readonly string[] =>
   parts.map(({ value }) => value.generation);
 
-/** A new part does not change the upload's row, so the gaps between the parts must stay empty. */
+/**
+ * Returns the conditions that no part has been added. They are needed because a new part does not change the
+ * upload's row.
+ */
 function expectNoOtherParts(upload: StoredUpload, parts: readonly StoredPart[]): readonly RowsChange[] {
   const numbers = [0, ...parts.map(numberOf), PARTS_MAX + 1];
   return numbers.flatMap((number, index) => {

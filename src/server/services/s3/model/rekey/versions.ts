@@ -1,12 +1,13 @@
 /**
- * Gives one page of versions new keys, in place (docs/internals/decisions/rekey.md).
+ * Re-encrypts one page of a bucket's object versions in place (docs/internals/decisions/rekey.md).
  *
- * The content is encrypted again under new names, while clients keep using the old content. One commit then
- * switches the rows of the page, on the condition that they are as they were read. So a crash at any moment
- * leaves each version whole, under either its old keys or its new ones.
+ * The re-encrypted content is written under new names, while clients keep reading the old content. One commit
+ * then switches all rows of the page, on the condition that they have not changed. A crash at any moment
+ * therefore leaves each version intact, under either its old keys or its new ones.
  *
- * If a client has overwritten or deleted a version meanwhile, the new content is discarded. If it has changed
- * only the tags or the lock, or a newer version has displaced it, the new row is built from the changed one.
+ * If a client has overwritten or deleted a version in the meantime, its new content is discarded. If only the
+ * tags or the lock have changed, or the version has become noncurrent, the commit is retried with the changed
+ * row.
  */
 
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
@@ -29,7 +30,9 @@ import { NewContent } from './new-content.ts';
 import { type Outcome, type Result, toObstacle } from './obstacle.ts';
 import { type Candidate, type Destination, Planner, type Rekey } from './planner.ts';
 
-/** A page ends at the first of these limits: rows that were read, and versions and bytes to encrypt. */
+/**
+ * A page ends when it reaches any of these limits: rows read, versions to re-encrypt, or bytes to re-encrypt.
+ */
 const MAX_ROWS = 1000;
 const MAX_VERSIONS = 200;
 const MAX_BYTES = 256 * 1024 ** 2;
@@ -60,7 +63,10 @@ interface Encrypted extends Planned {
   readonly old: Contents;
 }
 
-/** Resolves with what was done, and with the position of the next page unless this was the last. */
+/**
+ * Re-encrypts one page. Returns the outcome for each version, and the position of the next page if there is
+ * one.
+ */
 export async function rekeyVersions(rekey: Rekey, from: VersionPosition | undefined) {
   using page = new VersionPage(rekey);
   const { planned, next } = await page.plan(from);
@@ -99,7 +105,10 @@ class VersionPage implements Disposable {
     this.#planner = new Planner(rekey);
   }
 
-  /** The page ends before a version that the backup has no space for. If that is its first, it rejects. */
+  /**
+   * Selects the versions to re-encrypt. The page ends before the first version for which the backup has no
+   * space. If the page would then be empty, this rejects with BackupNotReady.
+   */
   async plan(from: VersionPosition | undefined) {
     const { bucket, prefix, isExact, claim, call, s3 } = this.#rekey;
     const reader = await VersionReader.open(s3.rows, {
@@ -241,7 +250,7 @@ class VersionPage implements Disposable {
     const { bucket, s3 } = this.#rekey;
     const { place: _, ...kept } = row.value;
     const { generation, gmac, packed } = sealed;
-    // A retry may seal another head, so each gets an id of its own.
+    // A retry may encrypt different metadata, so each attempt uses a new id, and with it a new derived key.
     const head = await sealChangedHead(bucket, key, candidate.head, s3);
     const value: ObjectRow = {
       ...kept,

@@ -1,4 +1,8 @@
-/** Monitors the bucket that has the content. On the leader, it also deletes unused content. */
+/**
+ * Monitors the external bucket that holds object content: whether it is reachable, and whether this server
+ * still owns it (content/bucket/ownership.ts). On the leader, it also runs the hourly garbage collection of
+ * unused content.
+ */
 
 import { DAY_MS } from '../../../../../base/clock.ts';
 import { messageOf } from '../../../../../base/errors.ts';
@@ -13,16 +17,22 @@ import { getClaim, type Ownership } from '../../content/bucket/ownership.ts';
 
 const PROBE_EVERY_MS = 10_000;
 const COLLECT_EVERY_MS = 3_600_000;
-/** A collection that the backup has held up is repeated after this time. */
+/** The delay before a collection is retried if the backup did not allow deletions yet. */
 const RETRY_COLLECTION_MS = 30_000;
 
 export type UpkeepParts = Pick<Platform, 'rows' | 'clock' | 'guard' | 'log' | 'backup' | 'live'>;
 
-/** Its memory holds only what monitoring shows. Each deletion is decided by rows and by the marker. */
+/**
+ * Runs a probe or a garbage collection every few seconds. The public fields are only for monitoring:
+ * deletions depend only on the database and on the ownership marker in the bucket.
+ */
 export class BucketUpkeep {
   /** Why the last probe or collection failed. */
   failure: string | undefined;
-  /** The URL, if the marker is missing or shows that a copy has used the prefix. */
+  /**
+   * The bucket's URL, if the ownership marker is missing or shows that a clone of this server has used the
+   * prefix.
+   */
   dispute: string | undefined;
   readonly #bucket: ContentBucket;
   readonly #parts: UpkeepParts;
@@ -39,7 +49,7 @@ export class BucketUpkeep {
     this.#ownership = ownership;
   }
 
-  /** Resolves after the first round. */
+  /** Starts the periodic rounds, and resolves after the first. */
   start(): Promise<void> {
     this.#work = this.#work.then(async () => {
       await this.#round();
@@ -49,18 +59,24 @@ export class BucketUpkeep {
     return this.#work;
   }
 
-  /** Lets the rounds delete, and starts one now. Returns a function that ends that. */
+  /**
+   * Enables garbage collection for this node's term as the leader, and starts a round. Returns a function
+   * that disables the collection again.
+   */
   lead(term: Term): () => void {
     this.#term = term;
     this.#nextCollection = 0;
-    // The timer of the rounds outlasts the term.
+    // The rounds continue after the term ends, so their timer must not belong to the term.
     void outsideTerm(() => this.start());
     return () => {
       this.#term = undefined;
     };
   }
 
-  /** The caller MUST close the bucket meanwhile, or this waits for the retries of an outage. */
+  /**
+   * Stops the rounds. The caller MUST close the bucket concurrently, or this call waits for any pending
+   * retries.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearTimeout(this.#timer);
@@ -87,9 +103,10 @@ export class BucketUpkeep {
       else await this.#verify();
       this.failure = undefined;
     } catch (error) {
-      // The next collection writes the marker, which shows whether the store takes writes again.
+      // Collect in the next round. A collection writes the marker, which shows whether the store accepts
+      // writes again.
       this.#nextCollection = 0;
-      // The upkeep needs the database too, and the bucket must not be blamed for its outage.
+      // Do not report a database outage as a failure of the bucket.
       if (this.#isStopped || (error instanceof StoreError && error.code === 'unavailable')) return;
       if (this.failure === undefined) log.error('the upkeep of the object bucket failed', { error });
       this.failure = error instanceof BucketError ? error.message : `its upkeep failed: ${messageOf(error)}`;
@@ -102,7 +119,10 @@ export class BucketUpkeep {
     return isOwn;
   }
 
-  /** Keeps probing meanwhile, because the backups may be waiting for this very store. */
+  /**
+   * Waits until the backup no longer needs the unused content, and returns whether it may be deleted. Probing
+   * continues meanwhile, because the backup may itself be waiting for this store.
+   */
   async #waitForBackups(): Promise<boolean> {
     const copied = this.#parts.backup.mayRemove();
     for (;;) {
@@ -119,8 +139,8 @@ export class BucketUpkeep {
     const { rows, clock, guard, live } = this.#parts;
     this.#nextCollection = performance.now() + COLLECT_EVERY_MS;
     if (!(await this.#verify(this.#ownership.renew(clock.now())))) return;
-    // A copy that was off for weeks must not find its grace period over, so the time stands still after a
-    // jump.
+    // Use the trusted time, which stops after a clock jump. Otherwise a clone that was switched off for weeks
+    // would find the grace period over.
     const now = await guard.trustedTime(clock.now());
     const graceMs = live.current.objectsGraceDays * DAY_MS;
     const settled = (await getClaim(rows))?.value.settled ?? 0;

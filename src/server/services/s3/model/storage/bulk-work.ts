@@ -1,4 +1,7 @@
-/** Refuses bulk work that the backup has no space for: docs/internals/decisions/bulk-work.md. */
+/**
+ * Refuses bulk work, such as a migration or a re-encryption, if the backup repository has no space for the
+ * new data (docs/internals/decisions/bulk-work.md).
+ */
 
 import { BACKUP_NOT_READY, BULK_HEADER, backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
 import { RestXmlError } from '../../../../platform/api/rest-xml/error.ts';
@@ -8,7 +11,7 @@ import type { Body } from './write.ts';
 
 export const bulkHeaders: SupportedHeaders = { [BULK_HEADER]: ['true'] };
 
-/** They give no figure, which would reveal what other accounts store. */
+/** The error messages. They contain no sizes, which would reveal how much other accounts store. */
 const REASONS = {
   full:
     'The server’s backup has too little space for more. Ask the operator to add space or to prune it, ' +
@@ -17,7 +20,9 @@ const REASONS = {
     'The server’s backup is starting, catching up or unavailable. If that lasts, ask the operator to check lockholm status.',
 };
 
-/** The status is one that SDKs do not retry, and that does not count as a fault of the server. */
+/**
+ * Returns the BackupNotReady error. SDKs do not retry status 409, and it does not count as a server fault.
+ */
 export const backupNotReady = (reason: keyof typeof REASONS): RestXmlError =>
   new RestXmlError(409, BACKUP_NOT_READY, REASONS[reason]);
 
@@ -27,12 +32,16 @@ export function requireBackupSpace(claim: BulkClaim, bytes: number, planned = by
   if (refusal !== undefined) throw backupNotReady(refusal);
 }
 
-/** An upload claims this much ahead, so that a stalled client holds little more than it has sent. */
+/**
+ * An upload claims space in steps of this size, so that a stalled client reserves little more than it has
+ * sent.
+ */
 const STEP_BYTES = 1024 ** 2;
 
 /**
- * Returns a body that claims space as it is read, and throws BackupNotReady as soon as its rest does not fit.
- * Its first check thus follows that of the account's own limit, beyond which a client can probe nothing.
+ * Returns a body that claims backup space as it is read, and throws BackupNotReady as soon as the remainder
+ * does not fit. The first check happens on the first read, after the account's storage limit was checked. A
+ * client therefore cannot probe the backup's free space with sizes beyond its own limit.
  */
 export const claimingBody = (body: Body, claim: BulkClaim): Body => ({
   get length() {

@@ -1,4 +1,8 @@
-/** Checks at the start that the settings name the place where this server's content is. */
+/**
+ * Checks at startup that the configured object storage, either the data folder or an external bucket, is
+ * where this server's content actually is. On the first start with a bucket, the server claims the bucket's
+ * prefix.
+ */
 import { join } from 'node:path';
 import { readFileIfExists } from '../../../../../base/files/durable-file.ts';
 import { BucketError } from '../../../../platform/bucket/errors.ts';
@@ -20,7 +24,10 @@ import { contentTables } from '../versions/version-rows.ts';
 
 const HOW_TO_MOVE = 'To move objects, back up and restore: docs/deployment/external-object-storage.md.';
 
-/** Deletes only the rows of parts, because a restore has not copied their content. */
+/**
+ * Makes `dropParts` delete only rows. A restore does not copy the content of such parts, so there is none to
+ * delete.
+ */
 const KEEP_CONTENT = { release: () => ({}), remove: () => undefined, leaveToSweep: () => undefined };
 
 const refusal = (message: string): BucketError => new BucketError('refused', message);
@@ -30,7 +37,10 @@ async function restoredMarker(data: string): Promise<Marker | undefined> {
   return text === undefined ? undefined : parseMarker(text);
 }
 
-/** Rejects if the content is in a bucket. */
+/**
+ * Checks that the data folder may be used for content. Rejects with BucketError if the content is in a
+ * bucket.
+ */
 export async function claimFolder(rows: Rows, data: string): Promise<void> {
   const claim = (await getClaim(rows))?.value;
   if (!claim?.previous && (await restoredMarker(data)) === undefined) return;
@@ -39,9 +49,11 @@ export async function claimFolder(rows: Rows, data: string): Promise<void> {
 }
 
 /**
- * Rejects with a BucketError that says what is wrong, unless the prefix is this server's or can become so. A
- * known bucket that is down or refuses requests does not stop the start, because KMS does not need it. The
- * upkeep reports it.
+ * Checks that the prefix belongs to this server, or claims it if it is unused. Otherwise rejects with a
+ * BucketError that describes the problem.
+ *
+ * An outage of a bucket that is already claimed does not stop the server from starting, because KMS does not
+ * need the bucket. BucketUpkeep reports the outage.
  */
 export async function claimBucket(
   bucket: ContentBucket,

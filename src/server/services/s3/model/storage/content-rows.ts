@@ -1,4 +1,6 @@
-/** Reads the rows that refer to stored content, for the jobs that delete all other content. */
+/**
+ * Scans the database rows that refer to object content. Garbage collection uses them to decide what to keep.
+ */
 
 import type { CountedSnapshot } from '../../../../platform/database/deletion-guard.ts';
 import type { Stored } from '../../../../platform/database/rows-contract.ts';

@@ -1,4 +1,7 @@
-/** Reports the damage that reads of objects meet, so that it is mended without waiting for the next scrub. */
+/**
+ * Helpers for reporting damaged or missing content that a read encounters, so that it is repaired without
+ * waiting for the next scrub (the periodic check of all stored data).
+ */
 
 import { basename } from 'node:path';
 import { isMissingFile } from '../../../../../base/files/missing-files.ts';
@@ -10,15 +13,24 @@ import { partTable } from '../multipart/upload-rows.ts';
 import { type ObjectRow, objectTable } from '../rows.ts';
 import { keyOfVersion, versionsOf, versionTable } from '../versions/version-rows.ts';
 
-/** The scrub's next pass finds damage that has moved further than this. */
+/**
+ * The number of versions to search for a row that has moved. Damage in older versions is left to the next
+ * scrub.
+ */
 const RECENT_VERSIONS = 100;
 
-/** A file of the object that has this row. The object may just have been deleted, so this is no proof. */
+/**
+ * A failed read: the object's row, and the file that failed. It does not prove damage, because the object may
+ * just have been deleted.
+ */
 export interface FailedRead extends RowRef {
   readonly generation: string;
 }
 
-/** Returns the file that an error blames, if it says that content is damaged or missing. */
+/**
+ * Returns the name (generation) of the damaged or missing file that caused an error, or undefined for other
+ * errors.
+ */
 export function blamedGeneration(error: unknown, { generation, parts }: ObjectRow): string | undefined {
   if (error instanceof AlteredObject || error instanceof MissingObject) return error.generation;
   if (!isMissingFile(error)) return undefined;
@@ -50,8 +62,8 @@ export const watchReads = (content: Content, onError: (error: unknown) => void):
 });
 
 /**
- * Returns the scan that finds the row of an object after it has become an older version, or the current one
- * again.
+ * Returns the table and id prefix in which to look for a row that has moved. A row changes tables when its
+ * version becomes noncurrent, or current again.
  */
 export function placeAfterMove({ table, id }: RowRef) {
   const bucket = id.slice(0, id.indexOf('/'));
@@ -66,7 +78,7 @@ export function placeAfterMove({ table, id }: RowRef) {
   return undefined;
 }
 
-/** Names the object or part that has a row, for the operator. */
+/** Returns a description of the object or part in a row, for messages to the operator. */
 export function describeContent(table: { readonly name: string }, { id, value }: Stored<object>): string {
   if (table.name === partTable.name) return `part ${id} of an unfinished upload`;
   const bucket = id.slice(0, id.indexOf('/'));

@@ -1,4 +1,8 @@
-/** The signs that the objects folder is not mounted, or belongs to another database or to another time. */
+/**
+ * Detects an objects folder that does not match the database: it is not mounted, belongs to another server,
+ * or comes from another point in time. Garbage collection stops while such an inconsistency exists, because
+ * it could delete the only copy of an object.
+ */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +28,10 @@ export interface Folder {
   readonly packs: Pick<Packs, 'path' | 'closed'>;
 }
 
-/** Exists while an object has no file at `path`, unless it was overwritten or deleted since it was read. */
+/**
+ * Returns the inconsistency of an object whose file at `path` is missing. It ends when the file appears, or
+ * the object is overwritten or deleted.
+ */
 export const missingFile = (
   rows: Pick<Rows, 'get'>,
   { table, id, mac }: Pick<ContentRow, 'table' | 'id' | 'mac'>,
@@ -34,7 +41,7 @@ export const missingFile = (
   exists: async () => !existsSync(path) && (await rows.get(table, id))?.mac === mac,
 });
 
-/** Exists while one of the first objects has no file. */
+/** Returns an inconsistency that exists while any of the first few objects in the database has no file. */
 export const missingFirstFiles = ({ rows, files, packs }: Folder): Inconsistency => ({
   description: CONTENT_MISSING,
   async exists() {
@@ -50,12 +57,13 @@ export const missingFirstFiles = ({ rows, files, packs }: Folder): Inconsistency
 });
 
 /**
- * Exists if the folder at `path` has content, although the database has never had a bucket. A bucket that is
- * created later removes that evidence, so a marker file keeps the finding until the operator deletes it.
+ * Returns an inconsistency that exists if the folder at `path` has content although the database has never
+ * had a bucket. Creating a bucket would erase that evidence, so the finding is saved in a marker file until
+ * the operator deletes the file.
  */
 export function foreignContent(folder: Folder, path: string): Inconsistency {
   const marker = join(path, 'foreign-content');
-  // An account gets its S3 root with its first bucket, and keeps it.
+  // An account's S3 root key is created with its first bucket, and is never deleted.
   const isUnused = async () => !(await hasRows(folder.rows, s3RootTable));
   let isFound = existsSync(marker);
   return {
@@ -63,7 +71,7 @@ export function foreignContent(folder: Folder, path: string): Inconsistency {
       'the objects folder had files before the database had a bucket, so they may not belong to it. ' +
       'Keep the folder, and follow "Garbage collection has stopped" in docs/operations/scrub-and-repair.md',
     async exists() {
-      // The first upload may arrive while the folder is listed.
+      // Check the database again after the listing, because the first upload may arrive in between.
       if (!isFound && (await isUnused()) && (await hasContent(folder)) && (await isUnused())) isFound = true;
       if (isFound && !existsSync(marker)) await replaceFileDurably(marker, '', 0o600);
       return isFound;

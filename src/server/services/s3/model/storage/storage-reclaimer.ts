@@ -1,4 +1,8 @@
-/** Reclaims the disk space of objects that no row refers to any more. */
+/**
+ * Reclaims the disk space of deleted and overwritten objects. An object with its own file is simply removed.
+ * Small objects share pack files, which are compacted once enough of their content is garbage. The reclaimer
+ * also tracks S3's other background work, so that shutdown can wait for it.
+ */
 
 import { existsSync } from 'node:fs';
 import { repeat } from '../../../../../base/scheduling/repeat.ts';
@@ -22,7 +26,8 @@ const MIN_THRESHOLD = 32 * 1024 * 1024;
 /** Compaction scans all rows, so its threshold grows by this many bytes per row scanned. */
 const THRESHOLD_PER_ROW = 256;
 /**
- * One scan of the rows serves this many packs. They have a TiB of small objects, and take 40 MiB of memory.
+ * The number of packs to compact per scan of the rows. They hold 1 TiB of objects, and tracking them takes 40
+ * MiB.
  */
 const PACKS_PER_SCAN = 32_768;
 const RETRY_MS = 2000;
@@ -57,8 +62,8 @@ export class StorageReclaimer {
   /** Unreferenced bytes in packs. */
   #garbage = 0;
   /**
-   * The garbage of compactions that have not finished. It is kept apart, so that a failure that lasts does
-   * not cause a scan of all rows after each deletion.
+   * The garbage that unfinished compactions were meant to free. It is counted separately, so that a
+   * persistent failure does not cause a scan of all rows after each deletion.
    */
   #unreclaimed = 0;
   #threshold = MIN_THRESHOLD;
@@ -125,7 +130,10 @@ export class StorageReclaimer {
     };
   }
 
-  /** Keeps the row of a bucket past its `deletion`, because running backups read part lists with its key. */
+  /**
+   * Keeps a bucket's row in memory after its `deletion`, because a running backup needs its key to read part
+   * lists.
+   */
   async retainBucket(bucket: StoredBucket, deletion: Promise<unknown>): Promise<void> {
     // Concurrent deletions each need an entry of their own.
     const entry = { ...bucket };
@@ -163,7 +171,7 @@ export class StorageReclaimer {
     return { garbage: garbage || Number(this.#hasOpenGarbage), threshold: this.#threshold };
   }
 
-  /** Whether a reader still keeps the files of a deleted object. */
+  /** Whether the files of a deleted object are still being kept for a reader. */
   get isRetainingFiles(): boolean {
     return this.#reading.values().some(({ gone }) => gone.length > 0);
   }
@@ -181,8 +189,8 @@ export class StorageReclaimer {
   }
 
   /**
-   * Frees as much disk space as possible, and never rejects. If that cannot make up for a `shortfall` in
-   * bytes, it does nothing.
+   * Frees as much disk space as possible, and never rejects. Compaction is skipped if it could not free the
+   * `shortfall`, which is in bytes.
    */
   async freeDiskSpace(shortfall = 0): Promise<void> {
     const { files } = this.#parts;
@@ -222,7 +230,7 @@ export class StorageReclaimer {
 
   readonly #retryCompaction = (): void => this.compactPacks();
 
-  /** Calls `retry` once, when the cause of an UnconfirmedError is resolved. */
+  /** Calls `retry` once, when the deletion guard allows deletions again after an UnconfirmedError. */
   retryWhenUnblocked(retry: () => void): void {
     if (this.#closed || this.#retries.has(retry)) return;
     const unblocked = (): void => {
@@ -248,7 +256,7 @@ export class StorageReclaimer {
     if (packs === undefined || (await this.#compact(packs))) this.#unreclaimed = 0;
   }
 
-  /** Returns false if it ended early, because the server is stopping. */
+  /** Compacts the closed packs. Returns false if it ended early because the server is stopping. */
   async #compact(packs: Packs): Promise<boolean> {
     const closed = await packs.closed();
     const failures: unknown[] = [];
@@ -257,7 +265,8 @@ export class StorageReclaimer {
       const inUse = await this.#parts.deletionGuard.read((snapshot) =>
         this.#blocksIn(snapshot, packs, closed.slice(at, at + PACKS_PER_SCAN)),
       );
-      // This must follow the scan: only backups that were cut before its end can name what it did not find.
+      // Wait for the backups after the scan. Only a backup that began before the scan ended can refer to
+      // content that the scan did not find.
       if ((await this.#parts.mayRemove?.()) === false) return false;
       threshold += inUse.rows * THRESHOLD_PER_ROW;
       // Start with the emptiest packs: on a full disk, removing them frees the space needed to copy the

@@ -1,9 +1,11 @@
 /**
- * Removes the files that a crash has left without a row, while the server serves. It reads the rows of one
- * snapshot, and writes the names in use to a temporary file. Then it compares one folder at a time.
+ * Removes the orphaned object files that a crash has left, while the server is serving requests. The sweep
+ * reads all rows from one database snapshot, and writes the file names in use to a temporary file. It then
+ * compares that list with one subfolder at a time.
  *
- * The snapshot lacks the files of uploads that commit later, and the parts of deleted objects that are still
- * being read. The sweep begins to watch both before it opens the snapshot, and keeps those files.
+ * Two kinds of file are needed although the snapshot does not refer to them: those of uploads that commit
+ * later, and the parts of deleted objects that are still being read. The sweep starts to track both before it
+ * opens the snapshot, and keeps them.
  */
 
 import { PARTITIONS, SpillFile } from '../../../../../base/files/spill-file.ts';
@@ -34,20 +36,22 @@ export interface SweepResult {
   /** Unreferenced bytes in packs. */
   readonly garbage: number;
   /**
-   * An object whose part list cannot be read, as `<bucket>/<key>`. Any file might belong to it, so none was
-   * removed.
+   * An object whose part list cannot be read, as `<bucket>/<key>`. If this is set, no file was removed,
+   * because any file might belong to that object.
    */
   readonly unlisted?: string;
 }
 
-/** Marks the name of a file that is kept if it exists. The file of an unmarked name must exist. */
+/**
+ * The prefix for the name of a file that must be kept, but need not exist. All other listed files must exist.
+ */
 const OPTIONAL = '?';
 /** At most this many missing files are looked up. */
 const MAX_MISSING = 100_000;
 
 /**
- * Rejects and removes nothing if a row cannot be read. It does the same, with UnconfirmedError, if rows or
- * files are missing.
+ * Runs one sweep. If a row cannot be read, it rejects and removes nothing. If rows or files are unexpectedly
+ * missing, it rejects with UnconfirmedError and removes nothing.
  */
 export async function sweep(parts: SweepParts): Promise<SweepResult> {
   const { files, packs, reclaimer, deletionGuard } = parts;
@@ -80,8 +84,9 @@ export async function sweep(parts: SweepParts): Promise<SweepResult> {
 const addOptional = (used: SpillFile, name: string): void => used.add(OPTIONAL + name, shardOf(name));
 
 /**
- * Adds the files that rows name, and returns the bytes that they name in packs. `deleted` has the multipart
- * objects that were deleted since the snapshot. Their part lists may be gone, but `used` has their parts.
+ * Adds the files that rows refer to to `used`, and returns the bytes that are in use in packs. `deleted`
+ * contains the multipart objects that were deleted since the snapshot. Their part lists may be gone, but
+ * their parts are already in `used`.
  */
 async function addNamesInUse(
   snapshot: CountedSnapshot,
@@ -120,7 +125,8 @@ async function compareFolders(
   const missing = new Set<string>();
   for (let shard = 0; shard < PARTITIONS; shard++) {
     reclaimer.checkOpen();
-    // An upload is reported before its file exists, so the listing must come first.
+    // List the folder before reading `used`. An upload is added to `used` before its file exists, so every
+    // listed upload is then included.
     const found = await files.list(shard);
     await used.flushIfFull();
     const names = await used.read(shard);
@@ -132,8 +138,9 @@ async function compareFolders(
 }
 
 /**
- * Requires that the objects of missing files have been deleted since the snapshot. Otherwise an unreferenced
- * file may be the only copy of such an object: for example, if the disk has lost the update of its row.
+ * Checks that the objects whose files are missing have been deleted since the snapshot, and rejects
+ * otherwise. An unreferenced file could be the only copy of such an object, for example if the disk lost an
+ * update of its row.
  */
 function requireDeleted(
   missing: ReadonlySet<string>,

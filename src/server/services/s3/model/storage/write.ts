@@ -1,5 +1,6 @@
 /**
- * Receives a body, encrypts it and writes it to disk. The content is not visible until a row refers to it.
+ * The write path for object content: generates and wraps an object key, then encrypts and stores the body
+ * while verifying its digests. The content is not visible until a row refers to it (../versions/put-row.ts).
  */
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
@@ -203,7 +204,7 @@ export interface BodyToSeal {
   readonly binding: ObjectBinding;
   /** Whether to write a file even if the body is small enough for a pack. */
   readonly ownFile?: boolean;
-  /** Each piece of the payload is added to it before it is written. */
+  /** The storage reservation. It is grown by the size of each piece before that piece is written. */
   readonly reservation?: Reservation;
 }
 
@@ -228,7 +229,7 @@ function describe(size: number, { md5, checksums }: BodyDigests): Described {
   return { manifest, checksums };
 }
 
-/** Returns the sealed inner layer as the body for the outer layer. */
+/** Returns the encrypted inner layer of a DSSE-KMS object, as the body for the outer layer. */
 function sealedBody(
   { payload, checks, digests, reservation, ...place }: BodyToSeal,
   objectKey: ObjectKey,
@@ -286,8 +287,8 @@ async function writeLayer(
 }
 
 /**
- * Writes the payload and returns its size. Pieces can be released because the payload keeps no reference to
- * them.
+ * Writes the payload and returns its size. Each piece is freed afterwards, because the payload keeps no
+ * reference to it.
  */
 async function writePayload(
   payload: Body,

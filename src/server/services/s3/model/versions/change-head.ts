@@ -1,3 +1,8 @@
+/**
+ * Changes the encrypted metadata (`head`) of an existing object, such as its tags, without rewriting its
+ * content.
+ */
+
 import { randomBytes } from '../../../../../base/crypto/random.ts';
 import type { ObjectHead } from '../../envelope/bucket-key.ts';
 import type { ObjectName } from '../names.ts';
@@ -8,7 +13,10 @@ import { changeObject } from './version-change.ts';
 
 const ID_SIZE = 16;
 
-/** Seals a head for an existing object. A derived key may seal only one head, so it gets a new random id. */
+/**
+ * Encrypts new metadata for an existing object. The encryption key is derived from an id and may be used only
+ * once, so the metadata gets a new random `headId`.
+ */
 export async function sealChangedHead(
   bucket: StoredBucket,
   key: string,
@@ -20,7 +28,7 @@ export async function sealChangedHead(
   return { head: bucketKey.sealHead(bindingOf(bucket.id, key, headId), head).toString('base64'), headId };
 }
 
-/** Updates the head of an object. */
+/** Merges `changed` into an object's metadata, and commits the row. Throws like `requireObject`. */
 export function changeHead(
   bucket: StoredBucket,
   name: ObjectName,

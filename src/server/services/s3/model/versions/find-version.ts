@@ -1,4 +1,7 @@
-/** Finds versions of an object: the current one in table `object`, all others in `object-version`. */
+/**
+ * Finds the versions of an object. The current version is in the table `object`, and all others are in
+ * `object-version`.
+ */
 
 import { getObject, objectRowId, objectTable, type StoredBucket, type VersionRows } from '../rows.ts';
 import {

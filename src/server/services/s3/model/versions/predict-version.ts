@@ -1,11 +1,17 @@
-/** The version id of a long operation, which its early reply names before the commit. */
+/**
+ * Chooses a version id in advance, for a long operation that sends its response headers before it commits
+ * (../early-reply.ts).
+ */
 
 import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import type { StoredBucket } from '../rows.ts';
 import { VersionChange } from './version-change.ts';
 import { newVersionId, orderOfId } from './version-rows.ts';
 
-/** The number of versions that other calls can add to a key before a predicted id is no longer the newest. */
+/**
+ * The gap that is left before a predicted id. Other calls can add this many versions before that id is no
+ * longer the newest.
+ */
 export const ORDER_GAP = 1000;
 
 /** Returns an id for a version that is committed later, or undefined unless versioning is enabled. */

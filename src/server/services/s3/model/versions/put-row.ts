@@ -1,4 +1,8 @@
-/** Commits the row that makes written content the current version of its key. */
+/**
+ * Commits the database row that makes newly written content the current version of an object. This is the
+ * last step of PutObject, CopyObject and CompleteMultipartUpload. It also evaluates the write's conditions,
+ * such as If-Match.
+ */
 
 import { mergeExposures } from '../../../../../base/aws/exposures.ts';
 import { isDiskFull } from '../../../../../base/outage.ts';
@@ -67,7 +71,8 @@ export async function putRow(
 ): Promise<ObjectRow> {
   const { written } = put;
   try {
-    // A multipart object may conflict on its parts, which only the caller can reread.
+    // Do not retry a multipart object here. The conflict may be on its parts, which only the caller can
+    // reread.
     const row = await retryConflicts(
       () => replaceRow(put, target, call, s3),
       () => put.multipart === undefined,
@@ -92,7 +97,7 @@ async function replaceRow(
   call: S3Call,
   s3: S3,
 ): Promise<ObjectRow> {
-  // The body may have taken long, and another bucket may have the name now.
+  // The upload may have taken a long time, and the bucket may have been deleted and recreated since.
   const bucket = await getBucket(s3.rows, name);
   if (bucket === undefined || bucket.value.key !== known?.value.key) throw noSuchBucket(name);
   const { generation, gmac, manifest, packed } = written;
@@ -101,7 +106,7 @@ async function replaceRow(
   const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
   const sealed = await sealedHead(bucket, key, generation, described, s3);
   const wrap = await written.wrap;
-  // A multipart upload has a row from its start, so a rekey finds it.
+  // A multipart upload needs no such check: it has a row from the start, so a re-encryption finds it.
   if (!multipart)
     await checkNotOvertaken({ key, wrap, context: head.context, before: known }, bucket, call, s3);
   const lock = newLock(bucket.value.lock, asked, call.time);
@@ -131,7 +136,7 @@ async function replaceRow(
   const { order, version: next } = await versions.nextName();
   const version = early ? early.settle(next) : next;
   const value: ObjectRow = {
-    // A long write begins at `call.time`, but the old row exists until the commit.
+    // Use the current time instead of `call.time`, because the old row exists until the commit.
     earlier: keysAfterWrite(
       [...sources.flatMap(({ earlier = [] }) => earlier), ...history],
       current,
@@ -155,7 +160,7 @@ async function replaceRow(
   };
   versions.put(value);
   recordMaterial(call.record, wrap, bucket, s3.clock.now());
-  // A retrieved version is a copy, under the same key.
+  // A version that is retrieved from the backup is logged as a copy under the same key.
   if (sourceVersion?.retrieved) recordSource(call.record, value, bucket);
   if (lock !== undefined)
     call.record.additionalEventData = {
@@ -167,13 +172,15 @@ async function replaceRow(
   const more = packed
     ? { ...others, after: packed.durable }
     : joinChanges(others, await s3.content.adopt(generation));
-  // The commit charges the same bytes.
+  // Release the reservation first, because the commit adds the same bytes to the account's usage.
   written.reserved?.[Symbol.dispose]();
   await commitVersions([versions], more, bucket, call, s3);
   return value;
 }
 
-/** Returns the sources of migrations that have had the new content, or undefined if none has. */
+/**
+ * Returns the external services that held the new content before a migration, or undefined if there are none.
+ */
 function exposuresOf(sources: readonly CopiedFrom[], migrated: SourceVersion | undefined, now: number) {
   const all = sources.flatMap(({ exposures = [] }) => exposures);
   if (migrated !== undefined)

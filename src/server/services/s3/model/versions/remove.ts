@@ -55,8 +55,8 @@ export async function removeObjects(
 }
 
 /**
- * Adds a delete marker that copies one from the source of a migration. The bucket MUST have versioning.
- * Rejects like `prepareCopy`.
+ * Copies a delete marker from the source of a migration. The bucket MUST be versioned. Rejects like
+ * `prepareCopy`.
  */
 export async function copyMarker(
   bucket: StoredBucket,
@@ -79,8 +79,9 @@ export async function copyMarker(
 }
 
 /**
- * Deletes the copy of a version that the source of a migration has deleted, and rewinds the copy mark. It
- * never bypasses a lock. Rejects with AccessDenied for a locked version, and otherwise like `prepareRewind`.
+ * Mirrors a deletion at the source of a migration: deletes the copied version, and rewinds the key's copy
+ * mark (../migration/copy-marks.ts). Rejects with AccessDenied for a locked version, which it never bypasses,
+ * and otherwise like `prepareRewind`.
  */
 export async function removeCopy(
   bucket: StoredBucket,
@@ -104,7 +105,7 @@ export async function removeCopy(
   return { version, ...(marker && { marker }) };
 }
 
-/** Returns the removals that succeeded, as the journal names them. Keys that do not change are left out. */
+/** Returns the successful removals for the audit event. Keys for which nothing changed are omitted. */
 function listRemoved(
   removals: readonly Removal[],
   outcomes: ReadonlyMap<Removal, Removed | ServiceError>,

@@ -1,6 +1,7 @@
 /**
- * Lets ListObjectVersions show damaged rows. Each gets a stand-in, which has the form of a delete marker, and
- * a version id that sorts like the row. A call that names this id reads the damaged row, and so fails.
+ * Lets ListObjectVersions list versions whose database rows are damaged. Each damaged row is replaced by a
+ * placeholder, which has the form of a delete marker and a version id that sorts in the row's position. A
+ * request for that version id reads the damaged row, and so fails.
  */
 
 import type { ScanOptions } from '../../../../platform/database/contract.ts';
@@ -11,9 +12,10 @@ import type { Table } from '../../../../platform/database/table.ts';
 import { objectTable, type StoredBucket, type VersionRows } from '../rows.ts';
 import { LAST_ORDER, type MarkerRow, orderOfRowId, type StoredVersion, versionIdAt } from './version-rows.ts';
 
+/** Whether the row is the placeholder for a damaged row. */
 export const isStandIn = ({ mac }: StoredVersion): boolean => mac === '';
 
-/** Returns a view of the bucket's versions for a listing. It MUST NOT be used for anything else. */
+/** Returns a view of the database with placeholders for damaged rows. It MUST be used only for listings. */
 export function withStandIns(rows: Rows, bucket: StoredBucket): VersionRows {
   const currentOrder = bucket.value.versioning === undefined ? undefined : LAST_ORDER;
   function shown<T>({ name }: Table<T>, row: Stored<T> | DamagedRow): Stored<T> {

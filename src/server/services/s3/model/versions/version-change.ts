@@ -1,4 +1,11 @@
-/** Changes the versions of an object. Any two concurrent changes to the newest version of a key conflict. */
+/**
+ * Adds and removes the versions of an object. The current version is a row of the table `object`, and
+ * noncurrent versions and delete markers are rows of `object-version`, so a change may move rows between the
+ * tables.
+ *
+ * No locks are taken. The commit is conditional on the rows that were read, so of two concurrent changes to
+ * the newest version of a key, one fails with a conflict.
+ */
 
 import { isRefusedCommit } from '../../../../platform/api/errors.ts';
 import { type DamagedRow, isDamaged } from '../../../../platform/database/damage.ts';
@@ -83,9 +90,12 @@ export class VersionChange {
   }
 
   /**
-   * Rejects with RowError if the current object is damaged, because it may be locked or be a version to keep.
-   * Neither is possible in a bucket that never had versioning. There, with `isUnconditional`, the change
-   * discards the row. That means that the caller overwrites or deletes the key, whatever it has.
+   * Reads the current object and starts a change.
+   *
+   * @param isUnconditional Whether the caller overwrites or deletes the key regardless of its state.
+   * @throws RowError if the current object's row is damaged, because the object may be locked or may have to
+   *   be kept as a version. Neither is possible in a bucket that never had versioning, so an unconditional
+   *   change there discards the damaged row instead.
    */
   static async begin(
     bucket: StoredBucket,
@@ -100,7 +110,7 @@ export class VersionChange {
     return new VersionChange(bucket, key, rows, await current);
   }
 
-  /** Whether the change leaves content behind that it cannot name. */
+  /** Whether the change discards a damaged row, whose content is then orphaned. */
   get discardsDamaged(): boolean {
     return this.#damaged !== undefined;
   }
@@ -128,7 +138,7 @@ export class VersionChange {
       const { value } = row;
       if (bypasses) this.#bypassed.add(value);
       if (!isMarker(value)) this.gone.push(this.#named(value));
-      // If the current object was replaced between the caller's read and ours, the MACs differ and the commit
+      // If the current object was replaced after the caller read it, the rows' MACs differ, and the commit
       // conflicts.
       if (row.mac === this.#read?.mac) this.#current = undefined;
       else this.#delete(row);

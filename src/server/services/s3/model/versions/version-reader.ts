@@ -75,7 +75,7 @@ export class VersionReader {
   }
 
   /**
-   * Continues below `order`. If the client has deleted the newer versions, the next one has become the
+   * Resumes a key's versions below `order`. If the newer versions have been deleted, the next one is now the
    * latest.
    */
   async #resumeKey(rows: VersionRows, key: string, order: number): Promise<void> {

@@ -1,6 +1,9 @@
 /**
- * Rows of table `object-version` (docs/internals/formats/stored-object.md, "Versions"). The versions of a key
- * sort newest first. The version `null` has a fixed place before them, so that it is found without an index.
+ * The table `object-version`, which holds noncurrent versions and delete markers, and the formats of version
+ * ids and row ids (docs/internals/formats/stored-object.md, "Versions").
+ *
+ * The versions of a key sort newest first. The version `null`, which is written while versioning is not
+ * enabled, has a fixed row id that sorts before the others, so that it can be found without an index.
  */
 
 import { randomBytes } from '../../../../../base/crypto/random.ts';
@@ -20,7 +23,7 @@ export interface MarkerRow {
 }
 export type VersionRow = ObjectRow | MarkerRow;
 
-/** Their older versions, and delete markers: server/services/s3/model/versions/version-rows.ts. */
+/** The noncurrent versions and the delete markers of all objects. Current versions are in `objectTable`. */
 export const versionTable = defineTable<VersionRow>({
   name: 'object-version',
   sinceSchema: 9,
@@ -55,7 +58,7 @@ const RANDOM_SIZE = 10;
  */
 export const newVersionId = (order: number): string =>
   order.toString(16).padStart(ORDER_DIGITS, '0') + randomBytes(RANDOM_SIZE).toString('hex');
-/** Returns an id of this order that no version has. */
+/** Returns a placeholder id with this sequence number, which no real version has. */
 export const versionIdAt = (order: number): string =>
   order.toString(16).padStart(ORDER_DIGITS, '0') + '00'.repeat(RANDOM_SIZE);
 /** Whether the text is `null` or 32 lowercase hexadecimal digits. */
@@ -84,7 +87,7 @@ export const versionsWithPrefix = (bucket: string, prefix: string): string =>
 /** Returns the row id prefix for the versions of one key. */
 export const versionsOf = (bucket: string, key: string): string => versionsWithPrefix(bucket, key) + END;
 
-/** Returns the table and id of a version's row. The order is inverted so that newer versions sort first. */
+/** Returns the id of a version's row. The order is inverted so that newer versions sort first. */
 export const versionAt = (bucket: string, key: string, order: number): string =>
   versionsOf(bucket, key) + (LAST_ORDER - order).toString(16).padStart(ORDER_DIGITS, '0');
 
@@ -95,7 +98,7 @@ export function orderOfRowId(id: string): number | undefined {
 }
 
 export const nullVersion = (bucket: string, key: string): string => `${versionsOf(bucket, key)}-null`;
-/** Returns the table and id under which a noncurrent version or a delete marker is stored. */
+/** Returns the row id under which a noncurrent version or a delete marker is stored. */
 export const placeOfVersion = (bucket: string, key: string, row: VersionRow) =>
   row.version === undefined ? nullVersion(bucket, key) : versionAt(bucket, key, orderOf(row));
 

@@ -1,6 +1,6 @@
 /**
- * Operations on an account and its resources, which clients call "S3 Control". Their paths begin with the
- * version of that API, and a header names the account.
+ * Routes requests of the S3 Control API, whose operations act on an account or its resources. Their paths
+ * begin with the API version, and a header identifies the account.
  */
 import type { HttpHead } from '../../../../../base/net/http-head.ts';
 import { invalidRequest } from '../../errors.ts';
@@ -22,7 +22,8 @@ export const accountOperation = (path: string): Pick<S3Operation, 'on' | 'marker
 });
 
 /**
- * The path alone does not identify an S3 Control request, because a bucket may be named like the API version.
+ * Whether this is an S3 Control request. The path alone is not enough, because a bucket may be named like the
+ * API version.
  */
 export const isAccountRequest = (head: HttpHead): boolean =>
   head.path.startsWith(VERSION) && head.get(ACCOUNT_ID) !== undefined;

@@ -1,3 +1,8 @@
+/**
+ * The steps that GetObject and HeadObject share: look up the object, evaluate the conditions and the range,
+ * and build the response headers.
+ */
+
 import { assertDefined } from '../../../../../base/ids.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import { checkKmsSignature } from '../../model/encryption.ts';
@@ -18,8 +23,9 @@ async function tagReply(tags: Tags = {}, { may }: S3Target): Promise<readonly st
 
 /**
  * Builds the response to GetObject or HeadObject, and retries if the object is overwritten in the meantime.
- * `complete` adds anything that is not in the index, and may open the object to do so, with the range
- * that it will read.
+ *
+ * @param complete Adds whatever needs the object's content, such as the body or the checksum. It can open the
+ *   object for the range that it will read.
  */
 export function answerObjectRead(
   question: ObjectReadRequest,

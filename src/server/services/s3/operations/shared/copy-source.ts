@@ -1,4 +1,7 @@
-/** The source object of CopyObject and UploadPartCopy, and the conditions on it. */
+/**
+ * Parses `x-amz-copy-source`, and opens the source object of CopyObject or UploadPartCopy if its conditions
+ * hold.
+ */
 
 import type { Call } from '../../../../../base/aws/call.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
@@ -38,7 +41,7 @@ export interface CopySource {
   readonly key: string;
   readonly version?: string;
   readonly owner: string | undefined;
-  /** The head of the request, which has the conditions. */
+  /** The request's headers, which contain the conditions. */
   readonly head: HttpHead;
 }
 
@@ -70,7 +73,7 @@ function decode(path: string, text: string): string {
 
 export interface OpenSource {
   readonly source: ObjectWithHead;
-  /** MUST be closed. */
+  /** The source's plaintext. The caller MUST close it. */
   readonly content: Content;
 }
 
@@ -104,7 +107,7 @@ export function openSource(
 export const sourceVersionReply = (from: StoredBucket | undefined, row: ObjectRow): readonly string[] =>
   from?.value.versioning === undefined ? [] : [`${COPY_SOURCE}-version-id`, versionIdOf(row)];
 
-/** Returns what a copy inherits from the row of its source, and notes that source in the call's event. */
+/** Returns what a copy inherits from the row of its source, and records that source in the audit event. */
 export function copiedFrom(
   { id, value }: StoredObject,
   target: S3Target,

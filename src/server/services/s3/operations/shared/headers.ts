@@ -34,7 +34,7 @@ export const storageClasses = [
   'GLACIER_IR',
 ];
 
-/** Returns the member of an object's head for a supported value of `x-amz-storage-class`. */
+/** Converts a supported value of `x-amz-storage-class` to object metadata. STANDARD is not stored. */
 export function keptStorageClass(header = 'STANDARD'): Pick<ObjectHead, 'storageClass'> {
   const storageClass = header.toUpperCase();
   return storageClass === 'STANDARD' ? {} : { storageClass };
@@ -63,7 +63,7 @@ export function keptHeaders(head: HttpHead): KeptHeaders {
   };
 }
 
-/** `aws-chunked` describes only the transfer, so it is not stored. */
+/** Removes `aws-chunked` from Content-Encoding. It describes only the transfer, so it is not stored. */
 const withoutChunked = (encoding: string): string =>
   CHUNKED.test(encoding)
     ? encoding

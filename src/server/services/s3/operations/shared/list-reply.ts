@@ -21,7 +21,10 @@ export interface ListParameters {
 export const listParameters = ['prefix', 'delimiter', 'max-keys', 'encoding-type'];
 const MAX_PAGE_SIZE = 1000;
 
-/** Listings show this for an object whose row is damaged. The ETag has the form of one that is not an MD5. */
+/**
+ * What listings show for an object whose row is damaged. The ETag has the multipart form, so that clients do
+ * not take it for an MD5.
+ */
 export const DAMAGED_OBJECT = { ETag: `"${'0'.repeat(32)}-1"`, Size: '0', StorageClass: 'STANDARD' } as const;
 
 /** Parses the common parameters. `limit` is the name of the page size parameter. Throws InvalidArgument. */

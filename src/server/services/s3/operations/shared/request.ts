@@ -28,10 +28,16 @@ export interface S3Request extends RequestTarget {
 }
 
 const OWN_PATHS = /^\/(?:healthz$|_lockholm(?:\/|$))/;
-/** False for paths that the server itself answers, under every host name. */
+/**
+ * Whether S3 may serve the path. The server's own paths, such as `/healthz`, are reserved under every host
+ * name.
+ */
 export const isS3Path = (path: string): boolean => path.startsWith('/') && !OWN_PATHS.test(path);
 
-/** Takes the bucket from the host name if that selects one, or else from the path. */
+/**
+ * Parses the bucket, key and query. The bucket comes from the host name if that selects one, or else from the
+ * path.
+ */
 export function parseRequestTarget(head: HttpHead, names?: ServerNames): RequestTarget {
   const query = parseQuery(head.query);
   const inHost = names?.bucketIn(head);
@@ -76,8 +82,9 @@ export const createRequest = (
 });
 
 /**
- * Joins the lines of each header with commas, as signatures do. If operations read only the first line, the
- * holder of a signed request could cut a value at a comma.
+ * Joins repeated headers with commas, as signature verification does. Otherwise the holder of a signed
+ * request could split a value at a comma without invalidating the signature, and operations would see only
+ * its first part.
  */
 function joinRepeatedHeaders(head: HttpHead): HttpHead {
   const names = new Set(head.names);
