@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Command, Option } from 'commander';
 import { readLastDrill } from '../server/backup/drill-record.ts';
@@ -90,9 +90,14 @@ export function registerInit(program: Command): void {
     )
     .option('--key-file <file>', 'with a single --machine code: where to store the pre-shared key', parsePath)
     .option('--at <time>', 'with --restore: use the last recovery point at or before this time', parseInstant)
+    .option(
+      '--stolen',
+      'with --restore and --from: replace the secrets of a compromised server: docs/operations/incident-response.md',
+    )
     .addHelpText(
       'after',
-      '\nYou can also give any other setting of lockholm serve. See docs/deployment/production-setup.md.',
+      '\nExit code 3, with --restore: the data is restored, but the output names something that is missing or left to do.' +
+        '\nYou can also give any other setting of lockholm serve. See docs/deployment/production-setup.md.',
     )
     .allowExcessArguments();
   const command = addMachineOptions(addShareOption(withOwn));
@@ -113,6 +118,10 @@ export function registerInit(program: Command): void {
       ),
     );
     const kind = (options.asKeyHost ? 'key-host' : options.as) ?? (restore && kindOfRecoveryFolder(restore));
+    if (options.stolen && (kind || restore === undefined || options.from === undefined))
+      throw refusal(
+        '--stolen needs --restore with a server’s recovery folder, and --from with the backup to restore.',
+      );
     refuseOtherOptions(options, kind || undefined);
     if (kind) {
       if ([anotherNode, at, share, machine, keyFile].some((value) => value !== undefined))
@@ -121,10 +130,16 @@ export function registerInit(program: Command): void {
     }
     const codes = await givenCodes(machine, keyFile);
     if (restore !== undefined) {
-      // This loads the services, which a new server needs only in its own process.
+      const shares = { findShares: givenShares(command), shareFiles: share ?? [] };
+      const common = { isDryRun: dryRun, at, codes, ...shares };
+      const copy = options.from && resolve(options.from);
+      // These imports load the services, which a new server needs only in its own process.
+      if (options.stolen && copy) {
+        const { restoreStolenServer } = await import('./init/stolen/restore.ts');
+        return restoreStolenServer(restore, given, { ...common, copy, isConfirmed: options.yes === true });
+      }
       const { restoreServer } = await import('./init/restore.ts');
-      const shares = { findShares: givenShares(command), hasShares: share !== undefined };
-      return restoreServer(restore, given, { isDryRun: dryRun, at, copy: options.from, codes, ...shares });
+      return restoreServer(restore, given, { ...common, copy });
     }
     if (at !== undefined || share !== undefined)
       throw new Failure('--at and --share need --restore.', EXIT_USAGE);
@@ -145,7 +160,7 @@ const withoutFormerNames = ({ 'key-host-allow': server, ...others }: Answers): A
 function refuseOtherOptions(options: MachineOptions, kind: KindName | undefined): void {
   for (const other of kindNames)
     for (const name of lifeCycles[other].options) {
-      if (name === 'from' && kind === undefined && options.restore !== undefined) continue;
+      if (['from', 'yes'].includes(name) && kind === undefined && options.restore !== undefined) continue;
       if (options[name] === undefined || (kind && lifeCycles[kind].options.includes(name))) continue;
       throw refusal(
         `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)} needs --as ${other}.`,

@@ -96,7 +96,7 @@ test('bad input gives one sentence, and changes nothing', async () => {
   const files = readdirSync(cwd, { recursive: true });
   for (const [flags, code, message] of [
     ['nowhere', 2, /has no lockholm.yaml/],
-    ['stranger', 1, /stranger\/seal cannot decrypt the recovery point/],
+    ['stranger', 1, /stranger\/seal cannot decrypt the recovery point.* Nothing was restored/],
     ['garbled', 1, /garbled\/seal/],
     ['incomplete', 2, /name \S+roots.pem, but neither it nor \S+backup-ca exists/],
     ['safe --backup unmounted', 2, /has no backup: mount its disk/],
@@ -181,6 +181,30 @@ test('with --at, the printed commands go back in time, and continue in a new rep
   const keys = await run('key list');
   assert.match(keys, /papers/);
   assert.doesNotMatch(keys, /later/);
+});
+
+test('with --stolen, the restore stops for each approval of the custodians, and creates no access key', async () => {
+  await stop();
+  rmSync(at('server'), { recursive: true });
+  cpSync(at('safe'), at('vault'), { recursive: true });
+  let printed = await run('init --folder server --restore vault --from run --backup third --stolen --yes', 3);
+  await start();
+  for (const [action, code] of [
+    ['backup promote', 3],
+    ['seal rotate --stolen', 0],
+  ] as const) {
+    const [, command = '', request = ''] =
+      /^ {2}lockholm (.* --request (\S+)) --by NAME /m.exec(printed) ?? assert.fail(printed);
+    assert.ok(command.startsWith(action), printed);
+    await run(`${command} --by ana --reason compromise`);
+    sign(at(request), 'ana', 'ben');
+    const approved = await run(`custodians run ${request}`, code);
+    assert.equal(approved.includes('create-access-key'), action !== 'backup promote', approved);
+    printed = await run(printed.trim().split('\n  lockholm ').at(-1) ?? '', code);
+  }
+  assert.match(printed, /passed a restore drill.*create-access-key 0{12} .*--request/s);
+  assert.deepEqual(readFileSync(at('vault/seal')), readFileSync(at('server/seal/seal')));
+  assert.doesNotMatch(readFileSync(at('vault/credentials'), 'utf8'), /aws_access_key_id/);
 });
 
 test('a restore reports expired certificates and exits with 3, until they are replaced', async () => {

@@ -26,6 +26,10 @@ export const findStepsTarget = async (data: string): Promise<StepsTarget> => ({
 export const requestFlags = ({ hasCustodians }: StepsTarget, name: string, reason: string): string =>
   hasCustodians ? ` --request ${name}.json --by NAME --reason '${reason}'` : '';
 
+export const rotateStolenCommand = (target: StepsTarget): string =>
+  `lockholm seal rotate --stolen --data ${quoteForShell(target.data)}` +
+  requestFlags(target, 'rotate', 'The server was compromised');
+
 export const resumeCommand = (id: string, target: StepsTarget): string =>
   `lockholm account resume ${id} --data ${quoteForShell(target.data)}` +
   requestFlags(target, `resume-${id}`, 'Reviewed after the restore');

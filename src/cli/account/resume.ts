@@ -5,6 +5,7 @@ import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { ResumeFacts } from '../../server/backup/operations/resume-account.ts';
 import { describeLaterCalls } from '../../server/backup/restore/later-calls.ts';
+import { commandLine } from '../command-line.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { Failure } from '../failure.ts';
 import { ask } from '../hsm/prompt.ts';
@@ -31,8 +32,13 @@ export function registerResume(account: Command): void {
     if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
       throw new Failure('The account stays suspended.');
     await callOperator(data, 'ResumeAccount', { AccountId });
-    if (json) printJson(facts);
-    else print(`Account ${AccountId} is resumed.`);
+    if (json) return printJson(facts);
+    print(`Account ${AccountId} is resumed.`);
+    const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+    if (status?.Theft !== undefined)
+      print(
+        `For what remains to be done after the compromise:\n  ${commandLine({ data }, 'custody', 'report')}`,
+      );
   });
 }
 

@@ -28,6 +28,7 @@ import { parsePath } from '../path-argument.ts';
 import { personalKeyPath } from '../personal-key.ts';
 import { filesWithKey, replaceKey } from '../profile-file.ts';
 import { addTaskOptions, ignoreError } from '../task.ts';
+import { findStepsTarget, resumeCommand } from './recovery-steps.ts';
 
 /** The owner must still check the rights, or a key could not be rotated. */
 const EXIT_UNFINISHED = 3;
@@ -81,11 +82,25 @@ export function registerSecure(account: Command): void {
       ...(last.IsSecured
         ? [
             `The account is secured. For the data that remains to be moved: ${commandLine(options, 'custody', 'report')}`,
+            ...(await resumeLines(api, options)),
           ]
         : reviewLines(last, options)),
     ];
     print(lines.map(printable).join('\n'));
   });
+}
+
+/** Only the operator can resume an account, so there are no lines without access to the server's socket. */
+async function resumeLines(api: ApiClient, { data }: Options): Promise<readonly string[]> {
+  const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
+  const suspended = status?.Backup.SuspendedAccounts ?? [];
+  if (suspended.length === 0) return [];
+  const { Account } = await api.call(model, 'GetCheckpoint', {});
+  if (!suspended.includes(Account)) return [];
+  return [
+    'It is still suspended. Repeat the revocations that the restore has undone, and then resume it:',
+    `  ${resumeCommand(Account, await findStepsTarget(data))}`,
+  ];
 }
 
 /** The old key goes first, because inactive keys count towards a user's limit of two. */

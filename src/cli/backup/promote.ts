@@ -6,8 +6,8 @@ import type { OperatorOutput } from '../../server/platform/service/operator/api.
 import {
   describeSecuring,
   findStepsTarget,
-  requestFlags,
   resumeCommand,
+  rotateStolenCommand,
   type StepsTarget,
 } from '../account/recovery-steps.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
@@ -56,7 +56,7 @@ export function describeAccountSteps(
   target: StepsTarget,
 ): readonly string[] {
   if (SuspendedAccounts.length === 0) return ['All accounts are resumed.'];
-  const recordCompromise = `  lockholm seal rotate --stolen --data ${quoteForShell(target.data)}${requestFlags(target, 'rotate', 'The server was compromised')}`;
+  const recordCompromise = `  ${rotateStolenCommand(target)}`;
   if (MayBeCompromised)
     return [
       'It was restored from an off-site copy. The accounts stay suspended, because an attacker may have their access keys.',
@@ -85,21 +85,41 @@ export function describeAccountSteps(
   ];
 }
 
+/** No account can be secured yet, because the stolen seal would open its new access key. */
+const describeStolenSeal = (target: StepsTarget): readonly string[] => [
+  'A compromise is recorded, and the stolen seal is still in use, so the accounts stay suspended.',
+  'If you restored with lockholm init --restore --stolen, repeat that command. Otherwise run:',
+  `  ${rotateStolenCommand(target)}`,
+];
+
 /** Prints the result of a promotion, and what is left for the operator and the tenants to do. */
 export async function showPromoted(promoted: Promoted, data: string, json = false): Promise<void> {
   setPromotionExitCode(promoted);
   if (json) return printJson(promoted);
   print(`This server continues from ${promoted.RestoredTo}.`);
-  print(describeAccountSteps(promoted, await findStepsTarget(data)).join('\n'));
-  const { HsmClusters, KeyStores } = await callOperator(data, 'GetStatus', {});
+  const status = await callOperator(data, 'GetStatus', {});
+  const target = await findStepsTarget(data);
+  const isSealStolen = status.Theft !== undefined && status.Theft.Rotated === undefined;
+  print((isSealStolen ? describeStolenSeal(target) : describeAccountSteps(promoted, target)).join('\n'));
+  for (const line of describeLockedKeyStores(status)) print(line);
+}
+
+/** Returns the lines with which the owners of key stores unlock their restored HSMs, if any must. */
+export function describeLockedKeyStores({
+  HsmClusters,
+  KeyStores,
+}: OperatorOutput<'GetStatus'>): readonly string[] {
   const waiting = HsmClusters.filter(
     ({ ClusterId, Elsewhere, Start }) =>
       !Elsewhere && Start === 'attended' && KeyStores.some((store) => store.ClusterId === ClusterId),
   );
-  if (waiting.length > 0)
-    print('The owner of each key store opens its HSMs on this machine, and adds its --profile:');
-  for (const { ClusterId, AccountId, Region } of waiting)
-    print(`  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`);
+  if (waiting.length === 0) return [];
+  return [
+    'The owner of each key store opens its HSMs on this machine, and adds its --profile:',
+    ...waiting.map(
+      ({ ClusterId, AccountId, Region }) => `  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`,
+    ),
+  ];
 }
 
 /**

@@ -13,14 +13,14 @@ const LOOPBACK = '--listen=127.0.0.1:0';
 /** No client may reach the server yet, and the real ports may be in use. */
 const PRIVATE = [LOOPBACK, '--admin-listen=', '--console-listen=off', '--nodes=1'];
 
-function launch(site: Site, words: readonly string[]) {
+function launch(words: readonly string[], user: ReturnType<typeof findServiceUser>) {
   const env = Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith('LOCKHOLM_')),
   );
   // A server stops when this channel closes, so an interrupted run leaves none behind.
   const stdio: StdioOptions = ['ignore', 'pipe', 'pipe', 'ipc'];
   const args = [MAIN, ...words];
-  const child = spawn(process.execPath, hardened(args), { ...findServiceUser(site), env, stdio, cwd: '/' });
+  const child = spawn(process.execPath, hardened(args), { ...user, env, stdio, cwd: '/' });
   let log = '';
   child.stderr?.setEncoding('utf8').on('data', (chunk) => {
     log = `${log}${chunk}`.slice(-4000);
@@ -32,13 +32,24 @@ function launch(site: Site, words: readonly string[]) {
 }
 
 /** Runs a command. Rejects with its error. */
-export async function runAsService(site: Site, ...words: readonly string[]): Promise<void> {
-  const { failure, succeeded } = launch(site, [...words, '--config', site.layout.settings]);
+export const runAsService = (site: Site, ...words: readonly string[]): Promise<void> =>
+  runCommand(site, words, findServiceUser(site));
+
+/** Like `runAsService`, but as the present user, who can read the recovery folder. */
+export const runAsOperator = (site: Site, ...words: readonly string[]): Promise<void> =>
+  runCommand(site, words, undefined);
+
+async function runCommand(
+  site: Site,
+  words: readonly string[],
+  user: ReturnType<typeof findServiceUser>,
+): Promise<void> {
+  const { failure, succeeded } = launch([...words, '--config', site.layout.settings], user);
   if (!(await succeeded)) throw failure();
 }
 
 /** Starts a server or machine on loopback ports, runs `work`, and stops it. A server completes its backup. */
-export function whileServing(site: Site, work: () => Promise<void>): Promise<void> {
+export function whileServing<T>(site: Site, work: () => Promise<T>): Promise<T> {
   const { as, xksListen } = site.settings;
   const ports =
     as === 'server'
@@ -48,23 +59,25 @@ export function whileServing(site: Site, work: () => Promise<void>): Promise<voi
 }
 
 /** Starts `lockholm` with these words, runs `work` once it is ready, and stops it. Rejects with its error. */
-export async function whileRunning(
+export async function whileRunning<T>(
   site: Site,
   words: readonly string[],
-  work: () => Promise<void>,
-): Promise<void> {
-  const { child, failure, succeeded } = launch(site, words);
+  work: () => Promise<T>,
+): Promise<T> {
+  const { child, failure, succeeded } = launch(words, findServiceUser(site));
   const ready = Promise.withResolvers<boolean>();
   // The server logs to standard error, and prints nothing else before it is ready.
   child.stdout?.once('data', () => ready.resolve(true));
   const timer = setTimeout(() => ready.resolve(false), START_MS);
+  let result: T;
   try {
     if (!(await Promise.race([ready.promise, succeeded.then(() => false)]))) throw failure();
-    await work();
+    result = await work();
   } finally {
     clearTimeout(timer);
     child.kill('SIGTERM');
     await succeeded;
   }
   if (!(await succeeded)) throw failure();
+  return result;
 }

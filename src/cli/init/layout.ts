@@ -25,6 +25,7 @@ export function filesBeside(settings: string) {
     rules: join(folder, 'custodian-rules.yaml'),
     request: join(folder, 'custodians.json'),
     prometheus: join(folder, 'prometheus.yaml'),
+    stolenRestore: join(folder, 'stolen-restore.json'),
   };
 }
 

@@ -54,7 +54,9 @@ To replace a lost server
   5. Follow the printed steps to start the server and resume its accounts.
 
 Guide: docs/operations/disaster-recovery.md
-After an intrusion, follow docs/operations/incident-response.md instead.
+If the server was compromised, do not use these steps. Run
+lockholm init --restore THIS-FOLDER --from BACKUP --stolen instead, as
+described in docs/operations/incident-response.md.
 ${WITHOUT_LOCKHOLM}${FOOTER}`;
 
 function hostReadme({ title, seal, giveUp, unit }: MachineKind): string {

@@ -30,9 +30,11 @@ import {
 } from './recovery-folder.ts';
 import { namesIn } from './service.ts';
 
-export interface RestorePlan extends Site {
+/** What the recovery folder and the flags say, before anything that they name is run or contacted. */
+export interface RestoreDraft extends Site {
   readonly recovery: string;
-  readonly backup: string;
+  /** The file from which the settings were read. */
+  readonly config: string;
   /** The copy of a repository that is restored. If it is set, `backup` is the place of a new repository. */
   readonly copy: string | undefined;
   /** The settings that differ from their file, by key. */
@@ -46,6 +48,10 @@ export interface RestorePlan extends Site {
    * lacks.
    */
   readonly readable: Settings;
+}
+
+export interface RestorePlan extends RestoreDraft {
+  readonly backup: string;
   /**
    * `backup`: the data must be restored. `restored`: an earlier run has done that. `survived`: it was not
    * lost.
@@ -53,15 +59,15 @@ export interface RestorePlan extends Site {
   readonly source: 'backup' | 'restored' | 'survived';
 }
 
-const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
+export const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
 
-/** Rejects with Failure unless the recovery folder, the flags and this machine allow a restore. */
-export async function planRestore(
+/** Reads the recovery folder and the flags. It runs no program, and opens no connection. Throws Failure. */
+export function draftRestore(
   path: string,
   { folder, ...given }: Answers,
   codes: Codes,
   copy: string | undefined,
-): Promise<RestorePlan> {
+): RestoreDraft {
   const layout = layoutFor(folder);
   const recovery = resolve(path);
   const other = Object.keys(given).find((key) => passedSettings.every((row) => row.key !== key));
@@ -107,19 +113,30 @@ export async function planRestore(
   const missingFiles = recoveryFiles(settings).filter((file) => isMissing(file.path));
   const readable = withCopies(settings, recovery, missingFiles);
   requireTrusted(config);
+  return { layout, settings, recovery, config, copy, changes, admissions, missingFiles, readable };
+}
+
+/**
+ * Rejects with Failure unless this machine, its database and its buckets allow the restore. `isContinued`
+ * means that an earlier run has restored the copy, and may have started and promoted the server.
+ */
+export async function planRestore(draft: RestoreDraft, isContinued = false): Promise<RestorePlan> {
+  const { layout, settings, copy, missingFiles, readable } = draft;
+  if (copy !== undefined && !isContinued && !namesIn(copy).includes('points'))
+    throw refusal(`${copy} has no backup: name one run of the pulled copy.`);
   const backup = await requireBackup(settings, copy);
   checkSite({ layout, settings: withoutFiles(settings, missingFiles) });
   const source = await findSource(readable);
-  if (copy !== undefined && source === 'survived')
+  if (copy !== undefined && source === 'survived' && !isContinued)
     throw refusal(`${settings.store ?? settings.data} has data, so --from cannot apply.`);
-  if (copy !== undefined) await requireUnusedRepository(readable, backup);
+  if (copy !== undefined && source !== 'survived') await requireUnusedRepository(readable, backup);
   if (source === 'backup' || !existsSync(layout.unit)) await requireFreePorts({ layout, settings });
-  return { layout, settings, recovery, backup, copy, changes, admissions, missingFiles, readable, source };
+  return { ...draft, backup, source };
 }
 
 const isOfNestedRestore = (name: string): boolean => name === 'data' || name.startsWith('.data.');
 
-function loadWithChanges(config: string, configFolder: string, changes: RestorePlan['changes']): Settings {
+function loadWithChanges(config: string, configFolder: string, changes: RestoreDraft['changes']): Settings {
   const flags = Object.fromEntries(passedSettings.map(({ name, key }) => [name, changes[key]]));
   return asUsageError(() => loadSettings({ flags: { ...flags, config }, env: {}, cwd: '/', configFolder }));
 }
@@ -143,8 +160,6 @@ const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings
 
 async function requireBackup({ backup }: Settings, copy: string | undefined): Promise<string> {
   if (backup === null) throw refusal('The settings name no backup: give it with --backup.');
-  if (copy !== undefined && !namesIn(copy).includes('points'))
-    throw refusal(`${copy} has no backup: name one run of the pulled copy.`);
   if (isBucketUrl(backup)) return backup;
   if (isPulledRun(backup) || (await openCopyOfBucket(backup)))
     throw refusal(`${backup} is a copy, which a server must not write to: name it with --from.`);

@@ -7,14 +7,15 @@
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rmdir } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { mkdir, readFile, rm, rmdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { printable } from '../../base/text/printable.ts';
-import { SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
-import { bucketRepository } from '../../server/backup/repository/bucket.ts';
+import { type SealedPoint, SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
+import { bucketRepository, type ObjectStore } from '../../server/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../server/backup/repository/cipher.ts';
 import { openCopyOfBucket } from '../../server/backup/repository/pulled.ts';
+import type { Repository } from '../../server/backup/repository/repository.ts';
 import { type PendingRestore, readPendingRestore } from '../../server/backup/restore/pending-restore.ts';
 import { restoreBackup } from '../../server/backup/restore/restore.ts';
 import { checkSealOpens, fetchBackupKey } from '../../server/key-host/commands.ts';
@@ -22,6 +23,7 @@ import { allTables } from '../../server/operator/subsystems.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { contentBucketOf } from '../../server/services/s3/index.ts';
 import { backupBucket } from '../../server/settings/backup.ts';
+import type { Settings } from '../../server/settings/settings.ts';
 import type { FindShares } from '../backup/bucket.ts';
 import { promotionCommands, UP_TO_DATE_ADVICE } from '../backup/promote.ts';
 import { connectToRestore } from '../backup/restore.ts';
@@ -36,7 +38,7 @@ import { adoptKeys, type Codes } from './admissions.ts';
 import { describeUnusableCertificates } from './certificates.ts';
 import type { Answers } from './questions.ts';
 import { SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
-import { planRestore, type RestorePlan } from './restore-plan.ts';
+import { draftRestore, planRestore, type RestorePlan } from './restore-plan.ts';
 import { findServiceUser, giveToService } from './service.ts';
 import {
   createRepository,
@@ -59,8 +61,24 @@ export interface RestoreOptions {
   readonly copy: string | undefined;
   readonly codes: Codes;
   readonly findShares: FindShares;
-  readonly hasShares: boolean;
+  /** The files that `findShares` reads. */
+  readonly shareFiles: readonly string[];
 }
+
+/** Checks a seal against the backup. Both methods reject if the seal does not open the recovery point. */
+export interface SealCheck {
+  /** Returns the repository in a bucket, or in a copy of a bucket, which only the right seal decrypts. */
+  openEncrypted(store: ObjectStore): Promise<Repository>;
+  /** Checks the recovery point of a repository in a folder. */
+  checkPoint(point: SealedPoint): Promise<void>;
+}
+
+/** Returns the check of the seal, or of the key host, that the settings name. */
+export const checkOfSeal = (settings: Settings, findShares: FindShares): SealCheck => ({
+  openEncrypted: async (store) =>
+    bucketRepository(store, new RepositoryCipher(await fetchBackupKey(settings, findShares))),
+  checkPoint: async (point) => void (await checkSealOpens(settings, point, findShares)),
+});
 
 /** Rejects with an error for the operator. Invalid input changes nothing, but may use up machine codes. */
 export async function restoreServer(
@@ -68,9 +86,9 @@ export async function restoreServer(
   given: Answers,
   options: RestoreOptions,
 ): Promise<void> {
-  const plan = await planRestore(recovery, given, options.codes, options.copy && resolve(options.copy));
+  const plan = await planRestore(draftRestore(recovery, given, options.codes, options.copy));
   const { source, settings } = plan;
-  if (options.hasShares && settings.keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
+  refuseSharesForKeyHost(settings, options);
   const place = settings.store ?? settings.data;
   const earlier = await readPendingRestore(settings.data);
   if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
@@ -88,13 +106,22 @@ export async function restoreServer(
   if (!options.isDryRun) for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
-  else if (source === 'backup') await restoreData(plan, options);
+  else if (source === 'backup') {
+    // An unfinished restore with --stolen must not continue on this data.
+    await rm(plan.layout.stolenRestore, { force: true });
+    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares));
+  }
   await runSteps(machineSteps(plan), options.isDryRun);
   if (!options.isDryRun) {
     await showNextSteps(plan);
     showSharedDisks(plan);
   }
   reportUnusableCertificates(plan);
+}
+
+/** Throws Failure if the operator has given shares to a server whose seal is on a key host. */
+export function refuseSharesForKeyHost({ keyHost }: Settings, { shareFiles }: RestoreOptions): void {
+  if (shareFiles.length > 0 && keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
 }
 
 /** An expired certificate does not stop the restore, because the data must be recoverable without a CA. */
@@ -112,7 +139,12 @@ function reportUnusableCertificates({ layout, settings, readable }: RestorePlan)
 const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
   pending?.newestPoint === null && pending.time <= at;
 
-async function restoreData({ readable, backup, copy }: RestorePlan, { at, findShares }: RestoreOptions) {
+/** Restores the backup into the data folder, and into the database if there is one. */
+export async function restoreData(
+  { readable, backup, copy }: RestorePlan,
+  { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
+  seal: SealCheck,
+): Promise<void> {
   const { data, store, storePasswordFile } = readable;
   await using closing = new AsyncDisposableStack();
   const postgres =
@@ -124,14 +156,14 @@ async function restoreData({ readable, backup, copy }: RestorePlan, { at, findSh
     copy === undefined
       ? bucket && closing.adopt(new BucketClient(bucket), (open) => open.close())
       : await openCopyOfBucket(copy);
-  const repository =
-    client && bucketRepository(client, new RepositoryCipher(await fetchBackupKey(readable, findShares)));
+  const repository = client && (await seal.openEncrypted(client));
   const line = progressLine();
   const { pendingRestore, losses, volumeTimes } = await withParentOf(data, () =>
     restoreBackup({
       backup: copy ?? backup,
       repository,
       isCopy: copy !== undefined,
+      isStolen,
       data,
       at,
       tables: allTables,
@@ -139,9 +171,7 @@ async function restoreData({ readable, backup, copy }: RestorePlan, { at, findSh
       database: postgres?.database,
       needsNewest: at === undefined,
       // A point in a bucket could not have been read with another seal.
-      ...(!client && {
-        checkSeal: async (point) => void (await checkSealOpens(readable, point, findShares)),
-      }),
+      ...(!client && { checkSeal: seal.checkPoint }),
       progress: (bytes) => line.show(`${readableSize(bytes)} read`),
     }),
   ).finally(() => line.end());
@@ -165,9 +195,10 @@ async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T>
   }
 }
 
-function machineSteps(plan: RestorePlan): readonly Step[] {
+/** Returns the steps that follow the data. `sealCopy` is the name of the seal in the recovery folder. */
+export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly Step[] {
   const { layout, settings, missingFiles } = plan;
-  const seal = settings.keyHost === null ? [{ copy: SEAL_COPY, path: settings.seal }] : [];
+  const seal = settings.keyHost === null ? [{ copy: sealCopy, path: settings.seal }] : [];
   // Several settings can name one file.
   const files = [...seal, ...missingFiles].filter(
     ({ path }, index, all) => all.findIndex((file) => file.path === path) === index,
@@ -176,7 +207,7 @@ function machineSteps(plan: RestorePlan): readonly Step[] {
     ...userSteps(plan),
     ['settings', layout.settings, () => writeSettings(plan)],
     ...files.map(
-      ({ copy, path }): Step => [copy === SEAL_COPY ? 'seal' : 'file', path, () => putBack(plan, copy, path)],
+      ({ copy, path }): Step => [copy === sealCopy ? 'seal' : 'file', path, () => putBack(plan, copy, path)],
     ),
     ['data', settings.data, () => adoptKeys(plan, plan.admissions).then(() => giveToService(plan))],
     ...(plan.copy === undefined ? [] : [['backup', plan.backup, () => createRepository(plan)] as const]),

@@ -54,21 +54,29 @@ export async function runSteps(steps: readonly Step[], isDryRun: boolean): Promi
   print(isDryRun ? 'Nothing is changed. Without --dry-run, this creates:' : 'Creating:');
   // The service's user must be able to pass through new folders. Every secret has an explicit mode.
   if (!isDryRun) process.umask(0o022);
-  for (const [what, where, run] of steps) {
-    print(`  ${what.padEnd(12)}${where}`);
-    if (isDryRun) continue;
-    const subject = `The step "${what}" (${where})`;
-    recordChange(subject, 'failed, and may be partly done.');
-    try {
-      await run();
-      recordChange(subject, 'is done.');
-    } catch (error) {
-      throw new Failure(
-        `${messageOf(error)}\nFix that, and repeat the command: it continues at this step.`,
-        EXIT_FAILURE,
-        error,
-      );
-    }
+  for (const [what, where, run] of steps)
+    if (isDryRun) listStep(what, where);
+    else await runStep(what, where, run);
+}
+
+/** Lists a step without running it. */
+export const listStep = (what: string, where: string): void => print(`  ${what.padEnd(12)}${where}`);
+
+/** Lists one step, runs it, and returns its result. Rejects with Failure. */
+export async function runStep<T>(what: string, where: string, run: () => Promise<T> | T): Promise<T> {
+  listStep(what, where);
+  const subject = `The step "${what}" (${where})`;
+  recordChange(subject, 'failed, and may be partly done.');
+  try {
+    const result = await run();
+    recordChange(subject, 'is done.');
+    return result;
+  } catch (error) {
+    throw new Failure(
+      `${messageOf(error)}\nFix that, and repeat the command: it continues at this step.`,
+      EXIT_FAILURE,
+      error,
+    );
   }
 }
 
@@ -158,7 +166,7 @@ export async function ensureFile(path: string, content: string | Buffer, mode: n
 
 /** The service's user could plant a link in its folders, so root follows none there. */
 const NO_LINK = constants.O_RDONLY | constants.O_NOFOLLOW;
-const readServiceFile = (path: string): Promise<string> =>
+export const readServiceFile = (path: string): Promise<string> =>
   readFile(path, { encoding: 'utf8', flag: NO_LINK });
 
 /** Sets the mode and, if one is given, the owner. It follows no link. */
@@ -180,7 +188,7 @@ export async function writeSettings(plan: MachinePlan): Promise<void> {
 }
 
 /** FAT, which most removable disks have, ignores or refuses modes, and by default lets every user read. */
-export async function prepareRecoveryFolder({ recovery }: MachinePlan): Promise<void> {
+export async function prepareRecoveryFolder({ recovery }: Pick<MachinePlan, 'recovery'>): Promise<void> {
   await mkdir(recovery, { recursive: true, mode: 0o755 });
   await chmod(recovery, 0o700).catch(() => undefined);
   if (((await stat(recovery)).mode & 0o077) !== 0)
@@ -285,7 +293,11 @@ async function saveCredentials(plan: Plan): Promise<void> {
 }
 
 /** Returns the lines with which a profile of the recovery folder reaches the server. */
-function clientLines({ settings: { tls, regions, listen, trustedProxies }, recovery, url }: Plan): string {
+export function clientLines({
+  settings: { tls, regions, listen, trustedProxies },
+  recovery,
+  url,
+}: Pick<Plan, 'settings' | 'recovery' | 'url'>): string {
   const isOwn = tls === 'auto' && !isOfProxy(url, listen.port, trustedProxies);
   const trust = isOwn ? `ca_bundle = ${join(recovery, 'ca.pem')}\n` : '';
   return `region = ${regions[0] ?? HOME_REGION}\nendpoint_url = ${url.origin}\n${trust}`;

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { SealState } from '../../keys/seal/state.ts';
+import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { describeSecuring, findStepsTarget } from '../account/recovery-steps.ts';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../failure.ts';
@@ -90,11 +91,16 @@ async function waitForRotation(data: string): Promise<SealState> {
   printNotice(
     'The server is rotating its seal, and the server log shows the progress. After a crash it resumes at the next start.',
   );
+  const { SealState } = await waitUntilServing(data);
+  await waitForRenewal(data);
+  return SealState;
+}
+
+/** Returns the server's status once it serves requests and no rotation runs. Rejects with Failure. */
+export async function waitUntilServing(data: string): Promise<OperatorOutput<'GetStatus'>> {
   for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
     const status = await askServer(data, 'GetStatus', {}).catch(() => undefined);
-    if (status?.SealState.Rotating !== false || status.Endpoint === '') continue;
-    await waitForRenewal(data);
-    return status.SealState;
+    if (status?.SealState.Rotating === false && status.Endpoint !== '') return status;
   }
   throw new Failure(
     'The server has not answered yet. Read the server log, and check later with: lockholm seal show',

@@ -37,7 +37,7 @@ export async function requireOpensPoint(
   if (mayOpen(seal, point)) return;
   throw new SealError(
     'refused',
-    `${settings.seal} cannot decrypt the recovery point of ${new Date(point.time).toISOString()}. ${await findAdvice(settings, point)}. Nothing was changed.`,
+    `${settings.seal} cannot decrypt the recovery point of ${new Date(point.time).toISOString()}. ${await findAdvice(settings, point)}. Nothing was restored.`,
   );
 }
 

@@ -164,7 +164,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   await host.use(kmsService);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   if (restore !== undefined) {
-    await membership.restoreFiles();
+    if (!restore.isStolen) await membership.restoreFiles();
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, { ...events, rows, clusters, volumeHost: base.volumeHost, domainKeys });
     // A server that keeps its own data may have been handed over, and would then refuse its promotion.

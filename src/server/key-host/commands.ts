@@ -66,7 +66,7 @@ async function requireKeyHostOpens(backend: KeyBackend, point: SealedPoint): Pro
     'refused',
     `${Path}, of generation ${Generation}, cannot decrypt the recovery point of ${new Date(point.time).toISOString()}. Start a second ` +
       `key host with generation ${point.generation} of the seal of its server, and name that with --key-host and ` +
-      '--key-host-key. Nothing was changed.',
+      '--key-host-key. Nothing was restored.',
   );
 }
 

@@ -58,7 +58,7 @@ export const addBackupOptions = optionGroup((command) =>
       parsePath,
     )
     .option('--user <name>', `when restoring a tenant’s HSMs: ${USER_HELP}`)
-    .option('--yes', 'when restoring a tenant’s HSMs: do not ask for confirmation'),
+    .option('--yes', 'with --stolen, or when restoring a tenant’s HSMs: do not ask for confirmation'),
 );
 
 export const addRecoveryOptions = optionGroup((command) =>

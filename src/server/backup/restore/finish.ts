@@ -9,6 +9,8 @@ import type { VolumeClient } from '../../../keys/volume-host/client.ts';
 import { beginNewLog } from '../../log-tree/identity.ts';
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
+import { AUTHORITY_ROW, authorityTable } from '../../platform/auth/stored-authority-row.ts';
+import { reportTheft } from '../../platform/auth/theft.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { isDamaged } from '../../platform/database/damage.ts';
 import type { Queryable } from '../../platform/database/postgres/database.ts';
@@ -20,6 +22,7 @@ import { trustedTimeOfPoint } from '../../platform/jobs/clock-guard.ts';
 import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../platform/service/server-event.ts';
+import { markStolen } from '../../rotation/renewal.ts';
 import type { ClusterImages } from '../../services/cloudhsm/index.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
 import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
@@ -72,6 +75,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
       await backupRecords(pendingRestore, started, parts),
       clusters.change,
       await beginNewLog(rows),
+      pendingRestore.isStolen ? await recordTheft(rows, started) : {},
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
       await (isOfSingleServer(pendingRestore)
         ? settleVolumes(rows, parts.volumeHost, started)
@@ -82,6 +86,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
       ...facts,
       backup: pendingRestore.backup,
       hsmClustersLost: clusters.lost,
+      ...(pendingRestore.isStolen && { stolen: true }),
     });
     // Damage can hit the id of a row too.
     const copies = accounts
@@ -89,6 +94,21 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
       .map((account) => encodeServerEvent(parts, 'AccountRestored', facts, [rootArn(account)], account));
     await commitWithEvent(parts, { ...own, copies }, (event) => rows.commit({ ...change, event }));
   }
+}
+
+/**
+ * Returns the change that records a theft, and discards the stolen key of the local CA. It is part of the
+ * commit that suspends the accounts, so no state of the server, and no point of its new repository, lacks the
+ * record. It replaces the record of any earlier theft, so accounts that were secured then are not secured
+ * now.
+ */
+async function recordTheft(rows: Rows, now: number): Promise<RowsChange> {
+  const authority = await rows.get(authorityTable, AUTHORITY_ROW);
+  return joinChanges(
+    await reportTheft(rows, now),
+    await markStolen(rows),
+    authority === undefined ? {} : authorityTable.delete(authority),
+  );
 }
 
 /**

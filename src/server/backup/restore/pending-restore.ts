@@ -28,6 +28,8 @@ export interface PendingRestore {
   readonly isRecovery?: true;
   /** Set for an off-site copy, which is usually restored after a compromise. It is used only in messages. */
   readonly isCopy?: true;
+  /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
+  readonly isStolen?: true;
   /** See `Point.seal`. */
   readonly seal?: number;
   /**

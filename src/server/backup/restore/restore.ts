@@ -103,6 +103,8 @@ export interface RestoreOptions {
   readonly keepsBucketOf?: string | undefined;
   /** See `PendingRestore.isRecovery`. */
   readonly isRecovery?: true;
+  /** See `PendingRestore.isStolen`. */
+  readonly isStolen?: boolean;
   /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
   readonly waitsForContent?: true;
   /** Called before the long work, with the time that will be restored and the losses known so far. */
@@ -142,7 +144,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRes
   if (found !== undefined && (!found.isDirectory() || (await readdir(data)).length > 0))
     throw new BackupError(
       'target',
-      `${data} exists and is not empty: a backup is restored into a new folder. Nothing was changed`,
+      `${data} exists and is not empty: a backup is restored into a new folder. Nothing was restored`,
     );
   using _lock = lockPartialFolder(data);
   const partial = partialFolder(data);
@@ -230,12 +232,12 @@ async function restorePoint(
       'older',
       `the recovery point of ${new Date(point.time).toISOString()} in ${path} is too old for this version. ` +
         `Restore it with ${PREVIOUS_RELEASE} first, and upgrade when that version serves requests: ` +
-        'docs/operations/upgrading.md#older-versions. Nothing was changed',
+        'docs/operations/upgrading.md#older-versions. Nothing was restored',
     );
   if (options.needsNewest && plan.damage.length > 0)
     throw new BackupError(
       'damaged',
-      `${plan.damage[0]} in ${path}: use another copy of the backup, or choose an earlier recovery point with --at ${new Date(point.time).toISOString()}. Nothing was changed`,
+      `${plan.damage[0]} in ${path}: use another copy of the backup, or choose an earlier recovery point with --at ${new Date(point.time).toISOString()}. Nothing was restored`,
     );
   const { staleClusters, clusters: images } = selection ? { staleClusters: [], clusters: [] } : point;
   const warnings = snapshotWarnings(plan.snapshot.summary);
@@ -313,6 +315,7 @@ async function restorePoint(
       proofs,
       ...(options.isRecovery && { isRecovery: true }),
       ...(options.isCopy && { isCopy: true }),
+      ...(options.isStolen && { isStolen: true }),
       ...(database && { store: 'filled' }),
       ...(host && volumes && { volumeHost: { id: host.id, images: volumes.images } }),
       ...(point.seal !== undefined && { seal: point.seal }),

@@ -33,7 +33,7 @@ export class TargetVolumes {
     if ((await filesIn(folder)).length > 0)
       throw new BackupError(
         'target',
-        `${folder} exists and is not empty: volumes are restored into a new folder. Nothing was changed`,
+        `${folder} exists and is not empty: volumes are restored into a new folder. Nothing was restored`,
       );
     const { path } = await openDataFolder(folder);
     // This fails if another restore has taken the folder meanwhile.

@@ -113,9 +113,12 @@ const output = structure(
     Accounts: count,
     /**
      * The latest reported theft of seal and data, and the number and ids of the accounts that are not
-     * secured.
+     * secured. `Rotated` is when the stolen seal went out of use, and is absent until then.
      */
-    Theft: structure({ Reported: text, UnsecuredAccounts: count, UnsecuredAccountIds: listOf(text) }),
+    Theft: structure(
+      { Reported: text, Rotated: text, UnsecuredAccounts: count, UnsecuredAccountIds: listOf(text) },
+      ['Rotated'],
+    ),
     Backup: backupStatusShape,
     Jobs: structure(
       {
@@ -331,5 +334,10 @@ function describeTheft(
   const ids = accounts
     .filter(({ value }) => !value || accessEnded(theft, value) === Infinity)
     .map(({ id }) => id);
-  return { Reported: isoTime(theft.reported), UnsecuredAccounts: ids.length, UnsecuredAccountIds: ids };
+  return {
+    Reported: isoTime(theft.reported),
+    ...(theft.rotated !== undefined && { Rotated: isoTime(theft.rotated) }),
+    UnsecuredAccounts: ids.length,
+    UnsecuredAccountIds: ids,
+  };
 }

@@ -9,6 +9,7 @@ import { randomUUID } from '../../../base/crypto/random.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
 import { AUTHORITY_ROW, authorityTable } from '../../platform/auth/stored-authority-row.ts';
+import { getTheft } from '../../platform/auth/theft.ts';
 import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
 
@@ -25,7 +26,8 @@ async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promi
 
 /**
  * Stores the data folder's authority, unless the row has it. Each wrapping key is used once, so the nonce is
- * fixed.
+ * fixed. While a stolen seal is in use, nothing is stored, because that seal would open the new key in every
+ * backup of that time. The start after the rotation stores it.
  */
 export async function storeAuthority(
   data: string,
@@ -35,6 +37,8 @@ export async function storeAuthority(
   const certificate = await readFile(authorityPath(data), 'utf8');
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored?.value.certificate === certificate) return;
+  const theft = await getTheft(rows);
+  if (theft !== undefined && theft.rotated === undefined) return;
   const salt = randomUUID();
   const key = await wrappingKey(salt, authenticator);
   const { ciphertext, tag } = gcmEncrypt(

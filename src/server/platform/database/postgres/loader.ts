@@ -19,7 +19,7 @@ export async function requireEmpty(database: Queryable, name: string): Promise<v
   if (await hasData(database))
     throw new StoreError(
       'conflict',
-      `database ${name} is not empty: a backup is restored into a new database. Nothing was changed`,
+      `database ${name} is not empty: a backup is restored into a new database. Nothing was restored`,
     );
 }
 
