@@ -8,6 +8,8 @@ export const EXAMPLES = `
 init
 # Replace a lost server or machine, from its recovery folder.
 init --restore /media/safe/lockholm
+# Replace a compromised server, from a backup that the attacker could not change.
+init --restore /media/safe/lockholm --from /var/tmp/run --stolen
 # Set up a key host for a new server.
 init --as key-host --server 10.0.0.5 --recovery-folder /media/safe/key-host
 # Set up a key host for a server that already has data.

@@ -9,6 +9,7 @@ import assert from 'node:assert/strict';
 import { installScript, requireMachines } from '../../support/machines.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import type { Secrets } from './company/company.ts';
+import { enrollBackupMachine } from './company/off-site.ts';
 import { ACCOUNT, type Credentials } from './company/outside.ts';
 import { block, inText, part, Shell } from './company/shell.ts';
 
@@ -24,7 +25,6 @@ const puller = new Shell(vault);
 let server = await company.startServerMachine();
 let root = new Shell(server);
 let loginLine = '';
-let pullersKey = '';
 let lastGoodRun = '';
 let ofLeaver: Secrets = {};
 let ofIntruder: Secrets = {};
@@ -43,14 +43,6 @@ async function assertHonestAboutAws(ask = askAsAna): Promise<void> {
   for (const subject of ['s3://invoices/ledger', 'alias/billing'])
     assert.match(await ask('US government', subject), /^Not known\. The US government can order AWS/);
   assert.match(await ask('US government', 's3://invoices/first-at-home'), /^No\./);
-}
-
-async function connectPuller(folder: string): Promise<void> {
-  const serversKey = await root.type(
-    block('operations/off-site-backups', 'PUBLIC-KEY').replace('PUBLIC-KEY', pullersKey),
-  );
-  const start = block('operations/off-site-backups', 'SERVER-KEY');
-  await puller.type(start.replace('SERVER-KEY', serversKey.trim()).replace('/mnt/copies/lockholm', folder));
 }
 
 part('it asks about its AWS account, and gets "Yes, permanently"', async () => {
@@ -76,12 +68,12 @@ part('it sets up a server on its own machine, with its identity provider', async
   assert.match(await root.type(block('deployment/production-setup', 'backup drill')), /No problems\./);
 });
 
-part('another machine pulls the backup, and the recovery folder goes into the safe', async () => {
+part('it installs the package on the off-site backup machine', async () => {
   await puller.type(installScript());
-  pullersKey = (await puller.type(block('operations/off-site-backups', 'ssh-keygen'))).trim();
-  await connectPuller('/mnt/copies/lockholm');
-  await root.type(block('operations/off-site-backups', '--pulled-copy us'));
-  await root.type(printed(await root.type('lockholm doctor'), /install -m 600 .*/));
+});
+
+part('it sets up the off-site backup, and the recovery folder goes into the safe', async () => {
+  assert.equal(await enrollBackupMachine(puller, root), '/mnt/copies/lockholm');
   assert.match(
     await root.check('lockholm doctor'),
     /^Passed: .*recovery, [\s\S]*pulled-copy: .* is declared/,
@@ -203,7 +195,7 @@ part('an intruder takes every secret, and wipes server and backup', async () => 
   await assert.rejects(application.assertReadsAll(), /Could not connect/);
 });
 
-const dayAfter = (words: string) => block('operations/incident-response', words);
+const dayAfter = (words: string) => block('operations/incident-response', words).trimEnd();
 
 part('the day after, a new machine gets the pulled copy, and new secrets', async () => {
   await server.destroy();
@@ -216,23 +208,21 @@ part('the day after, a new machine gets the pulled copy, and new secrets', async
     ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/id_ed25519.pub`);
   await server.run('mkdir -p .ssh; cat > .ssh/authorized_keys', { input: login });
   await puller.type(dayAfter('rsync').replace('RUN', lastGoodRun));
-  for (const words of ['init --restore', '--stolen']) {
-    await root.type(dayAfter(words));
-    assert.deepEqual(await findWorking(ofIntruder), []);
-  }
+  const restored = await root.type(`${dayAfter('--stolen')} --yes`);
+  assert.match(restored, /passed a restore drill/);
+  assert.deepEqual(await findWorking(ofIntruder), []);
+  loginLine = printed(restored, /lockholm login https:.*/);
 });
 
 part('it secures and resumes its accounts, and the application gets a new key', async () => {
-  const [useFolder = '', ...newKey] = dayAfter('create-access-key').split('\n').slice(1);
-  root.export(useFolder);
-  const forAccount = (script: string, account: string) => script.replaceAll('ACCOUNT', account);
-  await root.type(forAccount([...newKey, dayAfter('account secure')].join('\n'), '000000000000'));
+  const [useProfiles = '', secure = ''] = dayAfter('account secure').split('\n').slice(1);
+  const resumeAfter = (output: string) => root.type(`${printed(output, /lockholm account resume .*/)} --yes`);
+  root.export(useProfiles);
+  await resumeAfter(await root.type(`${secure.replace('PROFILE', 'default')} --yes`));
 
-  await root.type(forAccount(newKey.join('\n'), ACCOUNT));
-  const [secure = '', resume = ''] = forAccount(dayAfter('account secure'), ACCOUNT).split('&&');
-  const review = await root.type(secure, 3);
+  const review = await root.type(`${secure.replace('PROFILE', 'company')} --yes`, 3);
   assert.deepEqual(await findWorking(ofIntruder), []);
-  await root.type(`${printed(review, /lockholm account secure --keep-rights .*/)} && ${resume}`);
+  await resumeAfter(await root.type(printed(review, /lockholm account secure --keep-rights .*/)));
 
   const key = keyIn(await root.type((review.match(/aws iam \w+-access-key .*/g) ?? []).join('\n')));
   application.configure(SERVER, key, await root.check('cat /media/safe/lockholm/ca.pem'));
@@ -241,19 +231,15 @@ part('it secures and resumes its accounts, and the application gets a new key', 
 
 part('it finishes the list of what remains, signs in again, and pulls from the new server', async () => {
   const report = await root.type(dayAfter('custody report'));
-  assert.match(report, /The drill passed/);
   const steps = report.match(/(?<=^ {6})lockholm key .*/gm) ?? assert.fail(report);
-  await root.type(steps.join('\n').replaceAll('PROFILE', `new-root-${ACCOUNT}`));
+  await root.type(steps.join('\n').replaceAll('PROFILE', 'company'));
   assert.match(
     (await root.type('lockholm custody report')).replace(/\s+/g, ' '),
     /Nothing remains to be done/,
   );
 
-  const fingerprint = printed(report, /(?<=Fingerprint=)\S+/);
-  await ana.confirm(block('identity/single-sign-on', 'lockholm login').replace('FINGERPRINT', fingerprint));
-  loginLine = loginLine.replace(/\w+$/, fingerprint);
-  await puller.type(dayAfter('/mnt/copies/second'));
-  await connectPuller('/mnt/copies/second');
+  await ana.confirm(loginLine);
+  assert.equal(await enrollBackupMachine(puller, root), '/mnt/copies/lockholm-2');
   assert.match(await root.type('lockholm doctor'), /^Passed: .*seal-copy, recovery, .*sign-in/);
   await server.unmount('/media/safe');
 });

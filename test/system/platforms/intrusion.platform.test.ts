@@ -1,11 +1,12 @@
 /**
- * Runs docs/operations/off-site-backups.md and intrusion.md. Root on the server steals its secrets, forges
+ * Runs docs/operations/off-site-backups.md and incident-response.md. Root on the server steals its secrets, forges
  * and then ruins its backup while another machine pulls, and erases everything. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { shellBlocks } from '../../support/documents.ts';
 import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
+import { enrollBackupMachine } from './company/off-site.ts';
+import { block, part, Shell } from './company/shell.ts';
 
 await requireMachines();
 const network = await createNetwork();
@@ -14,13 +15,7 @@ const safe = network.createDisk(64);
 const RUNS = '/mnt/copies/lockholm';
 const ACCOUNT = '000000000000';
 const AS_OWNER = { env: { AWS_SHARED_CREDENTIALS_FILE: '/media/safe/lockholm/credentials' } };
-const [createKey = '', admitKey = '', startPulls = '', declare = ''] = shellBlocks(
-  'docs/operations/off-site-backups.md',
-);
-const [stopPulls = '', send = '', restore = '', replaceSecrets = '', ...later] = shellBlocks(
-  'docs/operations/incident-response.md',
-);
-const [newKey = '', secure = '', finish = '', newFolder = ''] = later;
+const dayAfter = (words: string) => block('operations/incident-response', words).trimEnd();
 
 async function startServer(): Promise<Machine> {
   const machine = await network.startMachine('keys');
@@ -49,14 +44,10 @@ async function awaitBackup(): Promise<void> {
   await server.waitFor(`lockholm status --json | grep '"IncompletePoints": 0'`);
 }
 
-let pullersKey = '';
 let lastGood = '';
 let hashOfLastGood = '';
 
-async function connectPuller(block: string): Promise<void> {
-  const serversKey = await server.run(admitKey.replace('PUBLIC-KEY', pullersKey));
-  await vault.run(block.replace('SERVER-KEY', serversKey.trim()));
-}
+const enroll = () => enrollBackupMachine(new Shell(vault), new Shell(server));
 
 /** Calls the server with the stolen root access key, as a client that accepts any certificate. */
 const asIntruder = () =>
@@ -64,7 +55,7 @@ const asIntruder = () =>
     'AWS_SHARED_CREDENTIALS_FILE=stolen aws s3 ls s3://papers --no-verify-ssl --endpoint-url https://keys.example.com:4566',
   );
 
-test('the guide sets up the pull, with a key that can only read the repository', async () => {
+part('the guide sets up the off-site backup, with a key that can only read the repository', async () => {
   await server.run(
     `lockholm init --public-url https://keys.example.com:4566 --seal /mnt/seal/seal --backup /mnt/backups/lockholm \\
       --recovery-folder /media/safe/lockholm --law DE --provider nobody
@@ -81,16 +72,16 @@ test('the guide sets up the pull, with a key that can only read the repository',
   await awaitBackup();
   assert.match((await server.attempt('lockholm doctor')).stdout, /^NOTE pulled-copy/m);
 
-  pullersKey = (await vault.run(createKey)).trim();
-  await connectPuller(startPulls);
-  await server.run(declare);
+  assert.equal(await enroll(), RUNS);
   assert.match((await server.attempt('lockholm doctor')).stdout, /^ +pulled-copy: .* is declared/m);
   await vault.run('systemctl is-active lockholm-pull.timer');
   const asPuller = { user: 'lockholm-pull' };
+  const ssh = 'ssh -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null';
+  await vault.run(`rsync -e '${ssh}' root@keys.example.com:repository.json`, asPuller);
   for (const script of [
-    'ssh root@keys.example.com cat /mnt/seal/seal',
-    'rsync root@keys.example.com:../../seal/seal stolen',
-    'rsync /etc/hostname root@keys.example.com:',
+    `${ssh} root@keys.example.com cat /mnt/seal/seal`,
+    `rsync -e '${ssh}' root@keys.example.com:../../seal/seal stolen`,
+    `rsync -e '${ssh}' /etc/hostname root@keys.example.com:`,
   ])
     assert.notEqual((await vault.attempt(script, asPuller)).code, 0, script);
 
@@ -121,6 +112,10 @@ test('root deletes a bucket and prunes, which verifies, and then writes rubbish,
   assert.notEqual(await pull(), 0);
   await server.run('rm -r /var/lib/lockholm/data /mnt/backups/lockholm/*');
   assert.notEqual(await pull(), 0);
+  assert.match(
+    (await vault.attempt('lockholm doctor')).stdout,
+    /^PROBLEM pull-service: The last pull failed/m,
+  );
   assert.deepEqual(
     (await runs()).map((run) => run.endsWith('.damaged')),
     [false, false, false, true, true],
@@ -128,9 +123,9 @@ test('root deletes a bucket and prunes, which verifies, and then writes rubbish,
   assert.equal(await hashOf(lastGood), hashOfLastGood);
 });
 
-test('a new machine gets everything back, and the stolen key works at no step', async () => {
+part('the pulls are stopped, and the last good run is sent to a new machine', async () => {
   await server.destroy();
-  await vault.run(stopPulls);
+  await new Shell(vault).type(dayAfter('disable --now'));
   server = await startServer();
   // The administrator's own login, from the machine that pulls to the new server.
   const administrator = await vault.run(`
@@ -139,11 +134,23 @@ test('a new machine gets everything back, and the stolen key works at no step', 
     ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
     cat .ssh/id_ed25519.pub`);
   await server.run('mkdir -p .ssh; cat > .ssh/authorized_keys', { input: administrator });
-  await vault.run(send.replace('RUN', lastGood));
+  await new Shell(vault).type(dayAfter('rsync').replace('RUN', lastGood));
+});
 
-  for (const block of [restore, replaceSecrets, newKey, secure]) {
-    await server.run(block.replaceAll('ACCOUNT', ACCOUNT), block === secure ? AS_OWNER : {});
+part('the new machine gets everything back, and the stolen key works at no step', async () => {
+  const root = new Shell(server);
+  const [useProfiles = '', secure = ''] = dayAfter('account secure').split('\n').slice(1);
+  const assertRefused = async () =>
     assert.match((await asIntruder()).stderr, /AccessDenied|InvalidAccessKeyId/);
+  assert.match(await root.type(`${dayAfter('--stolen')} --yes`), /passed a restore drill/);
+  await assertRefused();
+  root.export(useProfiles);
+  for (const step of [
+    secure.replace('PROFILE', 'default'),
+    dayAfter('account resume').replace('ACCOUNT', ACCOUNT),
+  ]) {
+    await root.type(`${step} --yes`);
+    await assertRefused();
   }
   await vault.copyTo(server, 'originals');
   await server.run('aws s3 sync --quiet s3://papers read; diff --recursive originals read', AS_OWNER);
@@ -151,17 +158,19 @@ test('a new machine gets everything back, and the stolen key works at no step', 
   assert.match(withStolenCa.stderr, /certificate/);
 });
 
-test('the list of what remains can be emptied, and the pulls continue from the new server', async () => {
-  const printed = await server.run(finish);
-  assert.match(printed, /The drill passed/);
+part('the list of what remains can be emptied', async () => {
+  const root = new Shell(server);
+  const printed = await root.type(dayAfter('custody report'));
+  // The operator's shell still has the variable from the step before.
   for (const [step] of printed.matchAll(/(?<=^ {6})lockholm key (?:rotate|rekey) .*/gm))
-    await server.run(step.includes('rekey') ? `${step} --yes` : step, AS_OWNER);
+    await root.type(step.includes('rekey') ? `${step} --yes` : step, 0, AS_OWNER.env);
   assert.match(
     (await server.run('lockholm custody report')).replace(/\s+/g, ' '),
     /Nothing remains to be done/,
   );
+});
 
-  await vault.run(newFolder);
-  await connectPuller(startPulls.replace(RUNS, '/mnt/copies/second'));
+part('the pulls continue from the new server, and the earlier runs stay', async () => {
+  assert.equal(await enroll(), `${RUNS}-2`);
   assert.equal(await hashOf(lastGood), hashOfLastGood);
 });

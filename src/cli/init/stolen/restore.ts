@@ -17,6 +17,7 @@
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { isWithin } from '../../../base/files/disks.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -124,7 +125,7 @@ async function restoreWithMatchingSeal(plan: RestorePlan, options: StolenOptions
     : selectSeal(plan, options, (seal) => saveProgress(plan.layout, { ...start, seal }));
   await restoreData(plan, { at: options.at, isStolen: true }, check);
   const progress = assertDefined(await findProgress(plan), 'progress of the restore');
-  if (progress.seal !== undefined) print(`The backup opens with ${progress.seal} of the recovery folder.`);
+  if (progress.seal !== undefined) print(`The matching seal is ${join(plan.recovery, progress.seal)}.`);
   return progress;
 }
 

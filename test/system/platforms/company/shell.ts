@@ -49,9 +49,9 @@ export class Shell {
   }
 
   /** Runs commands of a guide or of a printed step, and counts them. */
-  type(script: string, code = 0): Promise<string> {
+  type(script: string, code = 0, env: Readonly<Record<string, string>> = {}): Promise<string> {
     typed.push(...commandsIn(script));
-    return this.check(script, code);
+    return this.check(script, code, env);
   }
 
   /** Like `type`, in a terminal, at which the user answers one question with yes. */
