@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { layoutFor } from '../../src/cli/init/layout.ts';
 import { directHosts } from '../../src/cli/init/proxy.ts';
-import { planRestore } from '../../src/cli/init/restore-plan.ts';
+import { draftRestore } from '../../src/cli/init/restore-plan.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 
 test('a proxy that is added for SSO does not apply to the other dependencies', () => {
@@ -20,15 +20,15 @@ test('a proxy that is added for SSO does not apply to the other dependencies', (
   assert.deepEqual(directHosts(settings), ['store.test', 'witness.test', 'cluster.test']);
 });
 
-test('a restore writes no proxy password to a configuration file that every user can read', async () => {
+test('a restore writes no proxy password to a configuration file that every user can read', () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-proxy-'));
   const { settings } = layoutFor(folder.path);
   mkdirSync(dirname(settings), { recursive: true });
   writeFileSync(settings, 'log-level: info\n');
   chmodSync(settings, 0o644);
   const answers = { folder: folder.path, 'https-proxy': 'http://ana:secret@proxy.test' };
-  await assert.rejects(
-    planRestore(folder.path, answers, { codes: [], keyFile: undefined }, undefined),
+  assert.throws(
+    () => draftRestore(folder.path, answers, { codes: [], keyFile: undefined }, undefined),
     /chmod o-rwx/,
   );
 });

@@ -200,7 +200,7 @@ test('with --stolen, the restore stops for each approval of the custodians, and 
     sign(at(request), 'ana', 'ben');
     const approved = await run(`custodians run ${request}`, code);
     assert.equal(approved.includes('create-access-key'), action !== 'backup promote', approved);
-    printed = await run(printed.trim().split('\n  lockholm ').at(-1) ?? '', code);
+    printed = await run(/init --restore \S+ --from .*/.exec(printed)?.[0] ?? assert.fail(printed), code);
   }
   assert.match(printed, /passed a restore drill.*create-access-key 0{12} .*--request/s);
   assert.deepEqual(readFileSync(at('vault/seal')), readFileSync(at('server/seal/seal')));

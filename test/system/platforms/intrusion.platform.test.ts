@@ -1,6 +1,7 @@
 /**
- * Runs docs/operations/off-site-backups.md and incident-response.md. Root on the server steals its secrets, forges
- * and then ruins its backup while another machine pulls, and erases everything. The tests run in their order.
+ * Runs docs/operations/off-site-backups.md and incident-response.md. Root on the server steals its secrets,
+ * forges and then ruins its backup while another machine pulls, and erases everything. The tests run in their
+ * order.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -47,7 +47,7 @@ import { selectSeal } from './seals.ts';
 import { findStolenSecrets } from './secrets.ts';
 import { type Completion, hasOnlyFileSlot, type Pause, pause, secureServer } from './secure-server.ts';
 
-export interface StolenOptions extends RestoreOptions {
+export interface StolenRestore extends RestoreOptions {
   readonly copy: string;
   /** Whether the operator trusts the recovery folder without being asked. */
   readonly isConfirmed: boolean;
@@ -57,7 +57,7 @@ export interface StolenOptions extends RestoreOptions {
 export async function restoreStolenServer(
   recovery: string,
   given: Answers,
-  options: StolenOptions,
+  options: StolenRestore,
 ): Promise<void> {
   const draft = draftRestore(recovery, given, options.codes, options.copy);
   refuseSharesForKeyHost(draft.settings, options);
@@ -116,7 +116,7 @@ async function checkData({ settings, source }: RestorePlan, earlier: Progress | 
 }
 
 /** The progress is saved when the seal is known, which is before the restored folder gets its name. */
-async function restoreWithMatchingSeal(plan: RestorePlan, options: StolenOptions): Promise<Progress> {
+async function restoreWithMatchingSeal(plan: RestorePlan, options: StolenRestore): Promise<Progress> {
   const start: Progress = { id: randomUUID(), from: options.copy, secrets: findStolenSecrets(plan) };
   const hasKeyHost = plan.settings.keyHost !== null;
   if (hasKeyHost) await saveProgress(plan.layout, start);
