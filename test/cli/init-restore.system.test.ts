@@ -202,7 +202,7 @@ test('with --stolen, the restore stops for each approval of the custodians, and 
     assert.equal(approved.includes('create-access-key'), action !== 'backup promote', approved);
     printed = await run(/init --restore \S+ --from .*/.exec(printed)?.[0] ?? assert.fail(printed), code);
   }
-  assert.match(printed, /passed a restore drill.*create-access-key 0{12} .*--request/s);
+  assert.match(printed, /passed a restore drill.*create-access-key .* 0{12} --request/s);
   assert.deepEqual(readFileSync(at('vault/seal')), readFileSync(at('server/seal/seal')));
   assert.doesNotMatch(readFileSync(at('vault/credentials'), 'utf8'), /aws_access_key_id/);
 });
