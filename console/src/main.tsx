@@ -1,3 +1,8 @@
+/**
+ * The console's entry point. It starts the session and renders the application, or completes an SSO sign-in
+ * if this window is the sign-in pop-up.
+ */
+
 import '@cloudscape-design/global-styles/index.css';
 import './app/console.css';
 import { StrictMode } from 'react';
@@ -15,6 +20,6 @@ async function start(): Promise<void> {
   );
 }
 
-// The address has been given a Region by now.
+// Compare only the end of the path, because api/server.ts has already inserted a Region.
 if (location.pathname.endsWith(CALLBACK_PATH)) finishCallback();
 else void start();

@@ -14,7 +14,10 @@ import { createdColumn } from './columns.tsx';
 import { useIamList } from './iam-list.ts';
 import type { UserProps } from './user-dialogs.tsx';
 
-/** A user's access keys. A new secret is only in this component's state, and in no cache. */
+/**
+ * The table of a user's access keys, with buttons to create and delete them. A new secret is kept only in
+ * this component's state, and never in the query cache.
+ */
 export function AccessKeys({ UserName }: UserProps) {
   const [created, setCreated] = useState<AccessKey>();
   return (

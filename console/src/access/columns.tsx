@@ -1,10 +1,12 @@
+/** Links and table columns that the lists of IAM users, groups, roles and policies share. */
+
 import { Link } from '../components/link.tsx';
 import type { Column } from '../components/resource-table.tsx';
 import { timeColumn } from '../components/time.tsx';
 
 export type Kind = 'users' | 'groups' | 'roles' | 'policies';
 
-/** `id` is a name, or the ARN of a policy. */
+/** Returns the path of an entity's page. `id` is the entity's name, or a policy's ARN. */
 export const pathOf = (kind: Kind, id = ''): string => `/access/${kind}/${encodeURIComponent(id)}`;
 
 export const nameColumn = <Item,>(

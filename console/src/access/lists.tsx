@@ -1,3 +1,5 @@
+/** The pages that list an account's IAM users, groups, roles and managed policies. */
+
 import type { Group, Policy, Role, User } from '../api/iam.ts';
 import type { List } from '../api/queries.ts';
 import { server } from '../api/server.ts';
@@ -59,7 +61,7 @@ export const GroupsPage = () => (
   </Page>
 );
 
-/** The button exists only if the server has sign-in. */
+/** The button that creates a role for an SSO group. It is hidden if the server has no SSO. */
 function GroupRoleButton() {
   const { account } = useIdentity();
   const { oidc } = server;

@@ -1,4 +1,7 @@
-/** The people who have signed in at the identity provider, and their removal. */
+/**
+ * The People page, which lists the users who have signed in through SSO. An administrator can offboard a
+ * person here, after previewing the effects, and can undo that.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import Checkbox from '@cloudscape-design/components/checkbox';
@@ -84,7 +87,7 @@ const Readmit = ({ person }: PersonProps) => (
   </ConfirmButton>
 );
 
-/** One call deactivates a limited number of keys. */
+/** Repeats RemovePerson until no active key is left, because one call deactivates only a limited number. */
 async function removeCompletely(Id: string, Keep: readonly string[]): Promise<void> {
   for (;;) {
     const { Keys } = await lockholm.call('RemovePerson', { Id, Keep });

@@ -1,3 +1,8 @@
+/**
+ * The page of a managed IAM policy, and the tables of attached and inline policies on the pages of users,
+ * groups and roles.
+ */
+
 import Container from '@cloudscape-design/components/container';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import Header from '@cloudscape-design/components/header';
@@ -15,7 +20,7 @@ import { type Kind, nameColumn, pathOf } from './columns.tsx';
 import { useIamList } from './iam-list.ts';
 import { Summary } from './summary.tsx';
 
-/** IAM returns documents URL-encoded. */
+/** Shows a policy document, which IAM returns URL-encoded. */
 export const PolicyDocument = ({ encoded = '{}' }: { readonly encoded: string | undefined }) => (
   <CodeBlock name="policy">{JSON.stringify(JSON.parse(decodeURIComponent(encoded)), null, 2)}</CodeBlock>
 );

@@ -1,3 +1,7 @@
+/**
+ * The dialog that creates an IAM role for a group of the SSO provider. It generates the role's trust policy.
+ */
+
 import { useNavigate } from 'react-router';
 import { type SignInProvider, signInTrust } from '../../../src/base/aws/sign-in-trust.ts';
 import { iam } from '../api/iam.ts';

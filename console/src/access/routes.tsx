@@ -1,4 +1,4 @@
-/** People, users, roles, groups and policies. */
+/** The routes of the Access section: SSO users ("People"), IAM users, roles, groups and policies. */
 import { Navigate, Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { GroupPage, RolePage, UserPage } from './entities.tsx';

@@ -12,7 +12,7 @@ type Described = Partial<Pick<Role, 'Description' | 'PermissionsBoundary' | 'Tag
   readonly CreateDate?: number | undefined;
 };
 
-/** What users, groups, roles and policies have in common. */
+/** The summary panel on the page of an IAM user, group, role or policy. */
 export function Summary({
   of: { Arn = '', CreateDate, Description, PermissionsBoundary, Tags = [] },
 }: {

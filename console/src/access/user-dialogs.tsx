@@ -1,3 +1,5 @@
+/** The dialogs that create and delete an IAM user. */
+
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useNavigate } from 'react-router';
@@ -47,8 +49,9 @@ export function CreateUser({ onClose }: DialogProps) {
 }
 
 /**
- * Returns the calls that delete a user, which IAM refuses while it has anything. The access keys go first:
- * otherwise they would work for a moment without the policies that deny them something.
+ * Returns the calls that delete a user. IAM refuses DeleteUser while the user has access keys, policies or
+ * groups. The access keys are deleted first, because otherwise they would briefly work without the policies
+ * that restrict them.
  */
 async function deletionOf(UserName: string) {
   // IAM's quotas keep each of these lists within one page.
@@ -76,7 +79,7 @@ async function deletionOf(UserName: string) {
 export function DeleteUser({ UserName, onClose }: UserProps & DialogProps) {
   const navigate = useNavigate();
   const { arn } = useIdentity();
-  // The first step would end the session, and leave the rest undone.
+  // Users cannot delete themselves: the first step would end their session and leave the rest undone.
   const isSelf = arn.includes(':user/') && arn.toLowerCase().endsWith(`/${UserName.toLowerCase()}`);
   const steps = useQuery({
     queryKey: ['deletion', UserName],

@@ -1,4 +1,4 @@
-/** The newest checkpoint of the server's log, and its witnesses. */
+/** A panel that shows the audit log's newest signed checkpoint, and which witnesses have cosigned it. */
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';

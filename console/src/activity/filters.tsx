@@ -1,4 +1,4 @@
-/** The filters that the log and the chart share. They are kept in the address. */
+/** The filter form that the Log and Key use pages share. The filters are stored in the URL. */
 import Button from '@cloudscape-design/components/button';
 import FormField from '@cloudscape-design/components/form-field';
 import Input from '@cloudscape-design/components/input';
@@ -11,7 +11,7 @@ import './activity.css';
 export const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** `periodMs` is the width of a bar of the chart. */
+/** The time ranges that the user can choose. `periodMs` is the width of one bar in the chart. */
 const ranges = [
   { value: 'day', label: 'Last 24 hours', ms: DAY_MS, periodMs: HOUR_MS },
   { value: 'hour', label: 'Last hour', ms: HOUR_MS, periodMs: HOUR_MS / 12 },
@@ -45,7 +45,10 @@ export function useFilters() {
   return { range, kind, filter };
 }
 
-/** The chart always shows uses of keys, so it omits the choice of the kind. */
+/**
+ * The filter form. The Key use page always shows key usage, so it hides the choice of event kind
+ * (`hasKinds`).
+ */
 export function Filters({ hasKinds }: { readonly hasKinds: boolean }) {
   const [search, setSearch] = useSearchParams();
   const { range, kind } = useFilters();

@@ -1,3 +1,5 @@
+/** The Key use page: a chart of the calls that used the account's KMS keys, and a table of their callers. */
+
 import BarChart from '@cloudscape-design/components/bar-chart';
 import Box from '@cloudscape-design/components/box';
 import Container from '@cloudscape-design/components/container';

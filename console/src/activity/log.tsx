@@ -1,3 +1,5 @@
+/** The Log page, which lists the account's audit events and shows the full record of each. */
+
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
@@ -21,14 +23,14 @@ export const Text = ({ children }: { readonly children: ReactNode }) => (
 );
 
 /**
- * Returns a caller or an address for a reader. In records, this server's services have the names of AWS's.
+ * Formats a caller or source address for display. Records name this server's services by AWS's host names.
  */
 export const originInWords = (name = ''): string =>
   addressInWords(name).replace(/^([a-z0-9]+)\.amazonaws\.com$/, '$1 (this server)');
 
 /**
- * A caller of the same account is shown by its name, with a mark if the operator created its access key. The
- * name of a session is the caller's choice, so the verified person gets a separate line.
+ * Shows an event's caller, with a note if the operator created its access key. A caller chooses its own
+ * session name, so the verified SSO identity is shown on a separate line.
  */
 export function Caller({
   Principal = '',
@@ -124,7 +126,10 @@ export function LogPage() {
   );
 }
 
-/** A record is evidence, so its words are explained and never replaced. */
+/**
+ * Shows an event's record unchanged, because it is evidence. Misleading AWS terms in it get an explanation
+ * instead.
+ */
 function EventRecord({ event }: { readonly event: LogEvent }) {
   const record = <CodeBlock name="record">{JSON.stringify(JSON.parse(event.Record), null, 2)}</CodeBlock>;
   if (event.SourceIPAddress !== INTERNAL_ADDRESS) return record;

@@ -1,4 +1,7 @@
-/** What the operator has done to the account, and who approved it. */
+/**
+ * The Operator actions page, which shows legal orders and the operator's approved actions on the account,
+ * with their approvers.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';

@@ -1,4 +1,4 @@
-/** The account's log, the use of its keys, and the operator's actions. */
+/** The routes of the Activity section: the audit log, key usage and the operator's actions. */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { KeyUsePage } from './key-use.tsx';

@@ -12,9 +12,9 @@ import { type CallOptions, send } from './transport.ts';
 import { children, parseXml } from './xml.ts';
 
 export interface Client<M extends Model> {
-  /** The signing name. */
+  /** The service's name in request signatures. */
   readonly name: string;
-  /** Rejects with ApiError. */
+  /** Calls an operation. Rejects with ApiError if the server returns an error. */
   call<N extends NameIn<M>>(name: N, input: InputOf<M, N>, options?: CallOptions): Promise<OutputOf<M, N>>;
   /** Returns the `aws` command that makes the same call. */
   command<N extends NameIn<M>>(name: N, input: InputOf<M, N>): string;

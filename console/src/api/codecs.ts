@@ -1,6 +1,6 @@
 /**
- * Converts between wire formats and the types of src/base/aws/shapes: blobs are Uint8Array, timestamps
- * milliseconds.
+ * Converts between the wire formats (JSON, query forms and XML) and the types in src/base/aws/shapes. In
+ * those types, blobs are Uint8Array and timestamps are milliseconds since the epoch.
  */
 import type { Shape, StructureShape } from '../../../src/base/aws/shape.ts';
 import { children, childText } from './xml.ts';
@@ -117,7 +117,7 @@ export function fromXml(shape: Shape, element: Element, dialect: Dialect): unkno
   }
 }
 
-/** Resolves with the hash in base64. */
+/** Returns the SHA-256 hash in base64. */
 export async function sha256(content: string | ArrayBuffer): Promise<string> {
   const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content;
   return toBase64(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)));

@@ -1,4 +1,4 @@
-/** Writes the `aws` command that makes the same call as a form. */
+/** Builds the `aws` and `lockholm` commands that the console shows as the equivalent of a form. */
 
 import { isSensitive, type StructureShape } from '../../../src/base/aws/shape.ts';
 import { quoteLinesForShell as quote } from '../../../src/base/text/printable.ts';
@@ -12,7 +12,8 @@ export { quote };
 export type CommandOptions = Readonly<Record<string, string | number | boolean | object | undefined>>;
 
 /**
- * `awsCommand('s3api', 'create-bucket', { bucket })`. The chosen Region is added, unless `options` has one.
+ * Returns an `aws` command, as in `awsCommand('s3api', 'create-bucket', { bucket })`. The selected Region is
+ * added unless `options` has one.
  */
 export function awsCommand(service: string, operation: string, options: CommandOptions = {}): string {
   const words = Object.entries({ ...options, region: options.region ?? region.get() }).flatMap(
@@ -27,21 +28,25 @@ export function awsCommand(service: string, operation: string, options: CommandO
   return [`aws ${service} ${operation}`, ...words].join(' \\\n  ');
 }
 
-/** `SSEKMSKeyId` becomes `ssekms-key-id`, as in botocore. */
+/** Converts a member's name to an option's name as botocore does: `SSEKMSKeyId` becomes `ssekms-key-id`. */
 export const kebabCase = (name: string): string =>
   name.replace(/(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase();
 
-/** `lockholmCommand('key-store connect', name)`. The chosen Region is added. */
+/**
+ * Returns a `lockholm` command for the selected Region, as in `lockholmCommand('key-store connect', name)`.
+ */
 export const lockholmCommand = (command: string, argument: string): string =>
   `lockholm ${command} --region ${quote(region.get())} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
 
 /**
- * Precedes `lockholm` commands with the line that puts a clone's program on the path, if the server runs from
- * one.
+ * If the server runs from a Git clone, prefixes the commands with the line that puts `lockholm` on the PATH.
  */
 export const runnable = (commands: string): string => [server.exports ?? [], commands].flat().join('\n');
 
-/** The `aws` command replaces such a value with the content of that file or URL, except inside JSON. */
+/**
+ * Returns whether the `aws` command would replace this value with the content of a file or URL. It does not
+ * do so inside JSON.
+ */
 const isExpanded = (value: unknown): boolean =>
   typeof value === 'string' && /^(?:fileb?|https?):\/\//.test(value);
 

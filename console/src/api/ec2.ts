@@ -1,3 +1,5 @@
+/** The console's client for the EC2 API, with the API's types. */
+
 import * as model from '../../../src/base/aws/shapes/ec2.ts';
 import { createClient } from './client.ts';
 

@@ -1,4 +1,4 @@
-/** An error that the server answered with. */
+/** An error response from the server. */
 export class ApiError extends Error {
   override readonly name = 'ApiError';
   /** Such as `NotFoundException`. */

@@ -1,3 +1,7 @@
+/**
+ * The console's client for Lockholm's own API (audit log, custody reports, sign-in), with the API's types.
+ */
+
 import * as model from '../../../src/base/aws/shapes/lockholm.ts';
 import { createClient } from './client.ts';
 

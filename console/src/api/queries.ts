@@ -1,5 +1,6 @@
 /**
- * Hooks that load data. Their cache belongs to one principal and one Region, so keys need not name either.
+ * React hooks that load data from the server. Each principal and Region has its own cache, so query keys need
+ * to include neither.
  */
 import { type UseQueryResult, useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { useEffect, useEffectEvent, useMemo } from 'react';

@@ -1,4 +1,4 @@
-/** S3's REST API. */
+/** The console's client for S3's REST API. */
 import { sha256 } from './codecs.ts';
 import { ApiError } from './error.ts';
 import { type CallOptions, send } from './transport.ts';
@@ -24,7 +24,10 @@ export interface S3Response {
   readonly xml: Element | undefined;
 }
 
-/** Rejects with ApiError. A request for a bucket must be signed for the bucket's Region. */
+/**
+ * Sends a request and reads the response. Rejects with ApiError. A request for a bucket must be signed for
+ * the bucket's Region.
+ */
 export async function s3(request: S3Request, options?: CallOptions): Promise<S3Response> {
   const response = await sendToS3(request, options);
   const text = await response.text();

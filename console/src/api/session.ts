@@ -1,4 +1,7 @@
-/** Who is signed in, and for which Region. */
+/**
+ * Holds the current session and the selected Region. When a session expires, calls wait here until the user
+ * has signed in again.
+ */
 import { initialRegion } from './server.ts';
 import { createStore, useStore } from './store.ts';
 
@@ -28,8 +31,8 @@ export function useIdentity(): Pick<Session, 'account' | 'arn'> {
 }
 
 /**
- * Asks for a new sign-in. Resolves with its session, or with undefined if the user cancels or becomes another
- * principal.
+ * Asks for a new sign-in. Resolves with its session, or with undefined if the user cancels or signs in as
+ * another principal.
  */
 export function renewSession(refused: Session): Promise<Session | undefined> {
   if (session.get() === refused) session.set({ ...refused, isExpired: true });
@@ -47,7 +50,10 @@ export function renewSession(refused: Session): Promise<Session | undefined> {
   });
 }
 
-/** Fails the calls that wait for a new sign-in. The page stays, and its next call asks again. */
+/**
+ * Fails the calls that are waiting for a new sign-in. The page stays open, and its next call asks for a
+ * sign-in again.
+ */
 export function cancelRenewal(): void {
   const current = session.get();
   if (current !== undefined)

@@ -1,3 +1,5 @@
+/** A minimal observable value, for state that is shared between React components and other code. */
+
 import { useSyncExternalStore } from 'react';
 
 /** A value that both components and plain functions can read. */

@@ -5,10 +5,10 @@ import { type Credentials, region as currentRegion, renewSession, session } from
 import { parseXml } from './xml.ts';
 
 export interface WireRequest {
-  /** The signing name. */
+  /** The service's name in request signatures. */
   readonly service: string;
   readonly method: string;
-  /** Encoded, with its query. */
+  /** The URL-encoded path, including the query string. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string | ArrayBuffer | undefined;
@@ -18,15 +18,15 @@ export interface CallOptions {
   /** Default: the Region that the user has chosen. */
   readonly region?: string | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Added to those of the request. */
+  /** Extra headers for the request. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Replaces the credentials of the session, while signing in. `none` sends the request unsigned. */
   readonly credentials?: Credentials | 'none';
 }
 
 /**
- * Rejects with ApiError. If the sign-in has expired, waits for the user to renew it, and sends the request
- * again.
+ * Signs and sends a request. Rejects with ApiError if the server returns an error. If the session has
+ * expired, it waits for the user to sign in again, and then resends the request.
  */
 export async function send(request: WireRequest, options: CallOptions = {}): Promise<Response> {
   const fixed = { ...options, region: options.region ?? currentRegion.get() };

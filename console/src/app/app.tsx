@@ -1,3 +1,8 @@
+/**
+ * The console's root component. It shows the sign-in page, or the signed-in application with its router and
+ * query cache.
+ */
+
 import { I18nProvider } from '@cloudscape-design/components/i18n';
 import messages from '@cloudscape-design/components/i18n/messages/all.en';
 import { QueryClient, QueryClientProvider } from '@tanstack/react-query';
@@ -10,7 +15,7 @@ import { notify } from '../components/notifications.tsx';
 import { SignInDialog, SignInPage } from '../sign-in/pages.tsx';
 import { Layout } from './layout.tsx';
 
-// The browser's Back button leaves the page that a notification concerns, and can lead to another Region.
+// Back and Forward leave the page that a notification belongs to, and can change the Region.
 addEventListener('popstate', () => {
   notify(undefined);
   region.set(location.pathname.split('/')[1] ?? '');
@@ -28,7 +33,8 @@ export function App() {
 }
 
 /**
- * Each principal and Region has its own instance, so that no cached data or form passes from one to another.
+ * The signed-in application. It is recreated for each principal and Region, so that no cached data or form
+ * input carries over.
  */
 function SignedIn() {
   const [client] = useState(createQueryClient);
@@ -46,8 +52,8 @@ const isThrottled = (error: Error): boolean =>
   error instanceof ApiError && /Throttl|SlowDown|RequestLimitExceeded/.test(error.code);
 
 /**
- * Each call is an event in the account's log, so nothing is reloaded without a reason. A local server needs
- * no network.
+ * Creates the query cache. It avoids needless reloads, because each call adds an event to the audit log. It
+ * also works offline, because the server may be local.
  */
 const createQueryClient = (): QueryClient =>
   new QueryClient({

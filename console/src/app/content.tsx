@@ -1,18 +1,27 @@
-/** Does for the console's pages what a browser does when it loads a document. */
+/**
+ * Manages keyboard focus and scrolling when the user moves between pages. The console is a single-page
+ * application, so the browser does not do this itself.
+ */
 import { type ReactNode, useEffect, useRef } from 'react';
 import { NavigationType, useLocation, useNavigationType } from 'react-router';
 
 const ID = 'content';
 const focusContent = (): void => document.getElementById(ID)?.focus({ preventScroll: true });
 
-/** The first stop of the Tab key. It is visible only while it has the focus. */
+/**
+ * A button that skips the navigation. It is the Tab key's first stop, and is visible only while it has the
+ * focus.
+ */
 export const SkipButton = () => (
   <button type="button" className="skip" onClick={focusContent}>
     Skip to the content
   </button>
 );
 
-/** A new page gets the focus, and starts at its top. After Back, the browser restores the scroll position. */
+/**
+ * Wraps the current page. A new page gets the focus and scrolls to its top. After Back, the browser restores
+ * the scroll position.
+ */
 export function Content({ children }: { readonly children: ReactNode }) {
   const { pathname, search } = useLocation();
   const type = useNavigationType();

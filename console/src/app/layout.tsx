@@ -1,3 +1,7 @@
+/**
+ * The console's layout: the top bar, the side navigation, notifications and the page for the current route.
+ */
+
 import AppLayout from '@cloudscape-design/components/app-layout';
 import SideNavigation, { type SideNavigationProps } from '@cloudscape-design/components/side-navigation';
 import { Component, type ReactNode, Suspense } from 'react';

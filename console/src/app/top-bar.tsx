@@ -1,3 +1,5 @@
+/** The top bar, with the Region menu and the account menu (dark mode and sign-out). */
+
 import TopNavigation, { type TopNavigationProps } from '@cloudscape-design/components/top-navigation';
 import { useLocation } from 'react-router';
 import { server } from '../api/server.ts';
@@ -9,7 +11,9 @@ import { signOut } from '../sign-in/sign-in.ts';
 import icon from './icon.svg';
 import { isDark, toggleMode } from './theme.ts';
 
-/** Offered if the server serves every Region. Any other one can be named in the address. */
+/**
+ * The Regions in the menu if the server serves all Regions. The user can type any other Region into the URL.
+ */
 const COMMON_REGIONS = [
   'us-east-1 us-east-2 us-west-1 us-west-2 ca-central-1 sa-east-1',
   'eu-central-1 eu-central-2 eu-north-1 eu-south-1 eu-west-1 eu-west-2 eu-west-3',
@@ -52,7 +56,7 @@ function useRegionMenu(): TopNavigationProps.Utility {
     ariaLabel: `Region: ${current}`,
     items: offered.map((id) => ({ id, text: id })),
     onItemClick({ detail: { id } }) {
-      // A resource of this Region does not exist in the other one, so its list is shown.
+      // The current resource does not exist in the other Region, so go to the list that it belongs to.
       history.pushState(null, '', `/${id}${linkAbove(pathname) ?? '/'}`);
       region.set(id);
     },

@@ -1,3 +1,5 @@
+/** The page of one S3 bucket, with its default encryption and its objects. */
+
 import { useParams } from 'react-router';
 import { awsCommand } from '../api/command.ts';
 import { hasCode } from '../api/error.ts';
@@ -84,7 +86,8 @@ function EditEncryption({
 }: DialogProps & { readonly bucket: string; readonly stored: Encryption }) {
   const [draft, change] = useDraft(stored);
   async function save(): Promise<void> {
-    // The form does not show these, so it must not undo a change to them.
+    // The form does not show the blocked encryption types, so reload them to avoid undoing a concurrent
+    // change.
     const { blockedTypes } = await getEncryption(bucket);
     await putEncryption(bucket, { ...draft, blockedTypes });
     notify('The default encryption was saved.');

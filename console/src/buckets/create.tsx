@@ -1,3 +1,5 @@
+/** The page that creates an S3 bucket and sets its default encryption. */
+
 import { useState } from 'react';
 import { useNavigate } from 'react-router';
 import { awsCommand } from '../api/command.ts';
@@ -18,8 +20,8 @@ import {
 } from './encryption.tsx';
 
 /**
- * In us-east-1, CreateBucket also succeeds for a bucket that the caller has. The form would then change its
- * encryption.
+ * Rejects if the bucket exists. In us-east-1, CreateBucket succeeds for a bucket that the caller already
+ * owns, and the form would then change that bucket's encryption.
  */
 async function requireUnused(bucket: string): Promise<void> {
   try {

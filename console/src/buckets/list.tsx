@@ -1,3 +1,5 @@
+/** The page that lists the S3 buckets of the selected Region, with their default encryption. */
+
 import { useList } from '../api/queries.ts';
 import { children, childText, s3 } from '../api/s3.ts';
 import { useRegion } from '../api/session.ts';

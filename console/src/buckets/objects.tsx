@@ -1,4 +1,6 @@
-/** The current objects of a bucket, folder by folder. The prefix is part of the address. */
+/**
+ * The table of a bucket's current objects, browsed folder by folder. The current prefix is stored in the URL.
+ */
 import Button from '@cloudscape-design/components/button';
 import Input from '@cloudscape-design/components/input';
 import { useQuery } from '@tanstack/react-query';
@@ -27,7 +29,10 @@ interface Entry {
 
 const PAGE_SIZE = 1000;
 
-/** Keys are requested in URL encoding, because XML cannot carry all their characters. */
+/**
+ * Returns one page of objects and folders. Object keys are requested URL-encoded, because XML cannot
+ * represent every character.
+ */
 async function listObjects(
   bucket: string,
   prefix: string,
@@ -56,7 +61,10 @@ async function listObjects(
   return { items: [...folders, ...objects], next: childText(xml, 'NextContinuationToken') };
 }
 
-/** A listing does not name keys, so each visible object needs HeadObject. That call decrypts nothing. */
+/**
+ * Shows an object's encryption key. A listing does not include it, so each visible row calls HeadObject,
+ * which decrypts nothing.
+ */
 function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: string }) {
   const query = useQuery({
     queryKey: ['s3', 'HeadObject', bucket, name],

@@ -1,4 +1,4 @@
-/** Re-encrypts the versions of a bucket, as `lockholm key rekey` does. */
+/** The dialog that re-encrypts the object versions in a bucket, as `lockholm key rekey` does. */
 import Alert from '@cloudscape-design/components/alert';
 import { useEffect, useRef, useState } from 'react';
 import {
@@ -20,7 +20,7 @@ import { notify, warn } from '../components/notifications.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { KeyField } from '../keys/key-field.tsx';
 
-/** An ARN that is still being typed is not previewed. */
+/** Matches a complete key or alias ARN, so that one which is still being typed is not previewed. */
 const KEY_ARN = /:(?:key\/[\w-]{36}|alias\/[\w/-]+)$/;
 
 interface RekeyProps {
@@ -30,7 +30,10 @@ interface RekeyProps {
   readonly needsKey: boolean;
 }
 
-/** Offers to carry out a step of the custody report's advice, if that is a rekey with an unquoted name. */
+/**
+ * Shows a Re-encrypt button next to a step of the custody report's advice, if the step is `lockholm key
+ * rekey` with an unquoted name.
+ */
 export function RekeyStep({ command }: { readonly command: string }) {
   const [, name, key] = /^lockholm key rekey ([\w.:/-]+)( --key NEW_KEY)?$/.exec(command) ?? [];
   if (name === undefined) return null;

@@ -1,4 +1,4 @@
-/** Buckets and their objects. The content of objects never passes through the console. */
+/** The routes of the Buckets section: the list of buckets, the form for a new one, and each bucket's page. */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { BucketPage } from './bucket-page.tsx';

@@ -1,3 +1,5 @@
+/** The dialogs that upload a file to a bucket and download an object, each with a progress bar. */
+
 import Alert from '@cloudscape-design/components/alert';
 import Checkbox from '@cloudscape-design/components/checkbox';
 import FileUpload from '@cloudscape-design/components/file-upload';

@@ -1,4 +1,4 @@
-/** Moves objects between a bucket and the user's disk. Their content never enters the page. */
+/** Uploads files to a bucket and downloads objects. Their content is never rendered in the page. */
 import { hasCode } from '../api/error.ts';
 import { childText, type S3Request, s3, sendToS3 } from '../api/s3.ts';
 
@@ -10,15 +10,18 @@ export interface ObjectName {
 export interface Transfer {
   readonly region: string;
   readonly signal: AbortSignal;
-  /** Receives the share that is done, from 0 to 1. */
+  /** Receives the fraction that is done, from 0 to 1. */
   readonly onProgress: (share: number) => void;
 }
 
 const PART_BYTES = 8 * 1024 ** 2;
 const MAX_PARTS = 10_000;
-/** A browser holds a whole download before it saves it. */
+/** The largest download. The browser buffers the whole object before it saves the file. */
 export const MAX_DOWNLOAD_BYTES = 1024 ** 3;
-/** A browser does not report when it has started to save a file. */
+/**
+ * How long a download's blob URL stays valid. The browser does not report when it has started to save the
+ * file.
+ */
 const SAVE_MS = 60_000;
 
 /**
@@ -34,7 +37,8 @@ export async function upload(
   const type = { 'content-type': file.type || 'application/octet-stream' };
   const condition: S3Request['headers'] = mayReplace ? {} : { 'if-none-match': '*' };
   const exists = new Error(`${object.key} exists already. Rename the file, or choose to replace the object.`);
-  // The condition is checked only after the last part. This call needs the right to read, so it may fail.
+  // S3 checks the condition only after the last part, so check early too. HEAD needs read permission, so
+  // ignore its failure.
   if (
     !mayReplace &&
     file.size > PART_BYTES &&
@@ -97,7 +101,7 @@ export async function download(object: ObjectName, transfer: Transfer): Promise<
   const content = await new Response(body?.pipeThrough(counter)).blob().catch((cause: unknown) => {
     throw new Error('The download was interrupted. Try again, or use the aws command.', { cause });
   });
-  // The address of a blob has the console's origin, so its type must be one that no browser renders.
+  // A blob URL has the console's origin, so give it a content type that no browser renders.
   const href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }));
   Object.assign(document.createElement('a'), { href, download: object.key.split('/').at(-1) }).click();
   setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);

@@ -1,3 +1,5 @@
+/** Components that show commands, documents and values with a copy button. */
+
 import Box from '@cloudscape-design/components/box';
 import CopyToClipboard from '@cloudscape-design/components/copy-to-clipboard';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';

@@ -1,4 +1,7 @@
-/** Links to the page "Who could read it". A subject is named as in `lockholm custody report`. */
+/**
+ * A button and a table column that link to a resource's custody page ("Who could read it?"). The resource, or
+ * subject, is named as in `lockholm custody report`.
+ */
 import { custodyPath } from '../custody/question.ts';
 import { Link, LinkButton } from './link.tsx';
 import type { Column } from './resource-table.tsx';
@@ -9,7 +12,7 @@ export const CustodyButton = ({ subject }: { readonly subject: string }) => (
   </LinkButton>
 );
 
-/** Rows without a subject get no link. */
+/** Returns the column. A row for which `subjectOf` returns undefined gets no link. */
 export const custodyColumn = <Item,>(subjectOf: (item: Item) => string | undefined): Column<Item> => ({
   header: 'Custody',
   cell(item) {

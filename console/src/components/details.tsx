@@ -1,4 +1,4 @@
-/** The parts of a page about one resource. */
+/** Building blocks for a resource's page: a panel of labelled values, a row of buttons, and tabs. */
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
@@ -42,7 +42,7 @@ export interface Tab {
   readonly content: ReactNode;
 }
 
-/** Tabs whose choice is part of the address. Only the chosen one is rendered, and so loads its data. */
+/** Tabs whose selection is stored in the URL. Only the selected tab is rendered, so only it loads data. */
 export function PageTabs({ tabs }: { readonly tabs: readonly Tab[] }) {
   const [search, setSearch] = useSearchParams();
   const active = tabs.find(({ id }) => id === search.get('tab')) ?? tabs[0];

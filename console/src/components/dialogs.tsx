@@ -20,7 +20,10 @@ interface ButtonProps {
   readonly disabled?: boolean;
 }
 
-/** The dialog is rendered only while it is open, so it starts with fresh input each time. */
+/**
+ * A button that opens a dialog. The dialog is rendered only while it is open, so its input is reset each
+ * time.
+ */
 export function DialogButton({
   text,
   disabled = false,
@@ -50,7 +53,7 @@ export const calling = <M extends Model, N extends NameIn<M>>(
   onSubmit: () => client.call(name, input).then(() => notify(success)),
 });
 
-/** A change that needs no input. `children` explains its effect. */
+/** A button that asks for confirmation and then makes a change. `children` explains the effect. */
 export const ConfirmButton = ({
   text,
   disabled = false,
@@ -61,7 +64,10 @@ export const ConfirmButton = ({
   </DialogButton>
 );
 
-/** A task that the browser must not do, because it involves a secret. `children` says why. */
+/**
+ * A button that shows a command to run, for a task whose secret must not enter the browser. `children`
+ * explains why.
+ */
 export const CommandButton = ({
   title,
   command,
@@ -80,7 +86,10 @@ export const CommandButton = ({
   </DialogButton>
 );
 
-/** Deletes the resource of the page, and then leaves the page. `children` says what is lost. */
+/**
+ * A button that deletes the page's resource after confirmation, and then leaves the page. `children` explains
+ * what is lost.
+ */
 export function DeleteButton({
   name,
   thenGoTo,

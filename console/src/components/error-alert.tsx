@@ -7,7 +7,7 @@ interface ErrorAlertProps {
   readonly onRetry?: (() => void) | undefined;
 }
 
-/** Shows an error in the server's own words. */
+/** Shows an error with the server's unchanged message. */
 export function ErrorAlert({ error, onRetry }: ErrorAlertProps) {
   const isDenied = isAccessDenied(error);
   return (

@@ -43,7 +43,7 @@ export interface Choice<Value extends string = string> {
   readonly description?: string;
 }
 
-/** A longer list gets a search field, and renders only its visible part. */
+/** A list with more choices than this gets a search field, and renders only its visible part. */
 export const MANY_CHOICES = 25;
 
 export function SelectField<Value extends string>({
@@ -71,7 +71,10 @@ export function SelectField<Value extends string>({
   );
 }
 
-/** The input of a form with many fields. `change` replaces some of them. */
+/**
+ * Holds the input of a form with many fields. Returns the input, and a function that replaces some of its
+ * fields.
+ */
 export function useDraft<Draft extends object>(initial: Draft) {
   const [draft, setDraft] = useState(initial);
   return [draft, (changed: Partial<Draft>) => setDraft((before) => ({ ...before, ...changed }))] as const;

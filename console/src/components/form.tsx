@@ -1,5 +1,6 @@
 /**
- * Forms that change something. They keep their input after an error, and while an expired sign-in is renewed.
+ * Forms that submit a change to the server, on a page or in a dialog. Each shows the equivalent command, and
+ * keeps its input after an error and while the user renews an expired sign-in.
  */
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
@@ -22,7 +23,7 @@ export function useAction<Input = void, Output = unknown>(run: (input: Input) =>
 
 export interface ActionFormProps {
   readonly submitText: string;
-  /** What the form would do now, from `client.command` or `awsCommand`. */
+  /** The command that is equivalent to the current input, from `client.command` or `awsCommand`. */
   readonly command: string | readonly string[];
   /** If it rejects, the form shows the error. */
   readonly onSubmit: () => Promise<unknown>;
@@ -31,7 +32,7 @@ export interface ActionFormProps {
   readonly children?: ReactNode;
 }
 
-/** The buttons of a long dialog stay visible, so its error may appear outside the window. */
+/** Scrolls an error into view. In a long dialog the buttons stay visible, but the error may be off screen. */
 const reveal = (element: HTMLElement | null): void => void element?.scrollIntoView({ block: 'nearest' });
 
 function useFormParts({
@@ -48,7 +49,7 @@ function useFormParts({
     <form
       id={id}
       onKeyDown={(event) => {
-        // Searching a table in the form must not make the change.
+        // Pressing Enter in a table's search field must not submit the form.
         if (event.key === 'Enter' && (event.target as HTMLInputElement).type === 'search')
           event.preventDefault();
       }}

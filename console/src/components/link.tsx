@@ -5,7 +5,10 @@ import { useHref, useNavigate } from 'react-router';
 import { useRegion } from '../api/session.ts';
 import { notify } from './notifications.tsx';
 
-/** A notification concerns the page that the user is leaving, so following a link removes it. */
+/**
+ * Returns the handler that follows a link. It also clears the notification, which belongs to the page being
+ * left.
+ */
 function useFollow() {
   const navigate = useNavigate();
   return (event: CustomEvent, to: string): void => {

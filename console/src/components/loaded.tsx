@@ -1,3 +1,5 @@
+/** Components that show the loading and error states of a query. */
+
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
@@ -11,8 +13,8 @@ interface LoadedProps<Data> {
 export const Loading = () => <StatusIndicator type="loading">Loading</StatusIndicator>;
 
 /**
- * Renders the result of a query once it has arrived. A failed reload keeps it, with the input of any form in
- * it.
+ * Renders a query's result once it has arrived. If a reload fails, the old result stays, so forms in it keep
+ * their input.
  */
 export const Loaded = <Data,>({ query, children }: LoadedProps<Data>) => (
   <>

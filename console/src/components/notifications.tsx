@@ -1,3 +1,5 @@
+/** The notification above the page, and the functions that set it. Only one is shown at a time. */
+
 import Flashbar from '@cloudscape-design/components/flashbar';
 import { createStore, useStore } from '../api/store.ts';
 
@@ -5,7 +7,10 @@ const message = createStore<{ readonly type: 'success' | 'warning'; readonly con
   undefined,
 );
 
-/** Reports a success above the page, until it is dismissed or replaced. Undefined removes it. */
+/**
+ * Reports a success above the page, until it is dismissed or replaced. Passing undefined removes the
+ * notification.
+ */
 export const notify = (content: string | undefined): void =>
   message.set(content === undefined ? undefined : { type: 'success', content });
 

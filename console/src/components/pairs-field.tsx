@@ -1,3 +1,5 @@
+/** A form field for a list of key-value pairs, such as tags or an encryption context. */
+
 import AttributeEditor from '@cloudscape-design/components/attribute-editor';
 import Input from '@cloudscape-design/components/input';
 

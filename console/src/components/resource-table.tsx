@@ -1,3 +1,8 @@
+/**
+ * The table that the console uses for every list of resources. Searching, sorting and paging happen in the
+ * browser.
+ */
+
 import { useCollection } from '@cloudscape-design/collection-hooks';
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
@@ -13,7 +18,10 @@ import { ErrorAlert } from './error-alert.tsx';
 export interface Column<Item> {
   /** Unique in its table. */
   readonly header: string;
-  /** What the column is sorted by. Texts are also searched. It is shown unless the column has a `cell`. */
+  /**
+   * The value to sort by, and to search if it is a string. It is also displayed, unless the column has a
+   * `cell`.
+   */
   readonly value?: (item: Item) => string | number | undefined;
   /** Called for visible rows only, so its component may load the details of its row. */
   readonly cell?: (item: Item) => ReactNode;
@@ -63,7 +71,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
     pagination: { pageSize: PAGE_SIZE },
     selection: { trackBy: idOf },
   });
-  // The selection keeps items as they were when they were selected.
+  // The selection holds old copies of the items, so look up the current ones by id.
   const selectedIds = new Set(collectionProps.selectedItems?.map(idOf));
   const selected = items.filter((item) => selectedIds.has(idOf(item)));
   const noun = title.replace(/^[A-Z](?=[a-z])/, (first) => first.toLowerCase());

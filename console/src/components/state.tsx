@@ -1,15 +1,20 @@
+/** Shows a resource's state as a status indicator, and the loading state of a table cell. */
+
 import StatusIndicator, { type StatusIndicatorProps } from '@cloudscape-design/components/status-indicator';
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { isAccessDenied } from '../api/error.ts';
 
-/** `PendingDeletion`, `PENDING_DELETION` and `pending-deletion` all become `Pending deletion`. */
+/**
+ * Formats a state for display: `PendingDeletion`, `PENDING_DELETION` and `pending-deletion` all become
+ * `Pending deletion`.
+ */
 export function inWords(name = ''): string {
   const words = name.replace(/(?<=[a-z])(?=[A-Z])|[_-]/g, ' ').toLowerCase();
   return words.charAt(0).toUpperCase() + words.slice(1);
 }
 
-/** The states of all services, in words. Any other state gets a warning sign. */
+/** The states of all services, by indicator type. Any other state gets a warning sign. */
 const states: Partial<Record<StatusIndicatorProps.Type, readonly string[]>> = {
   success: ['Active', 'Available', 'Completed', 'Connected', 'Enabled', 'In use', 'Ready'],
   stopped: ['Deleted', 'Disabled', 'Disconnected'],
@@ -32,7 +37,7 @@ const typeOf = (state: string | undefined) =>
   (Object.entries(states).find(([, names]) => names.includes(inWords(state)))?.[0] ??
     'warning') as StatusIndicatorProps.Type;
 
-/** Whether the server will leave this state without another call. */
+/** Returns whether the state is transitional, so that the page should poll. */
 export const isChanging = (state: string | undefined): boolean => typeOf(state) === 'in-progress';
 
 export const State = ({ value }: { readonly value: string | undefined }) => (

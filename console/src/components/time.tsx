@@ -1,3 +1,5 @@
+/** Shows a timestamp, on its own or as a table column. */
+
 import type { Column } from './resource-table.tsx';
 
 const format = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'long' });

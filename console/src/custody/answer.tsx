@@ -1,4 +1,7 @@
-/** The answer to one question: the level, the path and the next step, and its proof as a picture. */
+/**
+ * Shows the answer to one custody question ("can this party read this data?"): the verdict, the recommended
+ * next step, and the access path as a diagram.
+ */
 
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
@@ -26,15 +29,15 @@ interface AnswerProps {
 }
 
 interface PanelProps extends AnswerProps {
-  /** Says who and what the answer is about. */
+  /** A caption that names the party and the data. */
   readonly about: string;
   /** A link or button below the path. */
   readonly action?: ReactNode;
-  /** Replaces the next step of an answer that rests on an assumed set-up. */
+  /** Text that replaces the next step if the answer depends on assumptions about the deployment. */
   readonly onAssumption?: string;
 }
 
-/** The whole answer. The commands of the next step appear on request. */
+/** Shows the verdict, its reason and the next step. A button reveals the commands for that step. */
 export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssumption }: PanelProps) {
   const { Answer, Because, Noticed, Assumed, Supposed } = answer;
   const { Next, After } = Assumed && onAssumption ? { Next: onAssumption, After: undefined } : answer;

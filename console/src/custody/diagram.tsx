@@ -1,3 +1,8 @@
+/**
+ * Draws the access path behind a custody answer: the steps by which a party could reach the data. layout.ts
+ * computes the positions.
+ */
+
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import { useId, useLayoutEffect, useRef, useState } from 'react';
 import type { Diagram, DiagramNode, NodeKind } from '../api/lockholm.ts';
@@ -19,7 +24,7 @@ const kinds: Readonly<Record<NodeKind, { icon: IconProps.Name; caption: string }
 const stepsOf = ({ Nodes }: Diagram): readonly DiagramNode[] =>
   Nodes.filter(({ Because }) => Because.length > 0);
 
-/** Measures the nodes, and places them again whenever the room changes. */
+/** Measures the nodes, and recomputes the layout whenever their size or the available width changes. */
 function usePlacement(diagram: Diagram) {
   const frame = useRef<HTMLDivElement>(null);
   const [placement, setPlacement] = useState<Placement>();

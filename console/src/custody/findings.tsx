@@ -1,3 +1,8 @@
+/**
+ * Shows the findings of the account's custody report (risks to its data), and the advice for the most serious
+ * one.
+ */
+
 import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
@@ -15,7 +20,7 @@ import './findings.css';
 const FIRST_NAMES = 3;
 const MORE_NAMES = 100;
 
-/** Joins the findings that several pages have in common, most serious first. */
+/** Merges identical findings from several result pages, and sorts them with the most serious first. */
 export function mergeFindings(pages: readonly ListCustodyFindingsResponse[]): readonly Finding[] {
   const alike = Map.groupBy(
     pages.flatMap(({ Findings }) => Findings),
@@ -63,8 +68,8 @@ export function FindingItem({ finding: { Title, Text, Actor, Subjects }, labels 
 }
 
 /**
- * The advice for the first subject of a finding, which the server has tried on that subject's facts. A
- * finding that nothing can end, such as a disclosure, gives way to the next of `others`.
+ * Shows the server's advice for the first resource of a finding. If the finding cannot be remediated, such as
+ * a past disclosure, the next finding in `others` is shown instead.
  */
 export function FirstStep({
   finding: { Title, Actor, Subjects },

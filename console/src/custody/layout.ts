@@ -1,4 +1,7 @@
-/** Places the nodes and edges of a diagram. Lengths are CSS pixels. */
+/**
+ * Computes the positions of the nodes and edges in an access path diagram, with the dagre library. Lengths
+ * are CSS pixels.
+ */
 import { Graph, layout } from '@dagrejs/dagre';
 import type { Diagram, DiagramNode } from '../api/lockholm.ts';
 
@@ -40,7 +43,7 @@ function edgesOf({ Nodes }: Diagram): readonly Edge[] {
   return [{ from: actor.Id, to: closed.Id, kind: 'barrier' }, ...edges];
 }
 
-/** Lays the path out from left to right if that fits into `room`, and downwards otherwise. */
+/** Lays the path out from left to right if that fits into the width `room`, and downwards otherwise. */
 export function place(diagram: Diagram, heights: ReadonlyMap<string, number>, room: number): Placement {
   const across = placeInDirection(diagram, heights, room, 'LR');
   const chosen = across.scale >= MIN_SCALE ? across : placeInDirection(diagram, heights, room, 'TB');
@@ -56,7 +59,8 @@ function placeInDirection(
   const edges = edgesOf(diagram);
   const ranksep = edges.some(({ kind }) => kind === 'barrier') ? 64 : 36;
   const graph = new Graph().setGraph({ rankdir, ranksep, nodesep: 26, edgesep: 16, marginx: 8, marginy: 16 });
-  // Ids are chosen by tenants, and dagre uses them as keys of plain objects, so it gets positions instead.
+  // Tenants choose these ids, and dagre uses names as keys of plain objects, so name the nodes by position
+  // instead.
   const ids = diagram.Nodes.map(({ Id }) => Id);
   const nameOf = (id: string) => `node ${ids.indexOf(id)}`;
   for (const id of ids) graph.setNode(nameOf(id), { width: NODE_WIDTH, height: heights.get(id) ?? 0 });
@@ -83,8 +87,8 @@ function placeInDirection(
       const start = port(edge.from, 1);
       const end = port(edge.to, -1);
       const route: readonly Point[] = graph.edge(nameOf(edge.from), nameOf(edge.to)).points;
-      // An edge between neighbours has one point between its ends. Longer ones follow theirs around other
-      // nodes.
+      // An edge between adjacent nodes has one intermediate point. A longer edge follows its points around
+      // other nodes.
       const between = route.length > 3 ? route.slice(1, -1) : [];
       const middle = { x: (start.x + end.x) / 2, y: (start.y + end.y) / 2 };
       return { ...edge, middle, path: curve([start, ...bypass(between, isAcross), end], isAcross) };

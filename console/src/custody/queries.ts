@@ -1,4 +1,4 @@
-/** The custody calls of the console. */
+/** React hooks that query the custody report, which shows who could read the account's data. */
 import { useQuery } from '@tanstack/react-query';
 import type { InputOf, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';
 import type * as model from '../api/lockholm.ts';
@@ -10,8 +10,8 @@ type Model = typeof import('../../../src/base/aws/shapes/lockholm.ts');
 let last: Promise<unknown> = Promise.resolve();
 
 /**
- * The server answers two questions of an account at a time, and finishes abandoned ones. So they wait here in
- * turn.
+ * Sends custody queries one at a time. The server accepts only two at once per account, and an aborted query
+ * would still occupy its slot.
  */
 function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, signal: AbortSignal) {
   const result = last.then((): Promise<OutputOf<Model, N>> => {
@@ -23,7 +23,8 @@ function callInTurn<N extends NameIn<Model>>(name: N, input: InputOf<Model, N>, 
 }
 
 /**
- * An answer is dropped with its page. It would otherwise be shown again while a new one loads, or fails to.
+ * Answers are not cached after their page closes. Otherwise a stale answer would be shown while a new one
+ * loads or fails.
  */
 const gcTime = 0;
 

@@ -1,4 +1,7 @@
-/** The question of a custody page. It is kept in the address, so that it can be shared. */
+/**
+ * Stores the question of a custody page in the URL, so that the page can be shared. A question consists of a
+ * resource (`subject`), a party (`who`) and any simulated changes (`supposed`).
+ */
 import { useSearchParams } from 'react-router';
 import type { WhatIf } from '../api/lockholm.ts';
 

@@ -1,4 +1,7 @@
-/** The parties at a glance. Choosing one asks about it. */
+/**
+ * A grid of the parties that might read a resource, each with its custody answer. Selecting a party shows the
+ * details.
+ */
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useState } from 'react';
@@ -12,7 +15,7 @@ const governments = allLaws
 
 interface ReadersProps {
   readonly readers: readonly Reader[];
-  /** The answers without what is supposed. */
+  /** The answers without the simulated changes. */
   readonly today: readonly Reader[];
   /** Set while the answers belong to an earlier question. They are then hidden. */
   readonly isStale: boolean;

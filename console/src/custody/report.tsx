@@ -1,4 +1,6 @@
-/** The report on the whole account, laid out for paper. */
+/**
+ * The printable custody report, which shows who could read each key and each data resource of the account.
+ */
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
 import { terms } from '../../../src/custody/levels.ts';
@@ -32,7 +34,7 @@ import { WayTable } from './ways.tsx';
 import './report.css';
 
 const MAX_NAMES = 5;
-/** Each explained finding costs one question. */
+/** The most findings that are explained in full. Each one needs another query. */
 const MAX_EXPLAINED = 8;
 
 export function ReportPage() {

@@ -1,4 +1,7 @@
-/** The account's keys and data. Other pages link to `/custody?subject=NAME`. */
+/**
+ * The routes of the custody section, which shows who could read the account's keys and data. Other pages link
+ * to `/custody?subject=NAME`.
+ */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { useQuestion } from './question.ts';

@@ -1,4 +1,7 @@
-/** Asks who runs the server, where, and under which law. An answer is a "what if" until it is kept. */
+/**
+ * The form on the home page that asks who runs the server, on whose machine, and in which jurisdiction. Until
+ * they are saved, the answers only affect a preview.
+ */
 import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
 import { useState } from 'react';
@@ -17,10 +20,10 @@ interface QuestionsProps {
 
 export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
   const { RunBy, Machine, Host, YourLaws } = setUp;
-  // A set-up has a provider until it is told otherwise, so it does not show whether that was an answer.
+  // `RunBy` defaults to `provider`, so track separately whether the user has answered that question.
   const [hasRunner, setHasRunner] = useState(!isUndeclared(setUp));
   const theirs = providerLaws(setUp);
-  // One question covers the laws of all companies.
+  // One question sets the jurisdictions of both the operator and the hosting provider.
   const change = (part: Partial<SetUp>, all = theirs) =>
     onChange({ ...setUp, OperatorLaws: all, HostLaws: all, ...part });
   const isProviders = hasRunner && RunBy === 'provider';

@@ -1,4 +1,7 @@
-/** Who could read one key, bucket, object or volume. */
+/**
+ * The custody page of one key, bucket, object or volume. It shows which parties could read the resource and
+ * how, and lets the user simulate changes.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Container from '@cloudscape-design/components/container';
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
@@ -39,7 +42,10 @@ export function SubjectPage() {
   );
 }
 
-/** The server refuses this question, but it is the first one that the creator of a bucket asks. */
+/**
+ * The page for an empty bucket. The server returns an error for it, but users often ask right after creating
+ * one.
+ */
 const EmptyBucketPage = ({ bucket }: { readonly bucket: string }) => (
   <Page title={`Who can read s3://${bucket} without your cooperation?`} parents={parents}>
     <Alert header="This bucket is empty">
@@ -140,7 +146,7 @@ const basisOf = ({ Exposures, Declared }: DescribeCustodyResponse) =>
 function commandOf(question: Question): string {
   const { Subject, WhatIf, Stopped } = inputOf(question);
   const options = [...(Stopped ? ['--stopped'] : []), ...(WhatIf.length > 0 ? ['--what-if', ...WhatIf] : [])];
-  // These two come from the address, and must not be read as options.
+  // These two values come from the URL, and must not be parsed as options.
   const operands = [question.who, Subject];
   const named = ['--profile', 'PROFILE', ...options];
   const words = operands.some((word) => word.startsWith('-'))

@@ -1,4 +1,7 @@
-/** The account's keys and data: the findings, and the answers of the main parties for each. */
+/**
+ * The page "Your keys and data". It lists the account's keys and data with the custody answers of the main
+ * parties, and the report's findings.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';

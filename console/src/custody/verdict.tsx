@@ -1,4 +1,7 @@
-/** The colours, icons and words of answers. Colour is never the only sign. */
+/**
+ * The colours, icons and labels of custody answers, and small components that the custody pages share. Colour
+ * is never the only indicator.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
 import SpaceBetween from '@cloudscape-design/components/space-between';
@@ -7,7 +10,10 @@ import { assumptions, levelStyles, levels, levelWords } from '../../../src/custo
 import type { Level, Rating, Reader } from '../api/lockholm.ts';
 import './custody.css';
 
-/** A class with colours. Access by your own side is no danger, so it has none of the levels' colours. */
+/**
+ * The CSS class that colours an answer. Access by the account's own side is not a risk, so it has the
+ * separate class `yours`.
+ */
 export type Tone = Level | 'yours';
 
 export const icons: Readonly<Record<Level, IconProps.Name>> = {
@@ -20,11 +26,11 @@ export const icons: Readonly<Record<Level, IconProps.Name>> = {
 
 export const toneOf = ({ Group, Level }: Reader): Tone => (Group === 'yours' ? 'yours' : Level);
 
-/** An ARN keeps its case. */
+/** Capitalizes the first letter, unless the text is an ARN. */
 export const capitalize = (text: string): string =>
   text.startsWith('arn:') ? text : text.charAt(0).toUpperCase() + text.slice(1);
 
-/** Gives its children the colours. */
+/** Provides the custody colours to its children. */
 export const Palette = ({ children }: { readonly children: ReactNode }) => (
   <div className="custody">
     <SpaceBetween size="l">{children}</SpaceBetween>
@@ -64,7 +70,7 @@ export const RowVerdicts = ({
   </dl>
 );
 
-/** Defines the levels, from worst to best. */
+/** Explains each answer level, from worst to best. */
 export const Legend = () => (
   <dl className="legend">
     {levels.map((Level) => (

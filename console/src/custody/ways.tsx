@@ -1,6 +1,7 @@
 /**
- * Encryption options against the main parties. The rows are grouped by where the key is, and equal cells
- * within a group are merged.
+ * The table that compares encryption options ("ways" in the code). Each row is an option, each column a
+ * party, and each cell shows whether that party could read the data. Rows are grouped by where the key is
+ * stored, and equal cells within a group are merged.
  */
 import Popover from '@cloudscape-design/components/popover';
 import { Fragment } from 'react';
@@ -19,11 +20,11 @@ const dollars = new Intl.NumberFormat('en', {
 
 export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
 
-/** AWS sells nothing like the last way. */
+/** Returns the option's monthly price on AWS. AWS has no equivalent of `own-server`. */
 const priceOf = ({ Id, MonthlyCents }: EncryptionWay): string =>
   Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
 
-/** The page on which a way begins. The others begin with commands. */
+/** The page on which each option is set up. Options without a page show commands instead. */
 const starts: Readonly<Partial<Record<WayId, string>>> = {
   'default-key': '/buckets/_create',
   'customer-key': '/keys/create',
@@ -31,7 +32,7 @@ const starts: Readonly<Partial<Record<WayId, string>>> = {
   'key-store': '/keys/stores',
 };
 
-/** The first row of a block, and its column. */
+/** A cell of the table. For merged cells, `row` is the first of their rows. */
 export interface Cell {
   readonly row: number;
   readonly column: number;
@@ -39,7 +40,7 @@ export interface Cell {
 
 interface WayTableProps {
   readonly comparison: CompareEncryptionResponse;
-  /** Without it, the table is for paper and has no controls. */
+  /** The selected cell and its handler. If absent, the table is for printing and has no controls. */
   readonly choice?: { readonly chosen: Cell; readonly choose: (cell: Cell) => void };
 }
 

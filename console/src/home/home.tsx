@@ -1,4 +1,7 @@
-/** The first screen: which way to encrypt keeps whom out, and why. */
+/**
+ * The home page. It compares the encryption options by which parties could read the data, and explains the
+ * selected answer.
+ */
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useRef, useState } from 'react';
@@ -41,7 +44,7 @@ interface ScreenProps {
 
 function FirstScreen({ declared, refetch }: ScreenProps) {
   const [answers, setAnswers] = useState<SetUp>();
-  // The questions remember which of them are answered, and start again with each round.
+  // Incrementing `round` recreates the form, which resets its record of which questions were answered.
   const [round, setRound] = useState(0);
   async function reload(): Promise<void> {
     await refetch();

@@ -1,6 +1,7 @@
 /**
- * Offers to keep the answers about the set-up. The console has only a tenant's rights, so it records the
- * account's own law, and shows the command with which the operator declares the rest on the server's machine.
+ * Offers to save the home page's answers about the deployment. The console has only a tenant's permissions,
+ * so it can save only the account's jurisdiction. For the rest, it shows the command that the operator runs
+ * on the server.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
@@ -74,8 +75,8 @@ export function KeepAnswers({ declared, answers, reload }: KeepProps) {
 const FIRST_ACCOUNT = '000000000000';
 
 /**
- * Returns the command with which the operator declares a set-up for an account, or undefined if the machine
- * is open.
+ * Returns the operator's command that declares these answers, or undefined if the machine's owner has not
+ * been chosen.
  */
 function declareCommand(setUp: SetUp, account: string): string | undefined {
   const { RunBy, Machine, Host = 'Hosting company', OperatorLaws, HostLaws, YourLaws } = setUp;

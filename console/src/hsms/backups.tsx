@@ -19,7 +19,7 @@ const columns: readonly Column<Backup>[] = [
   },
 ];
 
-/** The backups of one cluster, or of all, including clusters that were deleted. */
+/** The table of HSM backups, for one cluster or for all clusters, including deleted ones. */
 export function Backups({ clusterId }: { readonly clusterId?: string }) {
   const list = useList(
     ['cloudhsm', 'DescribeBackups', clusterId],

@@ -1,6 +1,6 @@
 /**
- * A cluster's keys. The server has a record of those that KMS uses and those that were transferred, and of no
- * others.
+ * The key panels on an HSM cluster's page. The server can list only the keys that KMS uses and the keys that
+ * were exported or imported. For the keys of HSM users, the page shows commands instead.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
@@ -26,7 +26,10 @@ interface ClusterProps {
   readonly clusterId: string;
 }
 
-/** ListKeys does not name a key's store, so each key needs a call. This many are examined at a time. */
+/**
+ * How many keys are described at a time. ListKeys does not return a key's store, so each key needs its own
+ * call.
+ */
 const PAGE_SIZE = 100;
 
 async function describeKeys(Marker: string | undefined, signal: AbortSignal) {
@@ -74,7 +77,7 @@ interface Subject {
 }
 
 /**
- * Lists the keys that have left or entered the HSMs, which the cluster's custody report judges separately.
+ * Lists the keys that have left or entered the HSMs, which the cluster's custody report evaluates separately.
  */
 export function TransferredKeys({ clusterId }: ClusterProps) {
   const list = asList(useCall(lockholm, 'ReportCustody', { Subject: clusterId }), ({ Report }) => {

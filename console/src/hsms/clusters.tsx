@@ -1,3 +1,5 @@
+/** The page that lists the CloudHSM clusters of the Region, and the page of one cluster. */
+
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { QUORUM_TAG } from '../../../src/base/aws/quorum-tag.ts';
@@ -101,7 +103,10 @@ export function ClusterPage() {
   );
 }
 
-/** For a key store, `hsm unlock` needs a saved profile, and leaves a failed store unconnected. */
+/**
+ * Shows the command that unlocks the cluster. A cluster with a key store gets `key-store unlock`, because
+ * `hsm unlock` needs a saved profile and does not reconnect a failed store.
+ */
 function UnlockButton({ clusterId }: { readonly clusterId: string }) {
   const hasStore = useKeyStores().items.some((store) => store.CloudHsmClusterId === clusterId);
   const command = hasStore

@@ -13,7 +13,10 @@ interface Report {
 
 const dollars = new Intl.NumberFormat('en', { style: 'currency', currency: 'USD' });
 
-/** The server meters the hours of HSMs, and the custody report prices them. */
+/**
+ * Shows what the cluster would have cost on AWS. The server meters HSM hours, and the custody report prices
+ * them.
+ */
 export const Cost = ({ clusterId }: { readonly clusterId: string }) => (
   <Loaded query={useCall(lockholm, 'ReportCustody', { Subject: clusterId })}>
     {(answer) => (

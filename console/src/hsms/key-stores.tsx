@@ -1,3 +1,8 @@
+/**
+ * The page that lists the custom key stores of the Region, and the page of one store. A store is backed by a
+ * CloudHSM cluster or by an external key store (XKS) proxy.
+ */
+
 import Alert from '@cloudscape-design/components/alert';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';

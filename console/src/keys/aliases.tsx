@@ -1,3 +1,5 @@
+/** The Aliases tab of a KMS key's page, which lists, creates and deletes the key's aliases. */
+
 import { useState } from 'react';
 import { type AliasListEntry, kms } from '../api/kms.ts';
 import { Actions } from '../components/details.tsx';

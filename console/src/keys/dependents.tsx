@@ -1,4 +1,7 @@
-/** What becomes unreadable without a key. */
+/**
+ * Lists the resources that would become unreadable without a KMS key. The list appears as a tab of the key's
+ * page, and in the dialogs that disable or delete the key.
+ */
 import Alert from '@cloudscape-design/components/alert';
 import Checkbox from '@cloudscape-design/components/checkbox';
 import Container from '@cloudscape-design/components/container';
@@ -19,7 +22,10 @@ import { inWords } from '../components/state.tsx';
 import { Time } from '../components/time.tsx';
 import type { KeyProps } from './key.tsx';
 
-/** A decision rests on the answer, so it is loaded again each time that it is shown. */
+/**
+ * Loads the key's dependent resources. Users base destructive decisions on the list, so it is reloaded each
+ * time it is shown.
+ */
 const useDependents = ({ Arn: KeyArn = '' }: KeyMetadata) =>
   useQuery({
     queryKey: ['lockholm', 'ListKeyDependents', KeyArn],

@@ -1,3 +1,5 @@
+/** The Grants tab of a KMS key's page, which lists, creates and revokes the key's grants. */
+
 import FormField from '@cloudscape-design/components/form-field';
 import Multiselect from '@cloudscape-design/components/multiselect';
 import { grantOperationValues } from '../../../src/base/aws/shapes/kms.ts';

@@ -1,4 +1,7 @@
-/** Imports key material. It is read and wrapped in the browser, and never sent in clear. */
+/**
+ * The dialog that imports key material into a KMS key. The browser reads and wraps the material, and never
+ * sends it in plaintext.
+ */
 import Checkbox from '@cloudscape-design/components/checkbox';
 import FileUpload from '@cloudscape-design/components/file-upload';
 import FormField from '@cloudscape-design/components/form-field';
@@ -14,7 +17,10 @@ import { type Wrapping, wrapMaterial, wrappingFor } from './wrap.ts';
 
 const DAY_MS = 86_400_000;
 
-/** The sizes in bytes that can be valid. The server checks the content. */
+/**
+ * Returns the valid size range in bytes, and a description of the expected file. The server checks the
+ * content.
+ */
 function formatOf(spec: KeySpec): { readonly min: number; readonly max: number; readonly text: string } {
   const { family, size } = keySpecs[spec];
   if (isKeyPair(spec))
@@ -27,7 +33,10 @@ function formatOf(spec: KeySpec): { readonly min: number; readonly max: number; 
   return { min: 32, max: 32, text: 'exactly 32 random bytes' };
 }
 
-/** Without a `type`, KMS expects the key's first material, or one that it had before. */
+/**
+ * The import dialog. Without a `type`, KMS expects the key's first material, or material that the key had
+ * before.
+ */
 export function ImportDialog({
   metadata,
   type,

@@ -1,3 +1,5 @@
+/** A form field that selects the KMS key for a bucket or a volume, from a list or by ARN. */
+
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useMemo, useState } from 'react';
 import { isAccessDenied } from '../api/error.ts';
@@ -65,8 +67,8 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
 }
 
 /**
- * S3 accepts any default key, and fails only at the first upload. So the form checks the key, if the user
- * may.
+ * Returns a warning if the key is unusable, provided that the user may describe it. S3 accepts any default
+ * key, and would fail only at the first upload.
  */
 function useKeyWarning(arn: string): string | undefined {
   const isComplete = /:key\/[\w-]{36}$/.test(arn);

@@ -1,3 +1,5 @@
+/** The page of one KMS key: its summary, its actions, and the tabs that apply to its type. */
+
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import { useParams } from 'react-router';

@@ -1,4 +1,4 @@
-/** Loads and names keys, for every area that mentions one. */
+/** Hooks and components that load KMS keys and link to them, shared by all pages that mention a key. */
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import {
@@ -27,7 +27,7 @@ export const origins: Readonly<Record<OriginType, string>> = {
 export const shortAlias = (name = ''): string => name.replace(/^alias\//, '');
 export const fullAlias = (name: string): string => `alias/${shortAlias(name.trim())}`;
 
-/** `name` is an id, an alias, or the ARN of either. */
+/** Returns the path of a key's page. `name` is a key id, an alias, or the ARN of either. */
 export const keyPath = (name: string): string => `/keys/${encodeURIComponent(name)}`;
 
 export const useKey = (KeyId: string, enabled = true) => useCall(kms, 'DescribeKey', { KeyId }, { enabled });
@@ -52,7 +52,7 @@ export interface ListedKey {
   readonly arn: string;
   /** Without `alias/`. */
   readonly aliases: readonly string[];
-  /** Known from its alias, so that no key needs a call of its own. */
+  /** Derived from the alias, to avoid a DescribeKey call for each key. */
   readonly isAwsManaged: boolean;
 }
 
@@ -104,8 +104,8 @@ function joinAliases(
 }
 
 /**
- * A link to a key. If the user may see them, it shows the key's alias, and its state unless it is enabled.
- * `name` is an id, an alias, or the ARN of either.
+ * A link to a key. If the user has permission to read them, it shows the key's alias, and its state if that
+ * is not Enabled. `name` is a key id, an alias, or the ARN of either.
  */
 export function KeyLink({ name }: { readonly name: string }) {
   const { account } = useIdentity();

@@ -1,4 +1,4 @@
-/** Enables, disables and deletes a key. */
+/** The buttons and dialogs that enable and disable a KMS key, and schedule or cancel its deletion. */
 import { useState } from 'react';
 import { kms } from '../api/kms.ts';
 import { Actions } from '../components/details.tsx';

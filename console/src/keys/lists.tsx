@@ -1,3 +1,5 @@
+/** The pages that list the Region's customer managed keys and AWS managed keys. */
+
 import { type ReactNode, useMemo } from 'react';
 import type { KeyMetadata } from '../api/kms.ts';
 import { custodyColumn } from '../components/custody-link.tsx';
@@ -8,7 +10,7 @@ import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { LoadedCell, State } from '../components/state.tsx';
 import { keyPath, type ListedKey, origins, useKey, useKeys } from './key.tsx';
 
-/** Only visible rows are described, and their cells share one call. */
+/** Shows a key's state. Only visible rows call DescribeKey, and the cells of a row share that call. */
 const KeyState = ({ id }: { readonly id: string }) => (
   <LoadedCell query={useKey(id)}>{({ KeyMetadata }) => <State value={KeyMetadata?.KeyState} />}</LoadedCell>
 );

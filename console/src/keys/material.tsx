@@ -1,4 +1,7 @@
-/** The material of a key whose origin is EXTERNAL. Only a symmetric key can have several. */
+/**
+ * The Key material tab for a KMS key with imported material (origin EXTERNAL). It imports, rotates and
+ * deletes material. Only a symmetric key can have several materials.
+ */
 import { keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { kms, type RotationsListEntry } from '../api/kms.ts';
 import { Actions, Details } from '../components/details.tsx';

@@ -1,3 +1,8 @@
+/**
+ * The "Administrators and users" tab of a KMS key's page, which edits the key policy as lists of principals.
+ * roles.ts maps between those lists and policy statements.
+ */
+
 import Alert from '@cloudscape-design/components/alert';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
@@ -52,7 +57,10 @@ interface MembersProps extends KeyProps {
   readonly list: List<Statement>;
 }
 
-/** After a conflict the policy is reloaded, so the next attempt applies the same change to the new one. */
+/**
+ * Returns the form properties that apply `change` to the key policy. After a conflict the policy is reloaded,
+ * so the next attempt applies the same change to the new policy.
+ */
 function changing(
   { metadata, of, stored, list }: MembersProps,
   change: typeof addMembers,

@@ -1,3 +1,8 @@
+/**
+ * The Key policy tab of a KMS key's page, which shows and edits the policy's JSON and detects concurrent
+ * edits.
+ */
+
 import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
 import FormField from '@cloudscape-design/components/form-field';
@@ -18,8 +23,8 @@ import type { KeyProps } from './key.tsx';
 export const PolicyName = 'default';
 
 /**
- * Saves a policy if the key still has `base`, as GetKeyPolicy returned it. Resolves with false if it has
- * another.
+ * Saves a key policy if the current one still equals `base`, as GetKeyPolicy returned it. Otherwise resolves
+ * with false.
  */
 export async function replacePolicy(KeyId: string, base: string, Policy: string): Promise<boolean> {
   const headers = { 'x-lockholm-replaces': await sha256(base) };
@@ -61,7 +66,7 @@ export function KeyPolicy({ metadata }: KeyProps) {
   );
 }
 
-/** A policy that has line breaks keeps its author's layout. */
+/** Pretty-prints a policy, unless it already has line breaks. */
 const indent = (policy: string): string =>
   policy.includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2);
 

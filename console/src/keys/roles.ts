@@ -1,8 +1,10 @@
 /**
- * A key's administrators and users, as statements of its policy (KMS developer guide, "Default key policy").
+ * Maps between a key policy's statements and two lists of principals: the key's administrators and its users
+ * (KMS developer guide, "Default key policy"). "Role" in this file means one of these two lists, and not an
+ * IAM role.
  *
- * A statement belongs to a role if it has one of the role's names, and allows no more than the role does.
- * Only the principals of such statements are ever changed. All other statements are kept, and are shown
+ * A statement belongs to a role if it has one of the role's statement ids, and allows no more than the role
+ * does. Only the principals of such statements are ever changed. All other statements are kept, and are shown
  * beside the lists.
  */
 import { administratorActions, userActions } from '../../../src/base/aws/key-roles.ts';
@@ -102,7 +104,8 @@ export const roleOf = (statement: Statement, key: KeyKind): Role | undefined =>
   );
 
 /**
- * Returns the statements with `arns` added to a role. If the role was narrowed, they get the narrower rights.
+ * Returns the statements with `arns` added to a role. If the role was narrowed, they get the narrower
+ * permissions.
  */
 export function addMembers(
   all: readonly Statement[],

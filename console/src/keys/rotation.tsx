@@ -1,3 +1,5 @@
+/** The Rotation tab of a KMS key's page: automatic rotation, on-demand rotation and the rotation history. */
+
 import Checkbox from '@cloudscape-design/components/checkbox';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';

@@ -1,4 +1,4 @@
-/** KMS keys, and the custom key stores that hold some of them. */
+/** The routes of the Keys section: KMS keys and custom key stores. */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { KeyStorePage, KeyStoresPage } from '../hsms/key-stores.tsx';

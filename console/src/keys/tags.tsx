@@ -1,3 +1,5 @@
+/** The Tags tab of a KMS key's page, which lists, adds, edits and removes the key's tags. */
+
 import { kms, type Tag } from '../api/kms.ts';
 import { asList, useCall } from '../api/queries.ts';
 import { Actions } from '../components/details.tsx';

@@ -13,7 +13,7 @@ export type Wrapping = 'RSAES_OAEP_SHA_256' | 'RSA_AES_KEY_WRAP_SHA_256';
 export const wrappingFor = (spec: KeySpec): Wrapping =>
   keySpecs[spec].family === 'rsa' ? 'RSA_AES_KEY_WRAP_SHA_256' : 'RSAES_OAEP_SHA_256';
 
-/** `publicKey` is SubjectPublicKeyInfo in DER. */
+/** Encrypts key material under KMS's wrapping key. `publicKey` is a SubjectPublicKeyInfo in DER. */
 export async function wrapMaterial(
   wrapping: Wrapping,
   publicKey: Uint8Array,
@@ -32,8 +32,8 @@ export async function wrapMaterial(
 }
 
 /**
- * AES key wrap with padding (RFC 5649, section 4.1; RFC 3394, section 2.2.1). WebCrypto has
- * neither this mode nor ECB, but the first block of CBC with a zero IV is the block cipher.
+ * AES key wrap with padding (RFC 5649, section 4.1; RFC 3394, section 2.2.1). WebCrypto has neither this mode
+ * nor ECB, but the first block of CBC with a zero IV equals one block of ECB.
  */
 export async function wrapWithPadding(aes: AesKey, material: Bytes): Promise<Bytes> {
   const n = Math.ceil(material.length / 8);

@@ -1,6 +1,7 @@
 /**
- * OpenID Connect's authorization code flow with PKCE (RFC 7636), as a public client. It runs in a second
- * window, so that the page keeps its state. The server verifies the ID token when it is exchanged for a role.
+ * Signs in through SSO, with OpenID Connect's authorization code flow and PKCE (RFC 7636), as a public
+ * client. The flow runs in a pop-up window, so that the page keeps its state. The server verifies the ID
+ * token when it is exchanged for a role's credentials.
  */
 import { noRoleMessage } from '../../../src/base/aws/no-role-message.ts';
 import type { OidcConfig } from '../../../src/server/console/config.ts';
@@ -16,7 +17,7 @@ const base64url = (bytes: Uint8Array): string =>
   toBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 const randomText = (): string => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
-/** Passes the issuer's answer from the second window to the one that asked. */
+/** Passes the identity provider's response from the pop-up to the window that opened it. */
 export function finishCallback(): void {
   channel.postMessage(location.search);
   history.replaceState(null, '', CALLBACK_PATH);
@@ -30,7 +31,10 @@ interface Roles {
   readonly roles: readonly { readonly arn: string; readonly name: string }[];
 }
 
-/** A sign-in at the provider that still needs a role. It is kept in memory only. */
+/**
+ * A completed sign-in at the identity provider, for which the user has yet to choose a role. It is kept in
+ * memory only.
+ */
 export interface Offer {
   readonly token: string;
   /** The roles whose trust policies admit the person. There is at least one. */
@@ -38,8 +42,9 @@ export interface Offer {
 }
 
 /**
- * Signs in at the provider, and asks the server which roles of the account admit the person. It MUST be
- * called while a click is handled, or the browser blocks the window. It stays pending if that is closed.
+ * Signs in at the identity provider, and asks the server which of the account's roles the person may assume.
+ * It MUST be called from a click handler, or the browser blocks the pop-up. If the user closes the pop-up,
+ * the promise never settles.
  */
 export async function requestOffer(config: OidcConfig, account: string): Promise<Offer> {
   const popup = window.open('', '_blank', 'popup,width=520,height=680');

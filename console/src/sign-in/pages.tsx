@@ -1,3 +1,8 @@
+/**
+ * The sign-in page, and the dialog that renews an expired sign-in. Both offer SSO (if configured), a sign-in
+ * link and an access key.
+ */
+
 import Alert from '@cloudscape-design/components/alert';
 import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
@@ -36,7 +41,7 @@ export const SignInPage = () => (
   </main>
 );
 
-/** Covers the page, which keeps its state. */
+/** The dialog for an expired sign-in. It covers the page, so that the page keeps its state. */
 export const SignInDialog = () => (
   <Modal
     visible
@@ -97,7 +102,10 @@ const Method = ({ title, submit, children }: MethodProps) => (
   </form>
 );
 
-/** Returns the properties of an input. Spell checkers may send text to another site. */
+/**
+ * Returns the properties of an input. Spell checking is off, because spell checkers may send text to another
+ * site.
+ */
 function useField(initial = '') {
   const [value, setValue] = useState(initial);
   const onChange = ({ detail }: { detail: { value: string } }) => setValue(detail.value.trim());

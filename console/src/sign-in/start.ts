@@ -1,4 +1,4 @@
-/** Signs in when the page loads, by the link in its address or by an earlier session. */
+/** Signs in when the console loads, with a sign-in link in the URL or by resuming an earlier session. */
 import { createStore } from '../api/store.ts';
 import { isSignInLink, resumeSession, signInByLink } from './sign-in.ts';
 
@@ -17,8 +17,9 @@ function takeLink(): string {
 }
 
 /**
- * Another tenant's page could sign its visitor in to that tenant's account, and wait for key material to be
- * imported.
+ * Returns whether another web page opened the console. Its sign-in link must not be used: a hostile tenant
+ * could sign the visitor in to the tenant's own account, and wait for the visitor to import key material
+ * there.
  */
 function isFromOtherPage(): boolean {
   const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];

@@ -1,4 +1,4 @@
-/** What the account holds in all Regions, and its limits. */
+/** The Usage page, which shows the account's storage and HSMs in all Regions, with its limits. */
 import { lockholm } from '../api/lockholm.ts';
 import { useCall } from '../api/queries.ts';
 import { Details } from '../components/details.tsx';

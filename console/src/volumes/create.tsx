@@ -1,3 +1,5 @@
+/** The page that creates an EBS volume, either empty or from a snapshot. */
+
 import Checkbox from '@cloudscape-design/components/checkbox';
 import { useNavigate, useSearchParams } from 'react-router';
 import { ec2 } from '../api/ec2.ts';

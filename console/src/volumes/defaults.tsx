@@ -1,4 +1,7 @@
-/** The account's settings for new volumes in the Region. */
+/**
+ * The panel that shows and edits the Region's defaults for new volumes: encryption by default, and the
+ * default key.
+ */
 import { useState } from 'react';
 import { ec2 } from '../api/ec2.ts';
 import { useCall } from '../api/queries.ts';

@@ -1,4 +1,4 @@
-/** What volumes and snapshots have in common. */
+/** Helpers and table columns that the volume pages and the snapshot pages share. */
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import type { Snapshot, TagSpecification, Volume } from '../api/ec2.ts';
 import { custodyColumn } from '../components/custody-link.tsx';

@@ -1,4 +1,4 @@
-/** Volumes and their snapshots. */
+/** The routes of the pages for EBS volumes and snapshots. */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
 import { CreateVolumePage } from './create.tsx';

@@ -1,3 +1,5 @@
+/** The pages that list EBS snapshots and show one snapshot, and the dialog that creates a snapshot. */
+
 import { useState } from 'react';
 import { useParams } from 'react-router';
 import { ec2, type Snapshot } from '../api/ec2.ts';

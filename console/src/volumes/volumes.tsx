@@ -1,3 +1,5 @@
+/** The page that lists the Region's EBS volumes, and the page of one volume. */
+
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { awsCommand, lockholmCommand } from '../api/command.ts';

@@ -1,6 +1,6 @@
 /**
- * The only list of services. Init files are applied in this order, and a service imports only those before
- * it.
+ * Lists all services that the server implements. Init files are applied in this order, and a service may
+ * import only the services before it.
  */
 
 import type { ServiceDefinition } from '../platform/service/definition.ts';

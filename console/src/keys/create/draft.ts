@@ -1,4 +1,7 @@
-/** Turns the wizard's input into calls. */
+/**
+ * The input of the Create key wizard, and its conversion to a key policy, a CreateKey request and an `aws`
+ * command.
+ */
 import { awsCommand } from '../../api/command.ts';
 import {
   type CreateKeyRequest,
@@ -50,7 +53,9 @@ export const arnsOf = ({ chosen, typed }: Principals): readonly string[] => [
   ...new Set([...chosen, ...typed.split(/\s+/).filter(Boolean)]),
 ];
 
-/** KMS developer guide, "Default key policy". `root` is the ARN of the account. */
+/**
+ * Returns the new key's policy (KMS developer guide, "Default key policy"). `root` is the account's root ARN.
+ */
 export function policyOf(
   { spec, usage, origin, isMultiRegion, canDelete, ...draft }: KeyDraft,
   root: string,

@@ -1,3 +1,5 @@
+/** The input steps of the Create key wizard: type and origin, labels, administrators and users. */
+
 import Checkbox from '@cloudscape-design/components/checkbox';
 import FormField from '@cloudscape-design/components/form-field';
 import Multiselect from '@cloudscape-design/components/multiselect';

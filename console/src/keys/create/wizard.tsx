@@ -1,3 +1,7 @@
+/**
+ * The Create key wizard. It validates each step, shows a review, and then creates the KMS key and its alias.
+ */
+
 import ExpandableSection from '@cloudscape-design/components/expandable-section';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import Wizard from '@cloudscape-design/components/wizard';
@@ -17,7 +21,7 @@ import { fullAlias, keyPath, origins } from '../key.tsx';
 import { arnsOf, commandOf, emptyDraft, type KeyDraft, policyOf, requestOf } from './draft.ts';
 import { AdministratorsStep, LabelsStep, TypeStep, UsersStep, usages } from './steps.tsx';
 
-/** The problem of each step, if it has one. */
+/** Returns the validation error of each step, if any. */
 const problemsOf = ({ origin, storeId, alias }: KeyDraft): readonly (string | undefined)[] => [
   origin === 'AWS_CLOUDHSM' && storeId === '' ? 'Choose a key store.' : undefined,
   alias === '' || /^alias\/(?!aws\/)[\w/-]{1,250}$/.test(fullAlias(alias))
@@ -26,8 +30,9 @@ const problemsOf = ({ origin, storeId, alias }: KeyDraft): readonly (string | un
 ];
 
 /**
- * A key cannot be deleted at once. So the alias is checked first, and its failure does not lead to a second
- * key.
+ * Creates the key and its alias, and returns the key's id. A key cannot be deleted immediately, so the alias
+ * is checked first. If CreateAlias still fails, that is only a warning, so that the user does not retry and
+ * create a second key.
  */
 async function createKey(draft: KeyDraft, root: string): Promise<string> {
   const AliasName = draft.alias && fullAlias(draft.alias);
@@ -45,7 +50,10 @@ async function createKey(draft: KeyDraft, root: string): Promise<string> {
   return TargetKeyId;
 }
 
-/** The address may choose the origin: `?origin=EXTERNAL`, or `?origin=AWS_CLOUDHSM&store=ID`. */
+/**
+ * Returns the initial input. The URL may preselect the origin: `?origin=EXTERNAL` or
+ * `?origin=AWS_CLOUDHSM&store=ID`.
+ */
 function initialDraft(search: URLSearchParams): KeyDraft {
   const origin = search.get('origin');
   return origin === 'EXTERNAL' || origin === 'AWS_CLOUDHSM'

@@ -1,6 +1,9 @@
 /**
- * A backup of a cluster: one row of table `hsm-backup`, `<account>/<region>/<backup id>`. Its content is an
- * encrypted file on each host of the cluster (docs/internals/formats/hsm-store.md, "Backup").
+ * Defines the database record of an HSM cluster backup, and helpers that create and update it.
+ *
+ * Each backup is one row of the table `hsm-backup`, keyed by `<account>/<region>/<backup id>`. The row holds
+ * only metadata. The content is an encrypted file on each machine that runs one of the cluster's HSMs
+ * (docs/internals/formats/hsm-store.md, "Backup").
  */
 
 import type { BackupState, ClusterMode, Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -25,7 +28,7 @@ export interface BackupContent {
    * When the files were written, in milliseconds since the epoch. Absent in the image for a server's backup.
    */
   readonly completed?: number;
-  /** Whether the server's seal opens the backup, because the HSM was unattended. */
+  /** Whether the server's seal can decrypt the backup, because the HSM used automatic unlock. */
   readonly hostOpens: boolean;
   /** The number of changes of each HSM in the backup, by HSM id. */
   readonly changes: Readonly<Record<string, number>>;
@@ -42,7 +45,7 @@ export interface BackupSource {
 }
 
 export interface BackupPolicy {
-  /** With users and roles as unique ids. */
+  /** The policy's JSON, in which the ARNs of users and roles are replaced by their unique ids. */
   readonly document: string;
   /** The other accounts that an Allow statement names, whatever its conditions. `*` stands for any. */
   readonly accounts: readonly string[];
@@ -56,7 +59,7 @@ export interface BackupRecord extends AccountRegion {
   readonly created: number;
   /** When the backup will be destroyed, or was. */
   readonly deletion?: number;
-  /** Set before its first file is erased. It can then no longer be restored. */
+  /** Set before the backup's first file is erased. From then on, the backup cannot be restored. */
   readonly isErasing?: true;
   readonly neverExpires: boolean;
   readonly hsmType: string;
@@ -64,26 +67,27 @@ export interface BackupRecord extends AccountRegion {
   readonly start: Mode;
   readonly family: string;
   readonly initialization: Initialization;
-  /** As in its cluster. If absent, the server's own machine has the file. */
+  /** A copy of `ClusterRecord.elsewhere`. If absent, the file is on the server's own machine. */
   readonly elsewhere?: string;
   /**
-   * The other machines that may have a file of it; `elsewhere` if absent. A machine is listed before it
-   * writes the file, and until it has erased it, which can be after the backup is DELETED.
+   * The remote machines that may have a file of this backup. Defaults to `elsewhere`. A machine is added
+   * before it writes the file and removed after it has erased the file, which can be after the backup is
+   * DELETED.
    */
   readonly machines?: readonly string[];
-  /** The device that holds the cluster's keys. The backup has only their labels, and the PIN. */
+  /** The hardware HSM that holds the cluster's keys. The backup has only their labels, and the PIN. */
   readonly device?: string;
   readonly tags: readonly Tag[];
   /** Set when the backup is READY. */
   readonly content?: BackupContent;
   /**
-   * Set in a copy, which has `created` and `clusterId` of its source, but is not among that cluster's
-   * backups.
+   * Set if this backup is a copy from another Region. A copy keeps the `created` and `clusterId` of its
+   * source, but does not count as one of that cluster's backups.
    */
   readonly source?: BackupSource;
   readonly policy?: BackupPolicy;
   /**
-   * The other accounts that created a cluster from it. They stay after the policy or the backup is deleted.
+   * The other accounts that created a cluster from this backup. The list outlives the policy and the backup.
    */
   readonly restoredBy?: readonly AccountId[];
 }
@@ -124,7 +128,10 @@ export const putBackup = (stored: StoredBackup, change: Partial<BackupRecord>): 
 export const remoteCopiesOf = ({ machines, elsewhere, state }: BackupRecord): readonly string[] =>
   machines ?? (elsewhere === undefined || state === 'DELETED' ? [] : [elsewhere]);
 
-/** A host states the size of its file, and must not be able to overflow the ledger's sums. */
+/**
+ * The highest charge for one backup, in bytes. A host reports the size of its own file, and must not be able
+ * to overflow the usage totals.
+ */
 const MAX_CHARGE = 2 ** 32;
 
 /** Returns the bytes that an account pays for a backup. Files on its own machines are free. */

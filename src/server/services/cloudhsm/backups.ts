@@ -18,22 +18,28 @@ export class Backups {
     return this.#rows.get(hsmBackupTable, backupRowId(accountRegion, id));
   }
 
-  /** Includes destroyed backups. In byte order of the ids. */
+  /** Returns all backups of the account and Region, including destroyed ones, sorted by id. */
   all(accountRegion: AccountRegion): Promise<readonly StoredBackup[]> {
     return Array.fromAsync(scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion)));
   }
 
-  /** The backups in every Region, of one account or of all. It rejects for a damaged one only at its end. */
+  /**
+   * Yields the backups of one account, or of all accounts, in every Region. If a row is damaged, the
+   * iteration throws after it has yielded all intact rows.
+   */
   everywhere(account = ''): AsyncIterable<StoredBackup> {
     return scanIntactFirst(this.#rows, hsmBackupTable, account);
   }
 
-  /** The backups of all accounts, without damaged ones. This is for code that treats each backup alone. */
+  /**
+   * Yields the backups of all accounts, skipping damaged rows. Use it only if each backup is handled
+   * independently.
+   */
   intact(): AsyncIterable<StoredBackup> {
     return scanSkippingDamage(this.#rows, hsmBackupTable, '');
   }
 
-  /** Newest first, without copies. */
+  /** Returns the cluster's backups, newest first. Copies from other Regions are excluded. */
   async ofCluster(accountRegion: AccountRegion, clusterId: string): Promise<readonly StoredBackup[]> {
     const all = await this.all(accountRegion);
     return all

@@ -1,4 +1,7 @@
-/** The services that the operations of CloudHSM v2 use. */
+/**
+ * Defines the dependencies that every CloudHSM v2 operation receives, and the helper that declares an
+ * operation.
+ */
 
 import type { Call } from '../../../base/aws/call.ts';
 import type * as model from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -40,11 +43,11 @@ export interface CloudHsm {
   readonly network: HsmNetwork;
   readonly authorizer: Authorizer;
   serves(region: Region): boolean;
-  /** The devices of the server's own machine. */
+  /** Returns the hardware HSMs that are attached to the server's own machine. */
   devices(): readonly Device[];
-  /** The networks in which the machines of tenants may be. */
+  /** Returns the networks in which tenants may run their own HSM machines. */
   allowList(): readonly string[];
-  /** To be called after a change of the cluster's row, so that the HSMs are brought into line with it. */
+  /** Makes the HSMs match the cluster's row, in the background. Call it with the row id after each change. */
   reconcile(cluster: string): void;
 }
 

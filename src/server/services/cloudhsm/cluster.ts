@@ -1,6 +1,11 @@
 /**
- * A cluster: one row of table `hsm-cluster`, `<account>/<region>/<cluster id>`, with its HSMs. The row has
- * the desired state; the reported state of each HSM is in keys/hsm-host/hosts.ts.
+ * Defines the database record of a CloudHSM cluster and its HSMs, and helpers that update it.
+ *
+ * Each cluster is one row of the table `hsm-cluster`, keyed by `<account>/<region>/<cluster id>`. The row
+ * holds the desired state. The state that each HSM reports is tracked in keys/hsm-host/hosts.ts.
+ *
+ * A "family" is a cluster together with all clusters that were restored from its backups. They share one
+ * cluster key.
  */
 
 import type { SecretsLocation } from '../../../base/aws/secrets-tag.ts';
@@ -35,28 +40,31 @@ export interface HsmRecord {
   readonly machine?: string;
   readonly state: 'CREATE_IN_PROGRESS' | 'ACTIVE' | 'DELETE_IN_PROGRESS';
   readonly beginning: Bootstrap;
-  /** The backup that it is restored from. */
+  /** The backup from which the HSM is restored. */
   readonly backupId?: string;
   /**
    * When the HSM was first found locked, in milliseconds since the epoch; null while it is unlocked. Until
-   * then its memory had the cluster's keys, which the custody report shows.
+   * that time, its memory held the cluster's keys, which the custody report shows.
    */
   readonly lockedSince?: number | null;
   /** The tampering that the HSM reported; null once it has verified its files again. */
   readonly tampering?: Tampering | null;
   /** The backup that is made before the HSM is erased. */
   readonly lastBackup?: string;
-  /** The size of its logs of keys and of audit entries, for the ledger. It is absent while they are small. */
+  /**
+   * The size of the HSM's key log and audit log, which is charged to the account. Absent while the logs are
+   * small.
+   */
   readonly logBytes?: number;
   /** Set on the last HSM before its removal, once all of the cluster's exports are recorded. */
   readonly heard?: boolean;
   /** Milliseconds since the epoch. */
   readonly created: number;
-  /** When DeleteHsm was called. Later changes of the cluster no longer reach it. */
+  /** When DeleteHsm was called. Later changes of the cluster no longer reach this HSM. */
   readonly deleted?: number;
   /** The cluster's mode at that time. */
   readonly deletedIn?: Mode;
-  /** When its owner gave it up. In `lost`, it is then never erased. */
+  /** When the owner marked the HSM as lost. Such an HSM is never erased, even if its machine returns. */
   readonly givenUp?: number;
 }
 
@@ -64,12 +72,13 @@ export interface HsmRecord {
 export interface MachineRecord {
   readonly id: string;
   /**
-   * Every name that the settings have had for it, the latest last. Declared facts refer to it by these names.
+   * Every name that the configuration has used for the machine, oldest first. Custody declarations refer to
+   * the machine by these names.
    */
   readonly names: readonly string[];
   /**
-   * For a tenant's machine, its `added` when it got the cluster's first HSM. No later addition counts for the
-   * cluster.
+   * For a tenant's machine, the value of `TenantMachine.added` when the machine got the cluster's first HSM.
+   * If the machine is added again later, this value still applies to the cluster.
    */
   readonly added?: number;
   /** When it got the cluster's first HSM, in milliseconds since the epoch. Rows of 0.4.0 lack it. */
@@ -80,15 +89,20 @@ export interface Initialization {
   /** PEM. */
   readonly clusterCertificate: string;
   readonly trustAnchor: string;
-  /** The fingerprint of the cluster key that activation made, if it made one. No receipt predates it. */
+  /**
+   * The fingerprint of the cluster key that activation generated, if any. No receipt is older than this key.
+   */
   readonly activationKey?: string;
-  /** The certificates that an administrator has installed since. The first ones still name the family. */
+  /**
+   * The renewed certificates that an administrator has installed. The original ones still identify the
+   * family.
+   */
   readonly renewal?: Certification;
 }
 
 /**
- * When each value of the tag `lockholm:secrets-on` was last stated, in milliseconds since the epoch. None is
- * ever removed, because copies may remain.
+ * When the tag `lockholm:secrets-on` was last set to each location, in milliseconds since the epoch. Entries
+ * are never removed, because copies of the secrets may remain in an earlier location.
  */
 export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
 
@@ -96,13 +110,14 @@ export type SecretsHistory = Readonly<Partial<Record<SecretsLocation, number>>>;
 export interface ClusterQuorum {
   /** The number of administrators who must approve, at least 2. */
   readonly size: number;
-  /** When it was set, by the clock of an HSM. It only tells one setting from the next. */
+  /** When the quorum was set, by an HSM's clock. It serves only to distinguish one setting from the next. */
   readonly since: number;
-  /** Whether an administrator has a password that another one chose. */
+  /** Whether any administrator has a password that another administrator chose. */
   readonly hasGivenPasswords: boolean;
   /**
-   * When the owner stated that only a keeper has the unlock code, in milliseconds since the epoch. Every
-   * later backup has the quorum and that code. Absent if that was not stated, or may no longer hold.
+   * When the owner declared that only a designated holder has the unlock code, in milliseconds since the
+   * epoch. Every later backup is protected by the quorum and that code. Absent if there is no such
+   * declaration, or if it may no longer be true.
    */
   readonly keeperSince?: number;
 }
@@ -116,13 +131,16 @@ export interface ClusterRecord extends AccountRegion {
   readonly hsmType: string;
   readonly mode: ClusterMode;
   /**
-   * How its HSMs start (docs/kms/cloudhsm-clusters.md). Once it has HSMs, this follows the mode that they
-   * report.
+   * Whether the HSMs are unlocked manually (`attended`) or automatically (docs/kms/cloudhsm-clusters.md).
+   * Once the cluster has HSMs, this follows the mode that they report.
    */
   readonly start: Mode;
-  /** Set for good when it leaves unattended mode, because a thief from that time has its keys. */
+  /**
+   * Set permanently when the cluster switches to manual unlock, because an attacker who stole the server
+   * before the switch has the cluster's keys.
+   */
   readonly wasUnattended?: true;
-  /** The device that holds its keys. All clusters of a family have the same. */
+  /** The hardware HSM that holds the cluster's keys. All clusters of a family use the same one. */
   readonly device?: string;
   /** Subnet by availability zone. */
   readonly subnets: Readonly<Record<string, string>>;
@@ -132,9 +150,11 @@ export interface ClusterRecord extends AccountRegion {
   readonly sourceAccount?: AccountId;
   /** The first cluster of the family: clusters restored from backups have the same cluster key. */
   readonly family: string;
-  /** The id of the machine of its first HSM. Absent for the server's own, which then has all of its HSMs. */
+  /**
+   * The id of the remote machine that got the first HSM. If absent, all HSMs run on the server's own machine.
+   */
   readonly elsewhere?: string;
-  /** Every other machine that has had one of its HSMs. Read it with `machinesOf`. */
+  /** Every remote machine that has run one of the cluster's HSMs. Read it with `machinesOf`. */
   readonly machines?: readonly MachineRecord[];
   /** In rows without `machines`: the names of the machine `elsewhere`. */
   readonly machineNames?: readonly string[];
@@ -146,24 +166,25 @@ export interface ClusterRecord extends AccountRegion {
   readonly clusterKeys?: readonly string[];
   readonly tags: readonly Tag[];
   readonly secretsOn?: SecretsHistory;
-  /** Absent or null if there is none, as with HSMs of version 0.3.0. */
+  /** Absent or null if the cluster has no quorum, as with HSMs of version 0.3.0. */
   readonly quorum?: ClusterQuorum | null;
   readonly hsms: readonly HsmRecord[];
   /**
-   * HSMs that were deleted while their machine could not be reached. They are erased if it comes back, unless
-   * given up.
+   * HSMs that were deleted while their machine was unreachable. They are erased if the machine returns,
+   * unless they were marked as lost.
    */
   readonly lost?: readonly HsmRecord[];
   /** The total hours of HSMs that were removed, each rounded up as AWS bills them. */
   readonly meteredHours?: number;
   /**
-   * Some exports may never be known: the last HSM was removed before all were recorded, or a restore lost a
-   * record.
+   * Set if some key exports may never be known: the last HSM was removed before all exports were recorded, or
+   * a restore lost a record.
    */
   readonly unheard?: boolean;
   /**
-   * A limit has ended a reading of its exports, so they count as unknown whenever they cannot be read in
-   * full. It stays set, because a tenant's machine could otherwise cause commits without end.
+   * Set if a limit has interrupted a read of the cluster's key exports. From then on, the exports count as
+   * unknown whenever they cannot be read in full. The flag is never cleared, because a tenant's machine could
+   * otherwise cause unlimited commits.
    */
   readonly wasCutShort?: boolean;
   /** When the next daily backup is due; set since the activation. */

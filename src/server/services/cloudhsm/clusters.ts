@@ -10,8 +10,9 @@ import { clusterRowId, clusterTable, type StoredCluster } from './cluster.ts';
 import { resourceNotFound } from './errors.ts';
 
 /**
- * Written by every change that counts towards the quotas of `<account>/<region>`, so that concurrent ones
- * conflict. Copies of backups write `<account>/copies`, and new machines `<account>/machines`.
+ * Rows that serialize quota checks. Every change that counts towards a quota writes the row
+ * `<account>/<region>`, so that concurrent changes conflict. Backup copies write `<account>/copies`, and new
+ * machines write `<account>/machines`.
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
@@ -36,17 +37,23 @@ export class Clusters {
     return this.#rows.get(clusterTable, clusterRowId(accountRegion, id));
   }
 
-  /** Includes deleted clusters. In byte order of the ids. */
+  /** Returns all clusters of the account and Region, including deleted ones, sorted by id. */
   all(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
     return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
   }
 
-  /** The clusters in every Region, of one account or of all. It rejects for a damaged one only at its end. */
+  /**
+   * Yields the clusters of one account, or of all accounts, in every Region. If a row is damaged, the
+   * iteration throws after it has yielded all intact rows.
+   */
   everywhere(account = ''): AsyncIterable<StoredCluster> {
     return scanIntactFirst(this.#rows, clusterTable, account);
   }
 
-  /** The clusters of all accounts, without damaged ones. This is for code that treats each cluster alone. */
+  /**
+   * Yields the clusters of all accounts, skipping damaged rows. Use it only if each cluster is handled
+   * independently.
+   */
   intact(): AsyncIterable<StoredCluster> {
     return scanSkippingDamage(this.#rows, clusterTable, '');
   }

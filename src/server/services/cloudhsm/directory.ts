@@ -1,4 +1,7 @@
-/** Clusters for other parts of the server: custom key stores, commands, the custody report. */
+/**
+ * Gives other parts of the server (custom key stores, operator commands, the custody report) a read-only view
+ * of the HSM clusters.
+ */
 
 import type { Cluster } from '../../../base/aws/shapes/cloudhsmv2.ts';
 import type { AccountRegion } from '../../../base/ids.ts';
@@ -22,7 +25,7 @@ export interface HsmEntry {
   readonly zone: string;
   /** The TCP address. TLS terminates inside the HSM (keys/hsm/client/connection.ts). */
   readonly address: HsmAddress;
-  /** Why the server must not connect to that address, if so. */
+  /** If set, the reason why the server must not connect to that address. */
   readonly refusal?: string;
   /** Undefined while the state is not known. */
   readonly state: HsmState | undefined;
@@ -31,10 +34,10 @@ export interface HsmEntry {
   /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
   readonly identity: string;
   /**
-   * The fingerprint of the cluster key that its certificate must be under; undefined while that is not known.
+   * The fingerprint of the cluster key that must have issued the HSM's certificate. Undefined while unknown.
    */
   readonly clusterKey?: string | undefined;
-  /** The certificates that it must have now; undefined before the cluster is initialized. */
+  /** The certificates that the HSM must present; undefined before the cluster is initialized. */
   readonly certification?: Certification | undefined;
   readonly isExpired: boolean;
   /** Milliseconds since the epoch. */
@@ -47,12 +50,15 @@ export interface ClusterEntry extends AccountRegion {
   readonly start: Mode;
   /** PEM of the customer's present CA; undefined before the cluster is initialized. */
   readonly trustAnchor: string | undefined;
-  /** The first certificate in PEM, its SHA-256, and that of its key. All clusters of a family share them. */
+  /**
+   * The original certificate in PEM. The next fields hold its SHA-256 and that of its key. Clusters that were
+   * restored from backups share all three with their source.
+   */
   readonly clusterCertificate: string | undefined;
   readonly clusterCertificateFingerprint: string | undefined;
   readonly hasDevice?: boolean;
   readonly firstKey: string | undefined;
-  /** The first cluster of the family. */
+  /** The id of the original cluster, which differs from `id` if this one was restored from a backup. */
   readonly family: string;
   readonly hsms: readonly HsmEntry[];
   /** The ids of deleted HSMs that are not erased yet, because their machine cannot be reached. */
@@ -69,13 +75,13 @@ export class ClusterDirectory {
     this.#parts = parts;
   }
 
-  /** Undefined if there is none in this account and Region, or if it was deleted. */
+  /** Returns the cluster, or undefined if it is deleted or does not exist in this account and Region. */
   async find(accountRegion: AccountRegion, id: string): Promise<ClusterEntry | undefined> {
     const found = await this.#parts.clusters.get(accountRegion, id);
     return found === undefined || found.value.state === 'DELETED' ? undefined : this.#entry(found.value);
   }
 
-  /** See `RemoteImages.awaitImage`. */
+  /** Waits until the server's backup has the cluster's current keys. See `RemoteImages.awaitImage`. */
   async awaitBackup(accountRegion: AccountRegion, id: string): Promise<void> {
     const found = await this.#parts.clusters.get(accountRegion, id);
     if (found !== undefined) await this.#parts.images.awaitImage(found.value);
@@ -86,7 +92,10 @@ export class ClusterDirectory {
     return found.filter(({ state }) => state !== 'DELETED').map((cluster) => this.#entry(cluster));
   }
 
-  /** For commands, which know only the ids of clusters. Damaged ones are left out. */
+  /**
+   * Returns the clusters of all accounts and Regions, for commands that have only a cluster id. Skips damaged
+   * rows.
+   */
   async everywhere(): Promise<readonly ClusterEntry[]> {
     const found = await Array.fromAsync(this.#parts.clusters.intact());
     return found.filter(({ value }) => value.state !== 'DELETED').map(({ value }) => this.#entry(value));

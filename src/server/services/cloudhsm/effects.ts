@@ -1,6 +1,9 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
-/** The keys of a cluster need a login to its HSMs, which this API does not give. */
+/**
+ * Declares for the custody report how each CloudHSM operation can give access to data. None can, because
+ * using a cluster's keys requires a login to its HSMs, which this API does not provide.
+ */
 export const effects = {
   CopyBackupToRegion: 'none',
   CreateCluster: 'none',

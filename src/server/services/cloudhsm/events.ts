@@ -1,11 +1,15 @@
-/** Changes of clusters that Lockholm makes without a request, journalled as service events of CloudTrail. */
+/**
+ * The audit events (CloudTrail service events) for changes that Lockholm makes to clusters in the background.
+ */
 import type { AccountRegion } from '../../../base/ids.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { RowsChange } from '../../platform/database/rows-contract.ts';
 
 /**
- * `UpdateCluster`: the row was updated from the reports of its HSMs. `RecordExports`, `RecordUnwrapped`: keys
- * were exported from the HSMs, or unwrapped into them. `RecordAuditHead`: the end of an HSM's audit log.
+ * The event names. Those that do not explain themselves are:
+ * - `UpdateCluster`: the row was updated from the reports of its HSMs.
+ * - `RecordExports`, `RecordUnwrapped`: keys were exported from the HSMs, or unwrapped into them.
+ * - `RecordAuditHead`: the latest hash of an HSM's own audit log was recorded.
  */
 export type ClusterEventName =
   | 'CreateCluster'
@@ -32,6 +36,6 @@ export interface ClusterEvent extends AccountRegion {
 }
 
 export interface ClusterEvents {
-  /** Makes the change and its journal entry durable together, as a call's `commit` does. */
+  /** Makes the change and its audit log entry durable together, as a call's `commit` does. */
   commit(change: RowsChange, event: ClusterEvent): Promise<void>;
 }

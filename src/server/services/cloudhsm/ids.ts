@@ -22,7 +22,7 @@ const CLUSTER = /^(?:arn:[a-z-]+:cloudhsm:[a-z0-9-]+:[0-9]{12}:cluster\/)?(clust
 /** Returns the id in a cluster's id or ARN; undefined if the text is neither. */
 export const clusterIdIn = (text: string): string | undefined => CLUSTER.exec(text)?.[1];
 
-/** An id in the form of EC2, derived from `of`. No such network resource exists. */
+/** Returns an id in EC2's format, derived from `of`. No such network resource exists. */
 export const networkId = (kind: 'eni' | 'sg' | 'vpc', of: string): string =>
   `${kind}-${createHash('sha256').update(`${kind}\0${of}`).digest('hex').slice(0, HEX)}`;
 

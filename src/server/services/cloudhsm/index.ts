@@ -1,4 +1,7 @@
-/** AWS CloudHSM v2. A reset keeps its tables, because the processes of HSMs keep running. */
+/**
+ * Defines the AWS CloudHSM v2 service, and exports what other directories may use. A server reset keeps the
+ * service's tables, because the HSM processes keep running.
+ */
 
 import * as model from '../../../base/aws/shapes/cloudhsmv2.ts';
 import { defineService } from '../../platform/service/definition.ts';
@@ -49,7 +52,7 @@ export const cloudHsmService = defineService({
   effects,
   atLimit: { RestoreBackup: 'allowed', PutResourcePolicy: 'overdraft' },
   inConsole: 'all',
-  // The file of a backup names no others, and a reset keeps it.
+  // A backup's file refers to no other files, and a reset keeps it.
   content: { listedFiles: async () => [], free: () => undefined },
   init: 'none',
   problems: cloudHsmProblems,

@@ -1,4 +1,4 @@
-/** The problems of HSMs, their clusters and their devices. */
+/** Defines the monitoring alerts for HSMs, clusters and hardware HSMs, and how each one is detected. */
 
 import { DAY_MS } from '../../../base/clock.ts';
 import type { Problems } from '../../platform/service/problems.ts';

@@ -1,4 +1,7 @@
-/** Clusters and backups as resource types. */
+/**
+ * Defines clusters and backups as resource types, which is how the request pipeline loads them, reads their
+ * tags and policies, and authorizes calls on them.
+ */
 
 import type { Resolver } from '../../platform/service/operation.ts';
 import { existing, noResource } from '../../platform/service/resolvers.ts';
@@ -48,8 +51,8 @@ export const backupResource = regionalResource({
 });
 
 /**
- * For an operation on the policy of the backup that ResourceArn names. A policy can allow no such operation,
- * so other accounts are always refused.
+ * Resolves the backup that ResourceArn names, for the operations on its resource policy. A resource policy
+ * cannot allow these operations, so other accounts are always refused.
  */
 export const policyOwner: Resolver<
   { readonly ResourceArn?: string | undefined },
@@ -65,7 +68,7 @@ export const policyOwner: Resolver<
   return { targets, resolved };
 };
 
-/** For an operation on the cluster or backup that ResourceId names. */
+/** Resolves the cluster or backup that ResourceId names. */
 export const clusterOrBackup: Resolver<{ readonly ResourceId: string }, Tagged, CloudHsm> = async (
   input,
   ...rest

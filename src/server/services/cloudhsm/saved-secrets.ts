@@ -1,4 +1,7 @@
-/** Keeps the history of a cluster's tag `lockholm:secrets-on` for the custody report. */
+/**
+ * Records the history of a cluster's tag `lockholm:secrets-on`, with which the owner declares where the
+ * cluster's secrets are stored. The custody report uses this history.
+ */
 
 import { SECRETS_TAG, secretsLocations, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
 import type { Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -7,9 +10,9 @@ import type { ClusterRecord } from './cluster.ts';
 import { tagError } from './errors.ts';
 
 /**
- * Returns the change that new tags make to a cluster, which is undefined if it is being created. Throws
- * CloudHsmTagException for an unknown location, and for `keeper` unless the cluster is attended and has a
- * quorum.
+ * Returns the fields of the cluster's row that change because of new tags. `cluster` is undefined during
+ * CreateCluster. Throws CloudHsmTagException for an unknown location, and for the value `keeper` unless the
+ * cluster has manual unlock and a quorum.
  */
 export function recordSecretsTag(
   tags: readonly Tag[],

@@ -1,4 +1,7 @@
-/** Connects CloudHSM with database, journal, jobs and the host of the HSMs. */
+/**
+ * Starts the CloudHSM service: connects it to the database, the audit log, the job runner and the HSM hosts,
+ * and runs the reconciler that keeps the HSMs in the state that their rows describe.
+ */
 
 import type { Clock } from '../../../base/clock.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';

@@ -1,4 +1,7 @@
-/** Tags of clusters and backups, and the one that chooses how a cluster's HSMs start. */
+/**
+ * Validates and updates the tags of clusters and backups. Tags that begin with `lockholm:` configure features
+ * that the AWS API has no parameter for, such as the unlock mode.
+ */
 
 import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
 import type { Tag } from '../../../base/aws/shapes/cloudhsmv2.ts';
@@ -10,7 +13,10 @@ import { putBackup, type StoredBackup } from './backup.ts';
 import { putCluster, type StoredCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
 
-/** `attended` or `unattended`, given to CreateCluster: docs/kms/cloudhsm-clusters.md. */
+/**
+ * The tag of CreateCluster that selects manual (`attended`) or automatic (`unattended`) unlock. See
+ * docs/kms/cloudhsm-clusters.md.
+ */
 export const MODE_TAG = 'lockholm:mode';
 /**
  * The networks from which clients may connect to a cluster's HSMs, separated by spaces. It replaces a

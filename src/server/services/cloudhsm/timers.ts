@@ -1,4 +1,8 @@
-/** The durable jobs that are committed with changes to clusters. */
+/**
+ * Defines the background jobs of clusters, HSMs and backups. Each function of `clusterTimers` returns a
+ * database change that schedules one job, so that the job is committed together with the change that needs
+ * it.
+ */
 import type { AccountRegion } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { unschedule } from '../../platform/jobs/job-record.ts';

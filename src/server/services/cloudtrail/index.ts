@@ -1,6 +1,6 @@
 /**
- * CloudTrail's event history, read from the journal. There are no trails, because every call is always
- * journalled.
+ * Defines the CloudTrail service, which serves event history from the audit log. There are no trails to
+ * configure, because every call is always logged.
  */
 
 import * as model from '../../../base/aws/shapes/cloudtrail.ts';

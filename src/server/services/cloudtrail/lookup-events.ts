@@ -1,3 +1,8 @@
+/**
+ * CloudTrail's LookupEvents operation, which searches the account's audit log and returns events in AWS's
+ * format.
+ */
+
 import type * as model from '../../../base/aws/shapes/cloudtrail.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';

@@ -1,5 +1,6 @@
 /**
- * Searches an account's log, one bounded page at a time: docs/internals/decisions/tenant-proofs.md#searching.
+ * Searches an account's part of the audit log, in pages that are limited in time and size. See
+ * docs/internals/decisions/tenant-proofs.md#searching.
  */
 
 import { makePageToken, parsePageToken } from '../../../base/aws/paging.ts';
@@ -28,11 +29,11 @@ export interface SearchRequest {
 export interface SearchResult {
   /** Absent if the search reached the end of the log. */
   readonly NextToken?: string;
-  /** Starts a search, oldest first, of the events that were written after this page began. */
+  /** A token for a later search, oldest first, of the events that were written after this page began. */
   readonly FollowToken: string;
 }
 
-/** Receives an event and its size in bytes. `full` ends the page before this event. */
+/** Receives an event and its size in bytes. Returning `full` ends the page before this event. */
 export type Visitor = (event: ParsedEvent, bytes: number) => 'full' | undefined;
 
 const PER_ACCOUNT = 8;
@@ -42,6 +43,7 @@ const refusal = () => new ServiceError('ThrottlingException', 'Rate exceeded');
 const PAGE_MS = 250;
 const PAGE_BYTES = 2 * 1024 * 1024;
 
+/** Runs log searches for all accounts. Accounts take turns, so that one cannot starve the others. */
 export class LogSearch {
   readonly #log: AccountLog;
   readonly #queue = new FairQueue(AT_ONCE, { open: { max: PER_ACCOUNT, refusal } });

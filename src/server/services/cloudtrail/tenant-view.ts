@@ -1,6 +1,6 @@
 /**
- * The journal has facts for the operator that a tenant must not learn. Filters MUST see only the tenant's
- * view.
+ * Removes from audit events the details that only the operator may see, such as other accounts' resources.
+ * Search filters MUST run on this view, or a tenant could infer the hidden details from which events match.
  */
 
 import type { LogEntry } from '../../../base/aws/shapes/lockholm.ts';
@@ -51,7 +51,10 @@ function withoutForeignResources(event: ParsedEvent, requestParameters: JsonObje
   return { envelope, body: { ...rest, resources, ...(requestParameters && { requestParameters }) } };
 }
 
-/** The summary does not say which of its calls were authorised. */
+/**
+ * Removes the resources from a summary of throttled calls, because it does not record which calls were
+ * authorised.
+ */
 function withoutThrottledResources({ envelope, body }: ParsedEvent): ParsedEvent {
   const data = body?.additionalEventData;
   if (body === undefined || !Array.isArray(data?.groups)) return { envelope, body };

@@ -1,4 +1,7 @@
-/** The errors of the EBS direct APIs, most of which have a reason. */
+/**
+ * The errors of the EBS direct APIs, and translations of KMS, EC2 and volume host errors into them. Most of
+ * these errors carry a `Reason` besides their code.
+ */
 
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
@@ -38,7 +41,7 @@ export function reasonOf(error: ServiceError): string | undefined {
   return error.code === 'AccessDeniedException' ? 'UNAUTHORIZED_ACCOUNT' : undefined;
 }
 
-/** Rethrows a refusal by KMS in this service's terms. */
+/** Rethrows a KMS client error as the corresponding EBS error. */
 export function keyFailure(error: unknown): never {
   if (!(error instanceof ServiceError) || error.fault === 'server' || error.code === 'ThrottlingException')
     throw error;
@@ -47,7 +50,7 @@ export function keyFailure(error: unknown): never {
     : invalid('INVALID_CUSTOMER_KEY', error.message);
 }
 
-/** Rethrows an error of the code that StartSnapshot shares with EC2 in this service's terms. */
+/** Rethrows an error from the code that StartSnapshot shares with EC2 as the corresponding EBS error. */
 export function creationFailure(error: unknown): never {
   if (!(error instanceof ServiceError) || error instanceof EbsError) throw error;
   if (['ResourceLimitExceeded', 'InsufficientVolumeCapacity'].includes(error.code))

@@ -1,5 +1,6 @@
 /**
- * The EBS direct APIs, which read and write the blocks of EC2's snapshots: docs/storage/ebs-direct-apis.md.
+ * Defines the EBS direct APIs, which read and write the blocks of EC2's snapshots:
+ * docs/storage/ebs-direct-apis.md.
  */
 
 import * as model from '../../../base/aws/shapes/ebs.ts';

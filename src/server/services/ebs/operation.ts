@@ -1,4 +1,7 @@
-/** What the six operations share. */
+/**
+ * Helpers that the operations of the EBS direct APIs share: looking up the snapshot, checking a block index,
+ * and decrypting the snapshot's data key.
+ */
 
 import type * as model from '../../../base/aws/shapes/ebs.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
@@ -8,8 +11,8 @@ import { contextOf, type Ec2, findSnapshot, GIB, type SnapshotRecord, snapshotTa
 import { invalid, keyFailure, noSuchSnapshot } from './errors.ts';
 
 /**
- * The operations run on EC2's platform, so KMS sees them as calls via EC2, which the policy of `aws/ebs`
- * requires.
+ * Defines an operation. It uses EC2's dependencies, so KMS sees its calls as made via EC2, which the policy
+ * of `aws/ebs` requires.
  */
 export const operation = operationsOf<typeof model, Ec2>();
 
@@ -47,8 +50,8 @@ export function requireIndex({ size }: SnapshotRecord, index: number): void {
 }
 
 /**
- * Decrypts the data key as the caller, if there is one. It is never cached, so a disabled key stops the next
- * call.
+ * Decrypts the snapshot's data key, if any, with the caller's permissions, and passes it to `use`. The key is
+ * never cached, so disabling the KMS key stops the next call.
  */
 export async function withDataKey<T>(
   { dataKeys }: Ec2,

@@ -1,5 +1,6 @@
 /**
- * Block tokens and page tokens. They catch a client's mistakes, and give no access: every call is authorised.
+ * Creates and parses the block tokens and page tokens of the EBS direct APIs. Tokens are not signed: they
+ * only catch a client's mistakes, and every call is authorised separately.
  */
 
 import type { ListSnapshotBlocksRequest } from '../../../base/aws/shapes/ebs.ts';

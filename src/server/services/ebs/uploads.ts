@@ -1,4 +1,6 @@
-/** The blocks that were written to a pending snapshot, and the timer that ends an upload. */
+/**
+ * Tracks the blocks that are uploaded to a pending snapshot, and runs the job that fails an abandoned upload.
+ */
 
 import { deriveBlocks } from '../../../base/crypto/kdf.ts';
 import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
@@ -9,9 +11,12 @@ import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import { handlersOf, schedulerOf } from '../../platform/service/jobs.ts';
 import { release, snapshotTable } from '../ec2/index.ts';
 
-/** Ids are those of `blockRowId`. docs/internals/formats/volume-capture.md describes the checksum. */
+/**
+ * One row per uploaded block, keyed by `blockRowId`. See docs/internals/formats/volume-capture.md for the
+ * checksum.
+ */
 export const blockTable = defineTable<{
-  /** It is absent from before the block is written until the write is durable. */
+  /** The block's encrypted checksum. Absent while a write of the block is in progress. */
   readonly checksum?: string;
   readonly salt: string;
   readonly time: number;
@@ -19,7 +24,7 @@ export const blockTable = defineTable<{
   name: 'snapshot-block',
   sinceSchema: 9,
   secret: 'none',
-  // A restore fails every unfinished upload.
+  // These rows need no backup, because a restore fails every unfinished upload.
   backup: 'never',
   isDeciding: false,
   onReset: 'clear',
@@ -34,8 +39,8 @@ export const blockRowId = (snapshotRow: string, index: number): string =>
 export const blocksOf = (rows: Rows, snapshotRow: string) => scanAll(rows, blockTable, `${snapshotRow}/`);
 
 /**
- * Encrypts or decrypts a checksum in base64, which would confirm a guess of the plaintext. A salt MUST NOT be
- * reused.
+ * Encrypts or decrypts a base64 checksum. A plaintext checksum would let an attacker confirm a guess of the
+ * block's content. A salt MUST NOT be reused.
  */
 export function maskChecksum(key: Uint8Array | undefined, salt: string, checksum: string): string {
   if (key === undefined) return checksum;

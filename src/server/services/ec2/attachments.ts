@@ -1,10 +1,11 @@
 /**
- * Makes the volume host agree with the rows about which volumes are attached.
+ * Keeps the volume host, the process that serves volumes to clients, in sync with the attachments in the
+ * database. An "export" is a volume that the host currently serves.
  *
  * The database and the host cannot be changed in one transaction, and either can restart. A volume must never
  * stay reachable after the API reports it as detached. So an attachment is committed before the host exports
- * it, and leaves its row only after its export has ended. If a call is interrupted between the two steps,
- * `settle` or `reconcile` completes it. The leader's `reconcile` exports what the host lacks, and ends the
+ * it, and is removed from its row only after its export has ended. If a call is interrupted between the two
+ * steps, `settle` or `reconcile` completes it. On the leader, `reconcile` starts missing exports and ends
  * exports that have no row.
  */
 
@@ -39,7 +40,10 @@ import {
 import { writerOf } from './writers.ts';
 
 export const SALT_SIZE = 32;
-/** At 16 connections each, one account can take a quarter of those that the volume host accepts. */
+/**
+ * The most attachments per account. At 16 connections each, they use a quarter of the volume host's
+ * connections.
+ */
 const MAX_ATTACHMENTS = 128;
 const RETRY_MS = 1000;
 const pauseAfter = exponentialBackoff(RETRY_MS, 60_000);
@@ -50,6 +54,7 @@ function beginDetaching(volume: Stored<VolumeRecord>): RowsChange {
   return volumeTable.update(volume, { ...volume.value, attachment: { ...attachment, state: 'detaching' } });
 }
 
+/** Starts, ends and reconciles the exports of attached volumes on the volume host. */
 export class Attachments {
   readonly #platform: Platform;
   readonly #failures = new Map<string, string>();
@@ -72,8 +77,8 @@ export class Attachments {
   }
 
   /**
-   * Returns a test of whether a volume cannot be served. Only the leader knows its failures, so a node asks
-   * the host.
+   * Returns a predicate for volumes that cannot be served. In a high-availability cluster only the leader
+   * tracks failures, so the host is queried instead.
    */
   async findImpaired(): Promise<(volume: VolumeRecord) => boolean> {
     const { volumeHost, peers } = this.#platform;
@@ -84,7 +89,7 @@ export class Attachments {
       status === undefined || (attachment?.state === 'attached' && !exported.has(attachment.id));
   }
 
-  /** Reconciles during a term. Returns a function that stops that. */
+  /** Starts reconciling as the leader, for this term. Returns a function that stops the reconciliation. */
   lead(term: Term): () => void {
     this.#term = term;
     void this.reconcile();
@@ -96,8 +101,8 @@ export class Attachments {
   }
 
   /**
-   * Makes this node export nothing until `resume`. Resolves when none of its requests can still begin an
-   * export.
+   * Stops this node from starting exports until `resume`. Resolves when its pending export requests have
+   * ended.
    */
   async pause(): Promise<void> {
     this.#isPaused = true;
@@ -124,8 +129,9 @@ export class Attachments {
   }
 
   /**
-   * Rejects if the account cannot have another attachment. Commit a row for the slot with the attachment, and
-   * then dispose of the result. Two nodes that chose the same slot conflict, so the limit holds across nodes.
+   * Reserves one of the account's attachment slots, or rejects if none is free. The caller commits a row for
+   * the slot together with the attachment, and then disposes of the result. Two nodes that choose the same
+   * slot conflict, so the limit holds across nodes.
    */
   async reserve(account: string): Promise<Disposable & { readonly slot: string }> {
     const { rows } = this.#platform;
@@ -172,9 +178,10 @@ export class Attachments {
         throw new VolumeError('unavailable', 'a connection key was revoked meanwhile');
       return current !== undefined;
     };
-    // Without its source, the copy of a former leader cannot refill blocks that the client has trimmed.
+    // Remove the copy's source image, so that a former leader's copy job cannot refill blocks that the client
+    // has trimmed.
     if (peers !== undefined) await volumeHost.call('remove', { id: sourceImageOf(id) });
-    // A host that has restarted does not know which attachments have ended, or which keys were revoked.
+    // Check the row again, because a restarted host has no record of ended attachments or revoked keys.
     const address = await this.#unlessPaused(() =>
       volumeHost.callIf(isDue, 'attach', { id, attachment: attachment.id, key, holders, writer }),
     );
@@ -199,8 +206,9 @@ export class Attachments {
   }
 
   /**
-   * Replaces the data key of an unencrypted volume, so that a copy of the database does not open the live
-   * volume. No table has this name, so the MAC is stored nowhere.
+   * Returns the secret from which an unencrypted volume's pre-shared keys are derived, in place of a data
+   * key. It is a MAC from the key engine, so a copy of the database gives no access to the live volume. No
+   * table has this name, so the MAC is never stored.
    */
   async #secretOf({ id }: Attachment): Promise<Uint8Array> {
     const rows = [{ table: 'attachment-secret', id, version: 1, content: new Uint8Array() }];
@@ -208,8 +216,8 @@ export class Attachments {
   }
 
   /**
-   * Commits a change and completes it. If that fails or the server stops, a job completes it and reports
-   * errors.
+   * Commits a change and applies it on the volume host. If that fails or the server stops, a job completes it
+   * and reports errors.
    */
   async commitAndSettle(call: ServiceCall, volume: Named, change: RowsChange): Promise<void> {
     await call.commit(joinChanges(change, scheduleFor('settle-volume', volume, call.time + RETRY_MS)));
@@ -230,7 +238,7 @@ export class Attachments {
       const { attachment, ...detached } = found.value;
       const { id, size, modification } = detached;
       if (attachment?.state === 'detaching') {
-        // A host that was given up cannot confirm this, and its replacement never had the attachment.
+        // A host that was marked as lost cannot confirm this, and its replacement never had the attachment.
         if (!isGivenUp(await findHost(rows))) await volumeHost.call('detach', { attachment: attachment.id });
         await retireGrants(this.#platform, attachment.grants);
         const device = await rows.get(deviceTable, deviceRowId(name, attachment));
@@ -264,8 +272,8 @@ export class Attachments {
   }
 
   /**
-   * Exports the attachments that the host lacks, and ends those that no row has. It retries until all are
-   * exported. On a node that does not lead, it does nothing.
+   * Starts the exports that the host lacks, and ends those that have no row. Retries until all attachments
+   * are exported. Does nothing unless this node is the leader.
    */
   readonly reconcile: () => Promise<void> = coalesceRuns(async () => {
     clearTimeout(this.#timer);
@@ -295,8 +303,8 @@ export class Attachments {
       if (value === undefined)
         for (const { id, attachment } of exported) if (row.endsWith(`/${id}`)) unclaimed.delete(attachment);
       if (value?.attachment?.state !== 'attached') continue;
-      // A rotation of the seal changes the pre-shared keys of an unencrypted volume, and the host outlasts
-      // it.
+      // Export unencrypted volumes again: a seal rotation changes their pre-shared keys, and the host keeps
+      // running through it.
       if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
       missing.add(value.id);
       await this.#reattach(value, value.attachment, term);

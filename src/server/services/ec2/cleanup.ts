@@ -1,5 +1,8 @@
 /**
- * Ensures that each image and grant belongs to a row or to a job that removes it:
+ * Prevents leaks of disk images and KMS grants, which are created outside the database's transactions.
+ *
+ * Every image and grant must belong either to a row or to a scheduled job that removes it. A call schedules
+ * the removal when it creates them, and cancels the job in the commit that inserts its rows. See
  * docs/internals/decisions/volumes.md.
  */
 import type { Caller } from '../../../base/aws/call.ts';
@@ -28,7 +31,7 @@ export interface VolumeJobs {
 }
 
 const schedule = schedulerOf<VolumeJobs>();
-/** A call that takes longer than this fails. */
+/** The delay of the removal job. A call that takes longer than this fails. */
 const UNDO_AFTER_MS = 15 * 60_000;
 
 export const scheduleFor = (
@@ -58,12 +61,12 @@ export class Undo implements AsyncDisposable {
     this.#scope = scope;
   }
 
-  /** This change conflicts if a removal has begun. */
+  /** The change that cancels the removal jobs. Its commit conflicts if a removal has begun. */
   get cancel(): RowsChange {
     return joinChanges(this.#jobs.map(({ cancel }) => cancel));
   }
 
-  /** Call it before the images are created. */
+  /** Schedules the removal of these images. Call it before creating them. */
   addImages(...images: readonly string[]): Promise<void> {
     return this.#add({ images, grants: [] });
   }
@@ -90,9 +93,7 @@ export class Undo implements AsyncDisposable {
     this.#jobs.push({ id, holdings, cancel: jobTable.delete(job) });
   }
 
-  /**
-   * Brings forward the jobs that were not cancelled. If that fails, they still run at their first due time.
-   */
+  /** Reschedules the uncancelled jobs to run now. If that fails, they still run at their original time. */
   async [Symbol.asyncDispose](): Promise<void> {
     const { rows, clock } = this.#platform;
     await Promise.allSettled(

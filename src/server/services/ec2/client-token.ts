@@ -12,8 +12,11 @@ import { rowId } from './resources.ts';
 import { requestTable } from './tables.ts';
 
 /**
- * Returns the id that an `earlier` call with this token created, or else the `change` that MUST be committed
- * with the new resource `id`. Rejects with the code `mismatch` if the earlier call had other parameters.
+ * Claims the request's ClientToken for the new resource `id`.
+ *
+ * @param mismatch The error code to reject with if an earlier call used the token with other parameters.
+ * @returns In `earlier`, the id that an earlier call with this token created. Otherwise `change` MUST be
+ *   committed with the new resource.
  */
 export async function claimToken(
   rows: Rows,

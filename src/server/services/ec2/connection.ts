@@ -1,4 +1,7 @@
-/** GetVolumeConnection and RevokeVolumeConnection, which are operations of the `lockholm` service. */
+/**
+ * GetVolumeConnection and RevokeVolumeConnection, which issue and revoke the pre-shared keys with which
+ * clients connect to an attached volume. Both belong to the `lockholm` service.
+ */
 
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import { accessDenied, ServiceError } from '../../../base/errors.ts';
@@ -32,7 +35,7 @@ const onVolume: OnVolume = async ({ VolumeId }, call, { ec2 }, action) => {
 };
 
 /**
- * The operation's own action is authorised against the volume alone, which is the first target of attaching.
+ * Requires the operation's own action on the volume, and `ec2:AttachVolume` on the volume and the instance.
  */
 const onConnection: OnVolume = async (input, call, { ec2 }, action) => {
   const { resolved, targets } = await onAttachment(input, call, ec2, 'ec2:AttachVolume');
@@ -40,8 +43,9 @@ const onConnection: OnVolume = async (input, call, { ec2 }, action) => {
 };
 
 /**
- * The pre-shared key gives access to the plaintext of a volume that another machine may be using. So the
- * caller needs this action as well as every permission that attaching needs.
+ * Returns the volume's address and the caller's pre-shared key. The pre-shared key gives access to the
+ * plaintext of a volume that another machine may be using. So the caller needs this action as well as every
+ * permission that attaching needs.
  */
 export const getVolumeConnection = operation('GetVolumeConnection', {
   on: onConnection,
@@ -86,7 +90,8 @@ export const getVolumeConnection = operation('GetVolumeConnection', {
 });
 
 /**
- * Ends the key and the connections of one holder. A job completes that if the volume host cannot be reached.
+ * Revokes one principal's key and closes its connections. If the volume host is unreachable, a job finishes
+ * the work.
  */
 export const revokeVolumeConnection = operation('RevokeVolumeConnection', {
   on: onVolume,

@@ -1,7 +1,9 @@
 /**
- * A restore, or giving up a volume host, detaches all volumes. A damaged row cannot record that, and its
- * repair would bring the attachment back. So a mark stands beside such a row. A marked volume is not
- * exported, and `Attachments.settle` detaches it as soon as its row can be read.
+ * Records that a volume must be detached when the volume's own row is damaged.
+ *
+ * Restoring the server, or marking the volume host as lost, detaches all volumes. A damaged row cannot record
+ * that, and its repair would bring the attachment back. So a separate row marks the volume. A marked volume
+ * is not exported, and `Attachments.settle` detaches it as soon as its row is readable.
  */
 
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';

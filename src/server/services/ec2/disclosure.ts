@@ -1,4 +1,4 @@
-/** Produces a volume or snapshot under a legal order, as a raw disk image. */
+/** Reads a volume or snapshot as a raw disk image, for disclosure under a legal order. */
 import { DAY_MS } from '../../../base/clock.ts';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { validationError } from '../../../base/errors.ts';
@@ -32,8 +32,8 @@ export const disclosure: Disclosure<ImageRecord, Platform> = {
         Buffer.from(dataKey.wrapped, 'base64'),
         contextOf(dataKey),
       ));
-    // A clone shows one moment of a volume that is in use. The job, which tenants cannot see, removes it
-    // after a crash.
+    // Read from a clone, which is a consistent view of a volume in use. After a crash, a job that tenants
+    // cannot see removes the clone.
     const id = DISCLOSURE_PREFIX + randomUUID();
     try {
       await rows.commit(release(value, { images: [id], grants: [] }, clock.now() + 7 * DAY_MS));

@@ -1,4 +1,7 @@
-/** One view of volumes and snapshots, for the custody report, backups and monitoring. */
+/**
+ * Presents volumes and snapshots as one type, `Disk`, for the custody report, backups and monitoring. Also
+ * updates their rows after the server is restored from a backup.
+ */
 
 import { parseAccountId, parseRegion } from '../../../base/ids.ts';
 import { isDamaged } from '../../platform/database/damage.ts';
@@ -71,8 +74,8 @@ export async function findDisk(rows: Rows, name: string): Promise<Disk | undefin
 }
 
 /**
- * Yields the changes after a restore. Rows without an image fail. Volumes are detached, because a client that
- * reconnected would write to an older file system.
+ * Yields the changes to make after a restore. A disk whose image is missing enters the `error` state. Volumes
+ * are detached, because a client that reconnected would write to an older file system.
  */
 export async function* settleRestoredDisks(
   rows: Rows,
@@ -93,7 +96,7 @@ export async function* settleRestoredDisks(
     }
 }
 
-/** Returns undefined if damage has hit the id. */
+/** Parses a row id. Returns undefined if the id itself is damaged. */
 function parseRowId(row: string): Named | undefined {
   const [first = '', second = '', id = ''] = row.split('/');
   const [account, region] = [parseAccountId(first), parseRegion(second)];

@@ -1,4 +1,4 @@
-/** What the operations of EC2 receive, and how they are defined. */
+/** Defines the dependencies that every EC2 operation receives, and the helper that declares an operation. */
 
 import type * as model from '../../../base/aws/shapes/ec2.ts';
 import { ServiceError } from '../../../base/errors.ts';

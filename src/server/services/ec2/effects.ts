@@ -1,6 +1,10 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
-/** A copy escapes the policies of its source. Tags, size and type decide which policies apply. */
+/**
+ * Declares for the custody report how each EC2 operation can give access to data. Copying counts as reading,
+ * because the source's policies do not cover the copy. Changing tags, size or type can change which policies
+ * apply.
+ */
 export const effects = {
   AttachVolume: 'reads',
   CopySnapshot: 'reads',

@@ -1,4 +1,4 @@
-/** EC2 API reference, "Error codes". */
+/** The errors that EC2 operations throw (EC2 API reference, "Error codes"). */
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
 
@@ -11,7 +11,7 @@ export const missingParameter = (name: string) =>
 export const unsupported = (what: string) =>
   new ServiceError('UnsupportedOperation', `${what} is not supported.`);
 
-/** Rethrows an error. Those of the volume host that a client can act on get EC2's codes. */
+/** Rethrows an error. A volume host error that a client can act on is translated to EC2's code for it. */
 export function rethrowForClient(error: unknown): never {
   const code = error instanceof VolumeError ? error.code : undefined;
   if (code === 'over-share') throw new ServiceError('ResourceLimitExceeded', messageOf(error));

@@ -1,4 +1,9 @@
-/** The row that names the volume host of several nodes: docs/internals/decisions/volumes.md. */
+/**
+ * Maintains the database row that identifies the volume host, the machine that stores the volumes of a
+ * high-availability cluster. Nodes refuse any other host, because it would not have their volumes. The row
+ * also keeps the history of earlier hosts and pre-shared keys for the custody report. See
+ * docs/internals/decisions/volumes.md.
+ */
 
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
 import { getTheft } from '../../platform/auth/theft.ts';
@@ -8,25 +13,30 @@ import { settingTable } from '../../platform/database/table.ts';
 import type { RegisteredMachine } from '../../platform/machines/register.ts';
 
 interface HostRecord {
-  /** The host that has the volumes, or had them until it was given up. It is empty if there is none. */
+  /**
+   * The id of the host that has the volumes, or had them until it was marked as lost. Empty if there is none.
+   */
   readonly id: string;
   /** Every name or address under which a node has reached a host. */
   readonly names: readonly string[];
-  /** The ids of the hosts that the operator has declared lost. They are refused for good. */
+  /** The ids of the hosts that the operator has declared lost. They are refused permanently. */
   readonly givenUp?: readonly string[];
-  /** The hosts that were admitted or have ended since 0.4.0, which did not tell their names apart. */
+  /** The hosts that were enrolled or retired after version 0.4.0, which did not record names per host. */
   readonly history?: readonly HostHistory[];
   /** The pre-shared keys that nodes have used since 0.4.0, with the present one last. */
   readonly keys?: readonly HostKey[];
 }
 
-/** Each time is the `rotated` of a theft, or 0 if there was none. */
+/**
+ * A pre-shared key's period of use. Each time is that of the seal rotation after a theft, or 0 if there was
+ * no theft.
+ */
 interface HostKey {
   /** See `presharedKeyId`. */
   readonly id: string;
   /** The key was still in use after this time. */
   readonly usedAfter: number;
-  /** The key before it was still in use after this time, so no earlier copy of a node has this one. */
+  /** The previous key was still in use after this time, so no earlier copy of a node contains this key. */
   readonly newAfter: number;
 }
 
@@ -60,8 +70,8 @@ function withHost(record: HostRecord, id: string, now: number): HostRecord {
 }
 
 /**
- * Returns the machines that have had the volumes of nodes. The custody report relies on it that every name of
- * the row is in the result.
+ * Returns every machine that has been the volume host. The custody report requires that every name in the row
+ * appears in the result.
  */
 export async function registeredVolumeHosts(rows: Pick<Rows, 'get'>): Promise<readonly RegisteredMachine[]> {
   const record = (await rows.get(hostTable, ROW_ID))?.value;
@@ -107,15 +117,15 @@ export function giveUpHost(host: Stored<HostRecord>, now: number): RowsChange {
   return hostTable.update(host, { ...ended, givenUp: [...givenUp, id] });
 }
 
-/** Whether the host with this id may be filled, to replace one that was given up. */
+/** Returns whether the host with this id may receive the volumes from a backup, to replace a lost host. */
 export async function mayReplaceHost(rows: Rows, id: string): Promise<boolean> {
   const host = await findHost(rows);
   return isGivenUp(host) && !host?.value.givenUp?.includes(id);
 }
 
 /**
- * Returns the change that records where a restore has put the volumes. The id of a server's own folder is
- * empty.
+ * Returns the change that records where a restore has put the volumes. `id` is empty for the server's own
+ * data folder.
  */
 export async function replaceHost(rows: Rows, id: string, now: number): Promise<RowsChange> {
   const stored = await rows.get(hostTable, ROW_ID);
@@ -123,9 +133,9 @@ export async function replaceHost(rows: Rows, id: string, now: number): Promise<
 }
 
 /**
- * Records the host before it gets any key, for the custody report. Rejects with VolumeError `refused` for
- * another host than the recorded one, which would confirm the removal or detachment of volumes that it does
- * not have.
+ * Enrolls the volume host, so that the custody report lists it before it receives any key. Rejects with
+ * VolumeError `refused` if a different host is recorded, because the new one would confirm the removal or
+ * detachment of volumes that it does not have.
  */
 export const admitHost = (rows: Rows, id: string, name: string, now: number): Promise<void> =>
   retryConflicts(async () => {
@@ -150,9 +160,9 @@ export const admitHost = (rows: Rows, id: string, name: string, now: number): Pr
   });
 
 /**
- * Records the pre-shared key with which a node has reached the admitted host, for the custody report. The
- * time of a theft is not known, so a key counts as new only if another one was seen after the theft's
- * rotation.
+ * Records the pre-shared key with which a node has reached the enrolled host, for the custody report. The
+ * time of a theft is not known, so a key counts as new only if another one was seen after the seal rotation
+ * that followed the theft.
  */
 export const recordHostKey = (rows: Rows, id: string): Promise<void> =>
   retryConflicts(async () => {

@@ -1,4 +1,7 @@
-/** The volumes and snapshots of Amazon EC2. */
+/**
+ * Defines the EC2 service, which implements only EBS volumes and snapshots, and exports what other
+ * directories may use.
+ */
 
 import * as model from '../../../base/aws/shapes/ec2.ts';
 import { ec2Query } from '../../platform/api/aws-query/ec2.ts';

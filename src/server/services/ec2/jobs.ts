@@ -1,3 +1,8 @@
+/**
+ * The background jobs of volumes and snapshots: removing unused images and grants, completing changes on the
+ * volume host, copying blocks to an image with another key, and checking images after a restore.
+ */
+
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
@@ -16,9 +21,9 @@ import { writerOf } from './writers.ts';
 const SLICE_MS = 10_000;
 
 /**
- * No job waits for a trusted clock, because none removes anything that a volume or snapshot still needs.
- * Those that wait for the volume host are serial, or a tenant's copies could occupy the whole runner and
- * delay the deletion of keys.
+ * Returns the job handlers. No job waits for a trusted clock, because none removes anything that a volume or
+ * snapshot still needs. Jobs that wait for the volume host run one at a time. Otherwise a tenant's copies
+ * could occupy the whole job runner and delay the deletion of keys.
  */
 export const volumeJobs = (ec2: Ec2) =>
   handlersOf<VolumeJobs>({
@@ -43,8 +48,8 @@ export const volumeJobs = (ec2: Ec2) =>
   });
 
 /**
- * Fails a volume or snapshot without an image. A restore cannot do that itself if it has kept its host, or if
- * the row is damaged.
+ * Puts a volume or snapshot into the `error` state if its image is missing. A restore schedules this job when
+ * it cannot check that itself, because it kept the existing volume host or the row is damaged.
  */
 async function checkImage({ rows, clock, volumeHost }: Ec2, name: Named): Promise<void> {
   const isMissing = await volumeHost.call('describe', { id: name.id }).then(

@@ -1,12 +1,13 @@
 /**
- * The connection keys of an attachment. Each user or role gets a key of its own, so that one can be revoked
- * while the others stay connected. A key's number is its position in `keyHolders`, and is never used again.
+ * Tracks and derives the pre-shared keys with which clients connect to an attached volume. Each user or role
+ * gets its own key, so that one can be revoked while the others stay connected. A key's number is its
+ * position in `keyHolders`, and is never reused.
  */
 
 import { deriveBlocks } from '../../../base/crypto/kdf.ts';
 import type { Attachment } from './tables.ts';
 
-/** Takes the place of a number that was revoked before any principal got its key. */
+/** The placeholder in `keyHolders` for a key that was revoked before any principal received it. */
 const NO_HOLDER = '';
 
 /** Returns the numbers of the keys that are not revoked. */
@@ -18,7 +19,8 @@ export const keyNumberOf = (attachment: Attachment, arn: string): number | undef
   validKeys(attachment).find((number) => attachment.keyHolders[number] === arn);
 
 /**
- * Returns the ARNs of all whose key may work, including those whose revocation the host has not confirmed.
+ * Returns the ARNs of all principals whose key may work, including those whose revocation the host has not
+ * confirmed.
  */
 export const holdersOf = (attachment: Attachment | undefined): readonly string[] => {
   if (attachment === undefined) return [];
@@ -30,7 +32,8 @@ export const holdersOf = (attachment: Attachment | undefined): readonly string[]
 };
 
 /**
- * Revokes all keys, and the next number too: the host may have its key from a call that failed to commit.
+ * Revokes all keys, including the next unissued one, which the host may have from a call that failed to
+ * commit.
  */
 export function withAllKeysRevoked(attachment: Attachment): Attachment {
   const { revoked = [], revoking = [] } = attachment;

@@ -1,4 +1,7 @@
-/** The calls that EC2 makes to KMS (KMS developer guide, "How Amazon EBS uses AWS KMS"). */
+/**
+ * The calls that EC2 makes to KMS to create, re-encrypt and decrypt the data keys of volumes and snapshots,
+ * and to manage grants (KMS developer guide, "How Amazon EBS uses AWS KMS").
+ */
 import type { Call, Caller } from '../../../base/aws/call.ts';
 import type * as kms from '../../../base/aws/shapes/kms.ts';
 import type { InputOf, NameIn, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
@@ -95,7 +98,10 @@ export async function chooseKey(
   return KmsKeyId || (source && !isForeign ? source.keyArn : (defaults?.keyArn ?? MANAGED_KEY));
 }
 
-/** Returns the ARN of a key, as the caller. Rejects unless it is a symmetric encryption key. */
+/**
+ * Resolves a key id or alias to its ARN, with the caller's permissions. Rejects unless it is a symmetric
+ * encryption key.
+ */
 export async function resolveKey(ec2: Invoker, call: Sender, KeyId: string): Promise<string> {
   const { Arn = '', KeySpec } = (await callKms(ec2, call, 'DescribeKey', { KeyId })).KeyMetadata ?? {};
   if (KeySpec === 'SYMMETRIC_DEFAULT') return Arn;
@@ -163,7 +169,7 @@ export async function createGrant(ec2: Invoker, caller: Caller, key: ImageKey): 
   return { keyArn: key.keyArn, grantId: assertDefined(GrantId, 'grant id') };
 }
 
-/** Rejects if `createGrant` would. */
+/** Rejects if the caller may not create the grant that `createGrant` would create. */
 export async function requireRightToGrant(ec2: Invoker, caller: Caller, key: ImageKey): Promise<void> {
   await requestGrant(ec2, caller, key, true).catch(ignore('DryRunOperationException'));
 }

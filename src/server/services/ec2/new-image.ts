@@ -1,4 +1,6 @@
-/** Creates the content of a new volume, or of a snapshot's copy. */
+/**
+ * Creates the disk image of a new volume or snapshot on the volume host: empty, or from a source snapshot.
+ */
 
 import { ServiceError } from '../../../base/errors.ts';
 import type { VolumeRequest } from '../../../keys/volume-host/messages.ts';
@@ -44,7 +46,9 @@ export async function requireQuota(
     );
 }
 
-/** Returns the members of the new row, and a change that MUST be committed with it. */
+/**
+ * Creates the image. Returns the fields of the new row, and a change that MUST be committed with that row.
+ */
 export async function newImage(
   ec2: Ec2,
   call: ServiceCall,
@@ -96,7 +100,10 @@ export async function cloneImage(
   }
 }
 
-/** Under the source's KMS key, the image shares its data key and blocks. Under another, a job copies them. */
+/**
+ * Creates the image's content. If it uses the source's KMS key, it shares the source's data key and blocks.
+ * Otherwise it starts empty, and a job re-encrypts the source's blocks into it.
+ */
 async function createContent(
   ec2: Ec2,
   call: ServiceCall,

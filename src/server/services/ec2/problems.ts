@@ -1,4 +1,4 @@
-/** The problems of the volume host. */
+/** Defines the monitoring alerts for the volume host, and how each one is detected. */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { VolumeReply } from '../../../keys/volume-host/messages.ts';

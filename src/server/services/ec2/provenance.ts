@@ -1,14 +1,18 @@
-/** Records where content came from and who read it, for the custody report. */
+/**
+ * Records where the content of a volume or snapshot came from, and who read it, for the custody report. A
+ * "pool" is a group of disk images that share blocks and one data key.
+ */
 import type { ServiceCall } from '../../platform/service/operation.ts';
 import type { ImageRecord, Provenance } from './tables.ts';
 
 /**
- * Stands for the sources that a long history had to drop. It counts as unencrypted, and as read by anybody.
+ * The placeholder for sources that were dropped from a long history. It counts as unencrypted and readable by
+ * anyone.
  */
 export const UNKNOWN_POOL = 'unknown';
 const MAX_EARLIER = 64;
 
-/** Returns `earlier` for an image that is made from this one. */
+/** Returns the history (`ImageRecord.earlier`) of a new image that is made from this one. */
 export function descentFrom({ earlier, pool, account, dataKey }: ImageRecord): readonly Provenance[] {
   const own: Provenance = {
     pool,
@@ -26,8 +30,8 @@ export function descentFrom({ earlier, pool, account, dataKey }: ImageRecord): r
 type Content = Pick<ImageRecord, 'pool' | 'dataKey'>;
 
 /**
- * Notes in the call's event that the caller obtains content, and the `copy` that it makes. Call it before the
- * commit.
+ * Records in the call's audit event that the caller reads this content, and which `copy` it makes. Call it
+ * before the commit.
  */
 export function recordRead({ record }: ServiceCall, { pool, dataKey }: Content, copy?: Content): void {
   record.additionalEventData = {

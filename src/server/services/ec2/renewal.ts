@@ -1,7 +1,9 @@
 /**
- * Ends the connection keys of attached volumes after a theft of the seal. The thief has the data key and the
- * salt, and could derive the key of every later holder too. So the salt is replaced as well. A routine
- * rotation changes nothing here, because the change cuts off every mounted volume.
+ * Revokes the connection keys of attached volumes when the seal is rotated after a theft.
+ *
+ * The attacker has the data key and the salt, and could derive every future connection key too, so the salt
+ * is replaced as well. A routine rotation leaves the keys alone, because replacing them disconnects every
+ * mounted volume.
  */
 
 import { randomBytes } from '../../../base/crypto/random.ts';

@@ -1,3 +1,8 @@
+/**
+ * Defines volumes and snapshots as resource types, with their ids, ARNs, tags and sharing policy, and looks
+ * up their rows.
+ */
+
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';

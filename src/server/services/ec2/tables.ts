@@ -1,4 +1,7 @@
-/** The rows of volumes and snapshots. Each names the image of the same id on the volume host. */
+/**
+ * Defines the database tables of volumes, snapshots and attachments. The content of each volume or snapshot
+ * is a disk image with the same id on the volume host.
+ */
 
 import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
 import { toAccountOfId } from '../../platform/database/charges.ts';
@@ -43,7 +46,7 @@ export interface ImageRecord extends AccountRegion {
   /** In milliseconds since the epoch. */
   readonly created: number;
   readonly tags: readonly Tag[];
-  /** It is absent if the image is not encrypted. */
+  /** Absent if the image is not encrypted. */
   readonly dataKey?: ImageKey;
   /** The sources of its content, oldest first, for the custody report. */
   readonly earlier: readonly Provenance[];
@@ -51,22 +54,22 @@ export interface ImageRecord extends AccountRegion {
   readonly state: 'pending' | 'ready' | 'error';
   readonly stateMessage?: string;
   /**
-   * It is present while blocks are copied from the image `source-<id>`, a clone of the source. `next` is a
-   * block index.
+   * Present while blocks are copied from the image `source-<id>`, a clone of the source. `next` is a block
+   * index.
    */
   readonly copy?: { readonly sourceKey?: ImageKey; readonly grants: readonly Grant[]; readonly next: number };
 }
 
 export interface Attachment {
-  /** It is new for each AttachVolume. */
+  /** A new id for each AttachVolume call. */
   readonly id: string;
   readonly instanceId: string;
   readonly device: string;
   readonly time: number;
   readonly state: 'attached' | 'detaching';
   /**
-   * The pre-shared keys are derived from these random bytes, in base64, and the data key or a secret of the
-   * engine.
+   * Random bytes in base64. The pre-shared keys are derived from them and from the data key, or for an
+   * unencrypted volume from a secret of the key engine.
    */
   readonly salt: string;
   readonly grants: readonly Grant[];
@@ -79,7 +82,7 @@ export interface Attachment {
   readonly keyHolders: readonly string[];
   /** The numbers of the keys that were revoked. They are never exported again. */
   readonly revoked?: readonly number[];
-  /** Those of `revoked` that the volume host may still accept. */
+  /** The revoked keys that the volume host may still accept. */
   readonly revoking?: readonly number[];
   /** The generation of the seal for which the salt was replaced after a theft. */
   readonly sealGeneration?: number;
@@ -112,7 +115,7 @@ export interface SnapshotRecord extends ImageRecord {
   readonly description: string;
   /** The ids of the other accounts that may read the snapshot. */
   readonly sharedWith: readonly string[];
-  /** It is present if StartSnapshot made the snapshot. */
+  /** Present if StartSnapshot made the snapshot. */
   readonly upload?: { readonly timeoutMs: number };
 }
 
@@ -145,7 +148,7 @@ const image = {
 export const volumeTable = defineRenewedTable<VolumeRecord>({
   ...image,
   name: 'volume',
-  // This applies to the connection keys. The data key is replaced like that of a snapshot.
+  // `by-server` applies to the connection keys. The owner replaces the data key, as for a snapshot.
   secret: { kind: 'data-key', renewal: 'by-server' },
 });
 /** Ids are `<account>/<region>/<snapshot id>`. */
@@ -187,7 +190,7 @@ export const deviceRowId = (
   { instanceId, device }: Pick<Attachment, 'instanceId' | 'device'>,
 ) => `${accountRegionPrefix(scope)}${instanceId}/${device}`;
 
-/** The places that attachments take within their account's limit. Ids are `<account>/<number>`. */
+/** The slots that enforce each account's limit on attachments. Ids are `<account>/<number>`. */
 export const slotTable = defineIndex<{ readonly volumeId: string }>({
   ...common,
   name: 'attachment-slot',

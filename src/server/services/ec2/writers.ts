@@ -1,5 +1,6 @@
 /**
- * Lets the ledger and the volume host apply one default share to an account:
+ * Exchanges disk usage between the volume host and the ledger, which tracks each account's storage. Together
+ * they limit an account to one default share of the disk, for its volumes and its other data. See
  * docs/internals/decisions/ledger.md.
  */
 import { statSync } from 'node:fs';
@@ -26,15 +27,19 @@ function isOnDataDisk({ volumeHost, live }: Parts): boolean {
   return device === undefined || device === deviceOf(live.current.data);
 }
 
-/** Describes the owner of an image, for a request that can add blocks to it or copy a map. */
+/**
+ * Returns the account and its other disk usage, for a volume host request that can add blocks or copy a block
+ * map.
+ */
 export async function writerOf(parts: Parts, account: string): Promise<Writer> {
   const held = await parts.ledger.heldOfShare(account);
-  // Another disk has neither rows nor content.
+  // The account's rows and other content count only if they are on the same disk as the volumes.
   return { account, otherBytes: held === undefined || isOnDataDisk(parts) ? held : 0 };
 }
 
 /**
- * Gives the ledger the host's counts, and the host the present standing of accounts with attached volumes.
+ * Passes the host's block counts to the ledger, and the current usage of accounts with attached volumes to
+ * the host.
  */
 export async function exchangeUsage(parts: Parts): Promise<void> {
   const { ledger, volumeHost } = parts;

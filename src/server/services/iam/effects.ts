@@ -1,6 +1,10 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
-/** Any write could lead to more permissions. No sequence of edits is simulated. */
+/**
+ * Declares for the custody report how each IAM operation can give access to data. Every write counts as
+ * control of the account, because it could lead to more permissions and the report does not simulate
+ * sequences of edits.
+ */
 export const effects = {
   CreateAccessKey: 'becomes',
 

@@ -9,7 +9,7 @@ import type { SignInSettings } from '../../platform/service/platform.ts';
 
 export type IamCall = Call<RowsChange>;
 
-/** The last use of an access key or a role, according to the journal. */
+/** The last use of an access key or a role, according to the audit log. */
 export interface KeyUse {
   /** Milliseconds since the epoch. */
   readonly time: number;
@@ -23,6 +23,6 @@ export interface Iam {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly live: { readonly current: SignInSettings };
-  /** `id` is an access key id or the unique id of a role. */
+  /** Returns the last use, if any. `id` is an access key id or the unique id of a role. */
   lastUse(id: string, created: number): Promise<KeyUse | undefined>;
 }

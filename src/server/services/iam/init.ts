@@ -1,4 +1,8 @@
-/** Managed policies, users and roles of an init file. */
+/**
+ * Applies the IAM sections of an init file, which declares resources that the server should have: managed
+ * policies, users and roles. Each section has a schema, a validation and an idempotent function that calls
+ * the IAM API.
+ */
 
 import Type, { type Static } from 'typebox';
 import type { Fields } from '../../platform/api/services.ts';
@@ -191,7 +195,7 @@ async function applyRole(wanted: InitRole, calls: InitCalls): Promise<void> {
   await applyIdentityPolicies('Role', RoleName, wanted, calls);
 }
 
-/** Attached and inline policies of a user or role. */
+/** Applies the attached and inline policies of a user or role. */
 async function applyIdentityPolicies(
   holder: 'User' | 'Role',
   name: string,

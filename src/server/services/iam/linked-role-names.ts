@@ -1,6 +1,7 @@
 /**
- * What follows `AWSServiceRoleFor` in the name of a service's role, unless that is the capitalised words of
- * its principal. Most are from the recordings of AWS in LocalStack's repository.
+ * The irregular names of service-linked roles: the text after `AWSServiceRoleFor`, by service principal. For
+ * other services, that text is the capitalised words of the principal. Most entries come from the AWS
+ * responses recorded in LocalStack's repository.
  */
 export const irregularNames: ReadonlyMap<string, string> = new Map([
   ['accountdiscovery.ssm', 'AmazonSSM_AccountDiscovery'],

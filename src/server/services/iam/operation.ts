@@ -34,9 +34,9 @@ const membersOf = <N extends NameIn<typeof model>>(name: N) =>
 const define = operationsOf<typeof model, Iam>();
 
 /**
- * Defines an operation. Each attempt of a call gets a directory of its own, so that it acts on the entity
- * that was authorised. The journal shows every input member, so an operation with a sensitive one stops the
- * start.
+ * Defines an operation. Each attempt of a call gets its own directory of entities, so that it acts on the
+ * same entity that was authorised. Every input member is written to the audit log, so the server refuses to
+ * start if an operation has a sensitive one.
  */
 export const operation = <N extends NameIn<typeof model>, Found>(
   name: N,
@@ -58,7 +58,7 @@ export const operation = <N extends NameIn<typeof model>, Found>(
     },
   });
 
-/** The first target is the operation's own action. */
+/** Returns the permissions that the call needs. The first target is the operation's own action. */
 async function targetsOf<Input>(
   name: string,
   on: EntityResolver<Input, unknown>,

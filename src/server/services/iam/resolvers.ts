@@ -1,6 +1,7 @@
 /**
- * The values for the `on` of IAM's operations. Entities are global, and their ARNs contain a path that
- * requests omit.
+ * The resolvers that IAM operations pass as `on`. A resolver returns the ARN to authorise the call against,
+ * and afterwards loads the entity. Finding the ARN needs a lookup, because it contains a path that requests
+ * omit. Entities belong to no Region.
  */
 
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';

@@ -55,7 +55,10 @@ export function requireValidSids({ statements }: PolicyDocument): void {
     );
 }
 
-/** AWS's quota ignores white space, which alone would allow 20 MB in one row. */
+/**
+ * A limit that includes white space. AWS's quota ignores white space, and by itself would allow 20 MB in one
+ * row.
+ */
 const MAX_INLINE_TEXT = 256 * 1024;
 
 /**

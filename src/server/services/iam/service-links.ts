@@ -14,7 +14,9 @@ const LINKED_PATH = '/aws-service-role/';
 const RESERVED_PATH = '/aws-reserved/';
 const MAX_ROLE_NAME = 64;
 
-/** Of the 71 services in the recordings of AWS, only these accept a suffix. */
+/**
+ * Of the 71 services in the recorded AWS responses (see linked-role-names.ts), only these accept a suffix.
+ */
 const SUFFIXED_SERVICES = ['autoscaling', 'connect', 'lexv2'];
 
 /**

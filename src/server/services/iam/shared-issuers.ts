@@ -1,6 +1,8 @@
 /**
- * GitHub Actions issues tokens to all of its customers, for any audience. A role that trusts it must
- * therefore name a repository (IAM user guide, "Identity-provider controls for shared OIDC providers").
+ * Refuses trust policies that would let every user of a shared identity provider assume a role.
+ *
+ * GitHub Actions, for example, issues tokens to all of its customers, for any audience. A role that trusts it
+ * must therefore name a repository (IAM user guide, "Identity-provider controls for shared OIDC providers").
  */
 
 import { providerName } from '../../../base/aws/issuers.ts';
@@ -33,8 +35,8 @@ const isLimit = ({ operator, key, values }: Condition): boolean =>
   values.every((value) => /[^*?]/.test(value));
 
 /**
- * Rejects with MalformedPolicyDocument if the account has the provider at which people sign in, and a new
- * trust policy admits all of its users. Providers such as Google give a token to anybody.
+ * Rejects with MalformedPolicyDocument if a new trust policy allows all users of the server's SSO provider,
+ * and the account has that provider. Providers such as Google issue a token to anyone.
  */
 export async function requireLimitedSignIn(
   { directory, live }: Iam,

@@ -1,4 +1,7 @@
-/** The laws that an account says it is under. They count only in answers about that account's own data. */
+/**
+ * GetAccountLaw and PutAccountLaw, which read and set the jurisdictions that an account declares itself
+ * subject to. The declaration affects only the custody report for that account's own data.
+ */
 
 import { validationError } from '../../../base/errors.ts';
 import { parseLaw, unknownLaw } from '../../../custody/laws.ts';

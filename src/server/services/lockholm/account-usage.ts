@@ -3,8 +3,8 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 /**
- * Reads the account's sums in the ledger. The default share is not given in bytes, which would reveal what
- * others store.
+ * Returns the account's storage and HSM usage, with its limits. The default share of the disk is not given in
+ * bytes, because that would reveal how much other accounts store.
  */
 export const getAccountUsage = operation('GetAccountUsage', {
   on: noResource,

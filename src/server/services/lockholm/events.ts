@@ -1,4 +1,7 @@
-/** An account's whole log: all Regions, with data events, and with filters that can be combined. */
+/**
+ * ListEvents and CountEvents, which search an account's audit log. Unlike CloudTrail's LookupEvents, they
+ * cover all Regions, include data events, and accept several filters at once.
+ */
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
 import { recordOf } from '../../platform/audit/cloudtrail.ts';

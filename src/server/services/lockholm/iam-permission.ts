@@ -6,7 +6,8 @@ import { iamTarget } from '../iam/index.ts';
 
 /**
  * Returns the resolver of an operation that changes credentials. The caller needs the operation's own action
- * on `*`, and the IAM action with the same effect, so that a policy which withholds that action still holds.
+ * on `*`, and the IAM action with the same effect, so that a policy which denies the IAM action also stops
+ * this operation.
  */
 export const withIamPermission =
   (

@@ -1,6 +1,7 @@
 /**
- * Lockholm's own API, by which a tenant reads its log and asks custody questions:
- * docs/internals/decisions/custody-reach.md#a-tenants-report.
+ * Defines the `lockholm` service: the tenant operations that have no AWS equivalent. They cover the audit log
+ * and its proofs, custody reports (docs/internals/decisions/custody-reach.md#a-tenants-report), offboarding,
+ * recovery after a theft, HSM machines, volume connections, migration and console sign-in.
  */
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
@@ -47,7 +48,10 @@ export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from '
 export { findOutsideRights } from './theft/outside-rights.ts';
 export { canRotateAway } from './theft/stolen-keys.ts';
 
-/** An answer describes the whole account's users and roles, so it is authorised against `*`. */
+/**
+ * Defines a custody query. Its answer describes all the account's users and roles, so it is authorised
+ * against `*`.
+ */
 const question = <N extends CustodyOperation>(
   name: N,
   audit: Parameters<typeof operation<N, null>>[1]['audit'],
@@ -164,13 +168,14 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ListLogEntries: 'none',
     GetLogProof: 'none',
     GetRootRecipient: 'none',
-    // The caller can open the next root access key that the custodians create.
+    // The caller can decrypt the next root access key that the custodians create.
     PutRootRecipient: 'account',
-    // Only a root access key can call these two, and it has every right already.
+    // Only a root access key can call these two, and it has every permission already.
     CreateRecoveryKey: 'none',
     SecureAccount: 'none',
     ListPeople: 'none',
-    // Its undoing lets a person sign in again, and the report counts everybody whom a trust policy admits.
+    // Undoing a removal lets a person sign in again, but the report already counts everyone whom a trust
+    // policy allows.
     RemovePerson: 'none',
     GetAccountLaw: 'none',
     PutAccountLaw: 'none',
@@ -192,9 +197,10 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     GiveUpHsm: 'none',
     RestoreHsm: 'none',
     DescribeKeyBackup: 'none',
-    // An image needs the recovery key and the unlock code, which the report follows in the backup itself.
+    // Reading an image needs the recovery key and the unlock code. The report already covers that case for
+    // the backup itself.
     GetHsmImage: 'none',
-    // A migration adds keys, ciphertexts and versions, and opens nothing that is stored already.
+    // A migration adds keys, ciphertexts and versions, and gives no access to existing data.
     ChooseKeyId: 'none',
     StateObjectDate: 'none',
     AdoptCiphertext: 'none',
@@ -202,8 +208,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ListCopyMarks: 'none',
     PutMigrationRecord: 'none',
     ListMigrationRecords: 'none',
-    // The link's session is the caller's own credential in another form: it has the same rights, and ends
-    // with it.
+    // The link's session is the caller's own credential in another form: it has the same permissions, and
+    // ends with it.
     CreateSignInLink: 'none',
     RedeemSignInLink: 'none',
     EndConsoleSession: 'none',
@@ -225,8 +231,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     GiveUpHsm: 'allowed',
     GiveUpHsmMachine: 'allowed',
   },
-  // The console checks no proofs. The others would give a new link, a volume's content, or the next root
-  // access key.
+  // The console does not verify proofs, so it needs no proof operations. It must not offer those that would
+  // yield a new sign-in link, a volume's content or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
     ...['ListPeople', 'RemovePerson'],

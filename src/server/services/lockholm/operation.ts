@@ -1,3 +1,8 @@
+/**
+ * Defines the dependencies that every operation of the `lockholm` service receives, and the helper that
+ * declares an operation.
+ */
+
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
 import { operationsOf } from '../../platform/service/operation.ts';

@@ -1,6 +1,7 @@
 /**
- * A tenant's view of the custodians: their rules, the actions on its account, and the orders of which it has
- * notice.
+ * The operations with which a tenant oversees the custodians, the people who must approve sensitive operator
+ * actions. They return the approval rules, the approved actions on the account, and the legal orders of which
+ * the account has been notified.
  */
 
 import { makePageToken, parsePageToken, takePage } from '../../../base/aws/paging.ts';
@@ -15,7 +16,7 @@ import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
 const PAGE = 50;
-/** These fit in the first line of an export. */
+/** The number of earlier rule sets to return. This many fit in the first line of an export. */
 const EARLIER_RULES = 32;
 const reading = { on: noResource, accepts: 'all', readOnly: true, audit: [] } as const;
 
@@ -60,7 +61,9 @@ export const listOrders = operation('ListOrders', {
   },
 });
 
-/** These records are never deleted, so a token can name the last item of its page. */
+/**
+ * Returns one page of `all`. These records are never deleted, so a token can name the last item of its page.
+ */
 function pageOf<T>(
   listing: string,
   all: readonly T[],

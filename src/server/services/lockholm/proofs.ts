@@ -1,4 +1,8 @@
-/** The proofs that a tenant needs to verify its log: docs/internals/decisions/tenant-proofs.md. */
+/**
+ * The operations with which a tenant verifies its audit log: GetCheckpoint, ListLogEntries and GetLogProof.
+ * They return signed checkpoints, log entries and Merkle tree proofs. See
+ * docs/internals/decisions/tenant-proofs.md.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ServiceError, validationError } from '../../../base/errors.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
@@ -19,7 +23,8 @@ export const getCheckpoint = operation('GetCheckpoint', {
     const checkpoint = await (Fresh ? publishLater(tree) : tree.confirmed()).catch(refuseDamaged);
     await journal.catchUp();
     const isRefusing = (Fresh || Nonce !== undefined) && (await hasRefusedRows(account));
-    // A proxy can change the answer, but a check proves the event that has its nonce.
+    // Record the flag in the audit event too. A proxy could alter the response, but the client verifies the
+    // event that contains its nonce.
     if (isRefusing) record.additionalEventData = { ...record.additionalEventData, hasRefusedRows: true };
     return {
       Account: account,
@@ -47,7 +52,8 @@ export const listLogEntries = operation('ListLogEntries', {
   audit: ['From', 'To', 'Digests'],
   async run(input, { account }, _, { search, journal }) {
     const page = await search.entries(account, input);
-    // Otherwise retention during a verification would look like withheld entries.
+    // Fail explicitly. Otherwise entries that expire during a verification would look as if the server had
+    // withheld them.
     if (input.From < journal.first)
       throw validationError(`The entries before ${journal.first} have expired. Start again.`);
     return page;

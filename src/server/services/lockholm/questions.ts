@@ -1,3 +1,8 @@
+/**
+ * Queues the custody queries of tenants ("who can read this data?"), and passes them to the code that
+ * computes custody reports. The queries are expensive, so only a few run at once.
+ */
+
 import type * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { InputOf, OutputOf } from '../../../base/aws/shapes/operation-model.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -25,7 +30,7 @@ type Answerer = <N extends CustodyOperation>(
   input: CustodyInput<N>,
 ) => Promise<CustodyOutput<N>>;
 
-/** One account cannot take all places. */
+/** The most concurrent queries of one account, so that it cannot take all slots. */
 const PER_ACCOUNT = 2;
 const AT_ONCE = 8;
 const refusal = () =>
@@ -34,12 +39,15 @@ const refusal = () =>
     `An account may ask ${PER_ACCOUNT} custody questions at a time. Try again later.`,
   );
 
-/** Admits the custody questions of tenants. */
+/** Runs tenants' custody queries, with a limit per account and a limit for the server. */
 export class Questions {
   readonly #custody = Promise.withResolvers<Answerer>();
   readonly #queue = new FairQueue(AT_ONCE, { open: { max: PER_ACCOUNT, refusal } });
 
-  /** The report reads all services, so the server supplies it after they have started. */
+  /**
+   * Supplies the function that answers queries. It reads all services, so the server calls this after they
+   * have started.
+   */
   readonly connect = this.#custody.resolve;
 
   /** Rejects with ThrottlingException, which SDKs retry, if the account has too many open questions. */

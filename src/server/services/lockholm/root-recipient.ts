@@ -1,4 +1,7 @@
-/** A tenant's control of the age recipient to which its new root access keys are encrypted. */
+/**
+ * GetRootRecipient and PutRootRecipient. With them, a tenant reads and sets its recipient: the `age` public
+ * key to which the server encrypts the account's new root access keys.
+ */
 
 import { rootArn } from '../../../base/ids.ts';
 import {
@@ -31,7 +34,7 @@ export const putRootRecipient = operation('PutRootRecipient', {
   on: withIamPermission('CreateAccessKey', rootArn),
   accepts: 'all',
   readOnly: false,
-  // Only a valid recipient is journalled, because an invalid one may be the private key.
+  // Only a valid recipient is logged, because an invalid one may be the private key.
   audit: [],
   async run({ Recipient: recipient }, call, _, { rows, guard }) {
     if (recipient !== undefined) await requireRecipient(recipient);

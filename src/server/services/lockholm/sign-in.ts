@@ -1,4 +1,7 @@
-/** Signing in to the console by a link: docs/internals/decisions/console.md. */
+/**
+ * The operations that sign a user in to the web console with a single-use link, and that end the session. See
+ * docs/internals/decisions/console.md.
+ */
 import { ServiceError } from '../../../base/errors.ts';
 import { CONSOLE_TOKEN } from '../../platform/auth/sigv4/console-keys.ts';
 import type { Resolver } from '../../platform/service/operation.ts';
@@ -27,7 +30,7 @@ export const createSignInLink = operation('CreateSignInLink', {
   },
 });
 
-/** The request is signed with the key in the link. */
+/** Exchanges a link for session credentials. The request must be signed with the key in the link. */
 export const redeemSignInLink = operation('RedeemSignInLink', {
   ...row,
   on: onLink,

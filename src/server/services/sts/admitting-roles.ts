@@ -7,15 +7,16 @@ import { openRoleRefusal } from './people.ts';
 import type { Sts } from './sts.ts';
 
 /**
- * Returns the roles of the call's account for which its token would get a session, in the order of their
- * names. It makes the decisions of AssumeRoleWithWebIdentity. Rejects with BudgetExceeded.
+ * Returns the roles in the call's account that the caller's SSO token could assume, sorted by name. It
+ * applies the same checks as AssumeRoleWithWebIdentity. Rejects with BudgetExceeded if they take too much CPU
+ * time.
  */
 export async function findAdmittingRoles(
   { directory, live, authorizer }: Pick<Sts, 'directory' | 'live'> & { readonly authorizer: Authorizer },
   call: Call<never>,
   person: SignedInPerson,
 ): Promise<{ readonly arn: string; readonly name: string }[]> {
-  // The event of the call must not name the statements of all these decisions.
+  // Copy the audit record, so that the statements behind these trial decisions stay out of the call's event.
   const trial = { ...call, record: { ...call.record, allowedBy: [] } };
   const roles = [];
   for await (const role of directory.list(call.account, 'role')) {

@@ -1,8 +1,9 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /**
- * A federated user has a name of the caller’s choice. Conditions on session tags count as met, so tags add
- * nothing.
+ * Declares for the custody report how each STS action can give access to data. GetFederationToken counts as
+ * becoming another principal, because the caller chooses the federated user's name. Session tags add nothing,
+ * because the report assumes that conditions on them are met.
  */
 export const effects = {
   AssumeRole: 'becomes',

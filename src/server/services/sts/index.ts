@@ -1,4 +1,7 @@
-/** AWS STS. */
+/**
+ * Defines the AWS STS service, which issues temporary credentials, and adds each new session's ids to the
+ * audit event.
+ */
 
 import type { AssumeRoleResponse } from '../../../base/aws/shapes/sts.ts';
 import * as model from '../../../base/aws/shapes/sts.ts';
@@ -61,7 +64,8 @@ function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
     async run(input, call, resolved) {
       const answer = await run(input, call, resolved);
       call.record.responseElements = sessionElements(answer as Partial<AssumeRoleResponse>);
-      // The keys are read after signing, so that the session's own key is no newer than this.
+      // Read the session keys after signing, so that the key which signed this session is no newer than the
+      // recorded time.
       if (call.record.responseElements !== null)
         call.record.additionalEventData = {
           ...call.record.additionalEventData,
@@ -74,8 +78,7 @@ function recordingSessions<Row extends OperationRow<Sts>>(row: Row): Row {
 }
 
 /**
- * Returns the ids that link this event to the new session's events. The secret and token are never
- * journalled.
+ * Returns the ids that link this event to the new session's events. The secret and token are never logged.
  */
 function sessionElements({
   Credentials: made,

@@ -39,7 +39,10 @@ interface Discovered {
 export class IssuerKeys {
   readonly #clock: Clock;
   readonly #known = new Map<string, Discovered>();
-  /** A reload replaces the items of the setting, and with them these keys. */
+  /**
+   * The parsed key files. A configuration reload replaces the IssuerFile objects, which invalidates these
+   * entries.
+   */
   readonly #fromFiles = new WeakMap<IssuerFile, JWTVerifyGetKey>();
 
   constructor(clock: Clock) {

@@ -73,7 +73,7 @@ interface CreatedSession {
 
 /**
  * Issues credentials that are valid from the time of the call, with the token padded to `minimumSize`
- * characters. They end with the caller's sign-in, if that is sooner. Throws PackedPolicyTooLarge if the
+ * characters. They expire early if the caller's SSO session ends first. Throws PackedPolicyTooLarge if the
  * claims do not fit into a token.
  */
 export async function createSession(

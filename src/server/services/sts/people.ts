@@ -1,4 +1,7 @@
-/** The steps that a session needs if it derives from a person: platform/auth/people.ts. */
+/**
+ * Ties new STS sessions to the SSO user (a "person") from whom the caller's credentials derive, so that
+ * offboarding the user ends those sessions. See platform/auth/people.ts.
+ */
 import { hash } from 'node:crypto';
 import type { Call, Caller, SessionClaims, SignedInPerson } from '../../../base/aws/call.ts';
 import { providerName } from '../../../base/aws/issuers.ts';
@@ -19,7 +22,10 @@ const MAX_SESSION_NAME = 64;
 const HASH_DIGITS = 16;
 const MAX_FORMER_NAMES = 16;
 
-/** Returns the name as a session's. One that must be altered gets a hash, so that it equals no other. */
+/**
+ * Returns the person's name as a valid session name. If it must be altered, a hash is appended to keep it
+ * unique.
+ */
 export function sessionNameOf({ name }: SignedInPerson): string {
   const allowed = name.replace(/[^\w+=,.@-]/g, '-');
   if (allowed === name && name.length >= 2 && name.length <= MAX_SESSION_NAME) return name;
@@ -32,8 +38,8 @@ export const wasRemoved = ({ name }: PersonRow): ServiceError =>
   cannotCall(`${name} was removed from this server. Only an administrator can undo that.`);
 
 /**
- * Returns the refusal for a role that admits everybody at the person's issuer, or undefined. IAM refuses such
- * a policy, but it may be older than the setting or the provider.
+ * Returns an error if the trust policy allows every user of the person's identity provider. IAM refuses such
+ * a policy, but this one may predate the SSO configuration or the provider.
  */
 export function openRoleRefusal(
   trust: string,
@@ -49,7 +55,10 @@ export function openRoleRefusal(
 
 type PersonClaims = Pick<SessionClaims, 'generation' | 'signInEnds' | 'personVia'>;
 
-/** Returns the claims by which a new session of this caller is tied to its person. It MUST be authorised. */
+/**
+ * Returns the claims by which a new session of this caller is tied to its person. The call MUST already be
+ * authorised.
+ */
 export async function personClaims(
   rows: Rows,
   { caller, time }: Pick<Call, 'caller' | 'time'>,
@@ -85,11 +94,13 @@ const recordSignIn = (
     }
     const { value } = stored;
     if (value.removed !== undefined) throw wasRemoved(value);
-    // Otherwise two tokens with different names could rewrite the row in turn, and so hold up a removal.
+    // Accept a new name only from a newer token. Otherwise two tokens with different names could rewrite the
+    // row in turn, and delay the person's removal.
     const issued = ((webIdentity?.signInEnds ?? 0) - SIGN_IN_SECONDS) * 1000;
     const isRenamed = value.name !== person.name && issued > value.lastSignIn;
     const isStandIn = value.issuer !== person.issuer;
-    // These members decide nothing, so a full disk must not stop the sign-in. The next one writes them.
+    // Authorization does not depend on these fields, so a failed write (a full disk) must not stop the
+    // sign-in. The next sign-in retries it.
     if (isRenamed || isStandIn || now - value.lastSignIn >= DAY_MS) {
       const formerNames = isStandIn ? [] : formerNamesOf(value, person.name);
       const row = { ...value, ...person, ...(formerNames.length > 0 && { formerNames }), lastSignIn: now };
@@ -102,11 +113,15 @@ const formerNamesOf = ({ name, formerNames = [] }: PersonRow, newName: string): 
   [...formerNames, name].filter((each) => each !== newName).slice(-MAX_FORMER_NAMES);
 
 /**
- * A removal deactivates the key and raises the generation in one commit, which may follow the authentication
- * of this call. So the key is read again after the generation, and both bypass the cache.
+ * Returns the claims for a session that is requested with an access key that a person created.
  *
- * A removed person may know the secret of a key that still works. Its sessions therefore end like those of a
- * token, or a role that renews itself would let that person stay after the key is replaced.
+ * A removal deactivates the key and increments the person's generation in one commit, which may happen after
+ * this call was authenticated. So the key is read again after the generation, and both reads bypass the
+ * cache.
+ *
+ * A removed person may know the secret of a key that is still active. Sessions from such a key therefore
+ * expire like SSO sessions. Otherwise a role that renews itself would keep the person's access alive after
+ * the key is replaced.
  */
 async function claimsOfKey(
   rows: Rows,

@@ -1,6 +1,6 @@
 /**
- * The rules for a token of the sign-in client, beyond those for any web identity. Each refusal is one that a
- * person reads, so it says who must do what.
+ * The additional checks for an SSO token, beyond those for every web identity token (web-identity.ts). End
+ * users read these errors, so each message says who must do what.
  */
 import type { JWTPayload } from 'jose';
 import type { SignedInPerson, WebIdentity } from '../../../base/aws/call.ts';
@@ -11,7 +11,10 @@ import { invalidToken } from './errors.ts';
 export const SIGN_IN_SECONDS = 3600;
 const NAME = /^[^\p{C}\p{Zl}\p{Zp}]{1,255}$/u;
 
-/** Whether a token names the client in any way. It then gives a session with a person, or none. */
+/**
+ * Returns whether a token names the SSO client as its audience or authorised party. Such a token is either
+ * accepted as a person's sign-in or refused.
+ */
 export const namesClient = ({ aud, azp }: JWTPayload, client: string | null): boolean =>
   client !== null && [aud, azp].flat().includes(client);
 
@@ -31,7 +34,10 @@ export function requireIdToken({ aud, azp, typ }: JWTPayload, client: string): v
 const hasVerifiedEmail = ({ email_verified: isVerified }: JWTPayload): boolean =>
   isVerified === true || isVerified === 'true';
 
-/** Entra ID's tokens have no `email_verified`, and often no `email`. Its users can do nothing about that. */
+/**
+ * Advice for the operator. Entra ID's tokens have no `email_verified`, and often no `email`, and its users
+ * cannot change that.
+ */
 const ENTRA_ADVICE = 'For Entra ID, that is: lockholm admin set sign-in-claim=preferred_username';
 
 /** Returns the name in a verified token. Throws IDPRejectedClaim if it has none that can be trusted. */
@@ -96,5 +102,5 @@ export function outOfTime({ iat = 0, nbf = 0 }: JWTPayload, now: number): Servic
       );
 }
 
-/** `toJSON` returns null for a number that is no date, where `toISOString` would throw. */
+/** `toJSON` returns null for a number that is not a valid date, where `toISOString` would throw. */
 const timeOf = (seconds: number): string => String(new Date(seconds * 1000).toJSON()).replace('.000Z', 'Z');

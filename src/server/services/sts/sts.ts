@@ -20,8 +20,8 @@ export interface Sts {
   readonly live: { readonly current: SignInSettings };
   readonly refusals: Audit['refusals'];
   /**
-   * AWS does not allow this. `--dev` does, because callers are root users by default and tested code assumes
-   * roles.
+   * Whether root users may call AssumeRole. AWS forbids it. `--dev` allows it, because its callers are root
+   * users by default and the code under test assumes roles.
    */
   readonly rootMayAssumeRoles: boolean;
 }

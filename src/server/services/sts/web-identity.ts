@@ -1,7 +1,7 @@
 /**
  * Verifies the token that authenticates AssumeRoleWithWebIdentity. The operator must allow its issuer, the
- * role's account must have a provider for that issuer, and the provider must list the token's audience.
- * A token of the sign-in client must also name a person: sign-in-token.ts.
+ * role's account must have a provider for that issuer, and the provider must list the token's audience. An
+ * SSO token must also identify a person (sign-in-token.ts).
  */
 
 import { decodeJwt, errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from 'jose';
@@ -34,7 +34,7 @@ export interface WebIdentityParts {
   readonly rows: Pick<Rows, 'get'>;
   readonly directory: Directory;
   readonly clock: Clock;
-  /** The Region for journal entries, because the request names none. */
+  /** The Region for audit events, because the request names none. */
   readonly region: Region;
   readonly settings: () => IssuerSettings;
 }
@@ -51,8 +51,8 @@ const MAX_AGE = 86_400;
 const AWS_CLAIMS = 'https://aws.amazon.com/';
 
 /**
- * Checks the operator's allowlist before any fetch, so clients cannot make the server contact arbitrary
- * hosts.
+ * Verifies web identity tokens, and returns the caller that each one identifies. It checks the operator's
+ * allowlist before any fetch, so clients cannot make the server contact arbitrary hosts.
  */
 export class WebIdentityVerifier {
   readonly #parts: WebIdentityParts;
@@ -90,7 +90,7 @@ export class WebIdentityVerifier {
     if (payload.exp === undefined || payload.exp <= now) throw expired(payload, now);
     await this.#refuseStolen(payload);
     const identity = identityOf(payload, issuer, found.audiences);
-    // A leaver must not come back through another client of the same issuer.
+    // An offboarded user must not come back through another client of the same issuer.
     if (isSignInIssuer(settings(), issuer)) await this.#refuseRemoved(found.account, identity);
     return { caller: callerOf(found.account, identity), region };
   }
@@ -112,7 +112,8 @@ export class WebIdentityVerifier {
         `The account has no OpenID Connect provider for ${issuer} with the client ${client}. ` +
           'Check its number, or ask its administrator to add one.',
       );
-    // The supplier of a file of keys could become any person, so these come from the issuer alone.
+    // Fetch the keys from the issuer, never from a key file, because the supplier of such a file could
+    // impersonate any person.
     const keys = await this.#keys.fetch(settings, issuer);
     const now = this.#now();
     const payload = await verify(token, keys, issuer, now).catch((error: unknown) => {
@@ -138,8 +139,9 @@ export class WebIdentityVerifier {
   }
 
   /**
-   * An intruder has seen the tokens that clients sent to the server. Their issuer cannot revoke them, and
-   * they last up to a day, so they end with the stolen seal, as the sessions that they bought do.
+   * Refuses tokens that were issued before the seal was rotated after a theft. An attacker with root has seen
+   * the tokens that clients sent. They last up to a day and their issuer cannot revoke them, so they expire
+   * with the stolen seal, like the sessions that were issued for them.
    */
   async #refuseStolen({ iat = 0 }: JWTPayload): Promise<void> {
     const theft = await getTheft(this.#parts.rows);
@@ -151,7 +153,10 @@ export class WebIdentityVerifier {
     );
   }
 
-  /** The token MUST have been verified, because the refusal is logged under the person's name. */
+  /**
+   * Rejects if the person has been offboarded. The token MUST have been verified, because the refusal is
+   * logged under the person's name.
+   */
   async #refuseRemoved(account: AccountId, identity: WebIdentity, name?: string): Promise<void> {
     const { rows, region } = this.#parts;
     const row = (await rows.get(personTable, personId(identity)))?.value;
@@ -167,7 +172,7 @@ export class WebIdentityVerifier {
   }
 }
 
-/** Rejects with the errors of jose. */
+/** Verifies the token's signature and standard claims. Rejects with the errors of the `jose` library. */
 async function verify(
   token: string,
   keys: JWTVerifyGetKey,
@@ -203,9 +208,10 @@ function identityOf(payload: JWTPayload, issuer: string, audiences: readonly str
 }
 
 /**
- * Returns the claims by the names in condition keys. A member of an object is named like
- * `google/organization_number`. Condition keys ignore case, so it throws if two claims have one key: a claim
- * that the user chooses, such as `Team`, could satisfy a condition on the issuer's `team`.
+ * Returns the claims, keyed by the names that condition keys use. A member of an object is named like
+ * `google/organization_number`. Condition keys ignore case, so the function throws if two claims map to the
+ * same key. Otherwise a claim that the user chooses, such as `Team`, could satisfy a condition on the
+ * issuer's `team`.
  */
 function comparable(payload: JWTPayload): WebIdentity['claims'] {
   const claims = new Map<string, readonly string[]>();
@@ -222,7 +228,7 @@ function comparable(payload: JWTPayload): WebIdentity['claims'] {
     if (values.length > 0) claims.set(key, values.map(String));
   };
   for (const [name, value] of Object.entries(payload)) {
-    // A null or an object gives its own name no value, but still takes that name.
+    // A null or an object has no value under its own name, but still reserves that name.
     add(name, value);
     if (typeof value === 'object' && !Array.isArray(value))
       for (const [member, inner] of Object.entries(value ?? {})) add(`${name}/${member}`, inner);

@@ -1,4 +1,7 @@
-/** TagResources and UntagResources: each resource is changed by its own call, and can fail independently. */
+/**
+ * The shared implementation of TagResources and UntagResources. Each resource is changed by a separate call
+ * to its service, and can fail independently.
+ */
 
 import type { FailureInfo } from '../../../base/aws/shapes/resourcegroupstaggingapi.ts';
 import { ServiceError } from '../../../base/errors.ts';

@@ -1,6 +1,9 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
-/** A change of tags also needs the permission of the resource’s own service. */
+/**
+ * Declares for the custody report that no tagging operation gives access to data. Changing a tag also needs
+ * the permission of the resource's own service, and is counted there.
+ */
 export const effects = {
   GetResources: 'none',
   GetTagKeys: 'none',

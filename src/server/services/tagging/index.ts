@@ -1,4 +1,6 @@
-/** The Resource Groups Tagging API, by which inventories such as Cloud Custodian find resources. */
+/**
+ * Defines the Resource Groups Tagging API, with which inventory tools such as Cloud Custodian find resources.
+ */
 
 import * as model from '../../../base/aws/shapes/resourcegroupstaggingapi.ts';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';

@@ -1,6 +1,6 @@
 /**
- * The taggable resource types of all services. Reads use the database; changes go through the resource's
- * service.
+ * Adapts the taggable resource types of all services to one interface for the tagging API. Reads go to the
+ * database, and changes go through the resource's own service.
  */
 
 import { tagEntries } from '../../platform/auth/tag-conditions.ts';
@@ -33,7 +33,8 @@ function sourceOf(
       if (at === undefined) return undefined;
       const isHere = at.account === scope.account && at.region === scope.region;
       const change = async (call: ServiceCall, request: OperationRequest): Promise<void> => {
-        // The service gets only the name, which could also be that of one of the caller's own resources.
+        // Refuse an ARN of another account or Region. The service receives only the name, which could match
+        // one of the caller's own resources.
         if (!isHere) type.require(undefined, arn);
         await invoke(service, request, call);
       };

@@ -1,4 +1,7 @@
-/** The dependencies of the tagging operations. */
+/**
+ * Defines the dependencies of the tagging operations, and the interface through which they list and tag the
+ * resources of other services.
+ */
 
 import type * as model from '../../../base/aws/shapes/resourcegroupstaggingapi.ts';
 import type { AccountRegion } from '../../../base/ids.ts';

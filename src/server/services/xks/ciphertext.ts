@@ -1,5 +1,6 @@
 /**
- * Converts between the proxy's ciphertexts and those of a KMS key: docs/internals/formats/xks-ciphertext.md.
+ * Converts between the ciphertext of a KMS key and the separate fields of the XKS (external key store) proxy
+ * API. See docs/internals/formats/xks-ciphertext.md.
  */
 
 import { createHash } from 'node:crypto';
@@ -7,7 +8,7 @@ import { GCM_TAG_SIZE } from '../../../base/crypto/gcm.ts';
 import { HEADER_SIZE, NAME_SIZE, XKS_CONTEXT } from '../../../keys/engine/protocol/ciphertext.ts';
 
 const VERSION = 1;
-/** The bytes of the key material id that the metadata has. */
+/** How many bytes of the key material id the ciphertext metadata contains. */
 const ID_SIZE = 16;
 export const IV_SIZE = HEADER_SIZE - NAME_SIZE;
 
@@ -34,7 +35,9 @@ export const parseMetadata = (metadata: Uint8Array): string | undefined =>
     ? Buffer.from(metadata).toString('hex', 1)
     : undefined;
 
-/** Returns what takes the place of the encryption context. `aad` has at most 65,535 bytes. */
+/**
+ * Returns the bytes that are authenticated in place of an encryption context. `aad` has at most 65,535 bytes.
+ */
 export const encodeContext = (aad: Uint8Array, metadata: Uint8Array): Buffer =>
   Buffer.concat([
     XKS_CONTEXT,
@@ -44,7 +47,7 @@ export const encodeContext = (aad: Uint8Array, metadata: Uint8Array): Buffer =>
     metadata,
   ]);
 
-/** Splits a ciphertext of the KMS key, and drops its name. */
+/** Splits a ciphertext of the KMS key, and drops the part of its header that names the key. */
 export const splitBlob = (blob: Uint8Array, ciphertextMetadata: Uint8Array): XksCiphertext => ({
   ciphertextMetadata,
   initializationVector: blob.subarray(NAME_SIZE, HEADER_SIZE),
@@ -57,8 +60,8 @@ export const joinBlob = (name: Uint8Array, parts: XksCiphertext): Buffer =>
   Buffer.concat([name, parts.initializationVector, parts.ciphertext, parts.authenticationTag]);
 
 /**
- * XKS proxy API specification, appendix C, "Ciphertext Data Integrity Value (CDIV) Implementation
- * Guidelines".
+ * Computes the integrity value of a ciphertext (XKS proxy API specification, appendix C, "Ciphertext Data
+ * Integrity Value (CDIV) Implementation Guidelines").
  */
 export const integrityValue = (aad: Uint8Array, parts: XksCiphertext): Buffer =>
   createHash('sha256')

@@ -1,6 +1,7 @@
 /**
- * The credentials of proxies. They have a table of their own, so they sign no call of the main port, nor the
- * reverse.
+ * Creates, looks up and revokes the credentials with which AWS KMS signs its calls to an XKS (external key
+ * store) proxy. They are stored apart from access keys, so they cannot sign calls to the main API, and access
+ * keys cannot sign calls to a proxy.
  */
 
 import type { Caller } from '../../../base/aws/call.ts';
@@ -17,7 +18,7 @@ import { defineTable, joinChanges } from '../../platform/database/table.ts';
 import { type ProxyName, proxyArn, proxyRowId, proxyTable } from './proxies.ts';
 
 export interface ProxyCredential extends ProxyName, Lineage {
-  /** Base64. */
+  /** The encrypted secret, in base64. */
   readonly token: string;
 }
 
@@ -63,7 +64,7 @@ export async function newCredential(engine: Engine, { account, region, name }: P
   return { accessKeyId, secret, change };
 }
 
-/** Returns when a credential was created, which its proxy records. It is 0 if that was deleted just now. */
+/** Returns a credential's creation time from its proxy's row, or 0 if the proxy has just been deleted. */
 export async function findCreation(rows: Rows, { id, value }: Stored<ProxyCredential>): Promise<number> {
   const proxy = await rows.get(proxyTable, proxyRowId(value));
   return proxy?.value.credentials.find(({ accessKeyId }) => accessKeyId === id)?.created ?? 0;

@@ -1,4 +1,7 @@
-/** A caller may expose a key only if it may change the key's policy, and so could share the key anyway. */
+/**
+ * Builds the authorization targets for KMS keys behind an XKS (external key store) proxy. A caller may expose
+ * a key through a proxy only if it may change the key policy, and so could share the key anyway.
+ */
 
 import type { Target } from '../../../base/aws/call.ts';
 import type { ServiceCall } from '../../platform/service/operation.ts';
@@ -26,6 +29,9 @@ export const keyTarget = (
 
 const members = { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' };
 
-/** Adding a key to a proxy needs this, and so does a new credential for a proxy that has the key. */
+/**
+ * Returns the permission that is needed to add a key to a proxy, or to create a credential for a proxy that
+ * has the key.
+ */
 export const exposureTarget = (key: KeyRecord, call: ServiceCall, kms: Kms): Target =>
   keyTarget(key, 'kms:PutKeyPolicy', members, call, kms);

@@ -1,6 +1,7 @@
 /**
- * Proxies for AWS's external key stores: docs/kms/xks-proxy.md. Tenants manage them with this service, on the
- * main port. `calls/` has the calls of AWS KMS, which only the listener of `--xks-listen` serves.
+ * Defines the `xks` service, with which Lockholm acts as an external key store (XKS) for AWS KMS
+ * (docs/kms/xks-proxy.md). Tenants manage their proxies with this service's operations, on the main port. The
+ * calls that AWS KMS makes are in `calls/`, and are served only on the `--xks-listen` address.
  */
 
 import * as model from '../../../base/aws/shapes/xks.ts';

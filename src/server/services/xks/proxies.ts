@@ -1,5 +1,7 @@
 /**
- * A proxy is one row with its keys and the ids of its credentials, so that any two changes of it conflict.
+ * Defines the database record and resource type of an XKS (external key store) proxy, an endpoint through
+ * which AWS KMS uses a tenant's keys. One row holds the proxy's keys and credential ids, so that any two
+ * concurrent changes to a proxy conflict.
  */
 
 import type { Usage } from '../../../base/aws/shapes/xks.ts';
@@ -30,7 +32,7 @@ export interface ProxyRecord extends ProxyName {
   readonly credentials: readonly { readonly accessKeyId: string; readonly created: number }[];
 }
 
-/** The limit on keys also bounds the decisions that a new credential needs. */
+/** The quotas. The limit on keys also bounds the authorization checks for a new credential, one per key. */
 export const limits = { proxies: 20, keys: 250, credentials: 2 } as const;
 
 export const proxyTable = defineTable<ProxyRecord>({

@@ -1,4 +1,7 @@
-/** The dependencies of the operations. */
+/**
+ * Defines the dependencies of the XKS (external key store) proxy's operations, and the helper that declares
+ * an operation.
+ */
 
 import type * as model from '../../../base/aws/shapes/xks.ts';
 import { operationsOf } from '../../platform/service/operation.ts';

@@ -1,6 +1,7 @@
 /**
- * Journals the ends of the HSMs' audit logs, so that a tenant can detect a log that was rewritten or
- * shortened later.
+ * Records the latest hash (the head) of each HSM's own audit log in the server's audit log, so that a tenant
+ * can detect an HSM log that was later rewritten or truncated. Also charges the account for the size of the
+ * HSM's files.
  */
 import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -10,26 +11,27 @@ import { isUsable } from './describe.ts';
 import { eventOf } from './progress.ts';
 
 const INTERVAL_MS = 10 * 60_000;
-/** The ledger is charged in steps, so that the row rarely changes. */
+/** The account is charged in steps of this many bytes, so that the row rarely changes. */
 const CHARGE_STEP = 1024 * 1024;
 /** A host on another machine may lie, so these bound the rate of commits and the charge. */
 const CHARGE_INTERVAL_MS = 5_000;
 const MAX_CHARGE = 2 ** 40;
 
 /**
- * Records one head for each HSM in ten minutes, and none while its log is unchanged. If the size of its files
- * has changed by a step, the head is recorded earlier, and the account is charged with it.
+ * Records at most one head per HSM every ten minutes, and none while the HSM's log is unchanged. If the size
+ * of the HSM's files changes by `CHARGE_STEP`, the head is recorded sooner, in the commit that updates the
+ * charge.
  */
 export class AuditHeads {
   readonly #recorded = new Map<string, { readonly hash: string; readonly time: number }>();
 
-  /** Hosts report every ten seconds, which leads to a call on the leader. */
+  /** Records the heads that are due. The leader calls this after each host report, every ten seconds. */
   async record(stored: StoredCluster, { host, events, clock }: CloudHsm): Promise<void> {
     const { value: cluster } = stored;
     for (const hsm of cluster.hsms.filter((each) => isUsable(each, host))) {
       const { id, logBytes: charged = 0 } = hsm;
       const status = host.status(id);
-      // A host on another machine is not trusted with the size of an event.
+      // A remote host is untrusted, so check the hash's format to bound the size of the event.
       if (status?.audit === undefined || !/^[0-9a-f]{64}$/.test(status.audit.hash)) continue;
       const { sequence, hash } = status.audit;
       const last = this.#recorded.get(id);

@@ -1,4 +1,4 @@
-/** A backup of a cluster on request of the operator. */
+/** Backs up an HSM cluster at the operator's request, and waits for the result. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
@@ -45,7 +45,7 @@ async function waitForLeader(backup: BackupTimer, { backups }: CloudHsm): Promis
   }
 }
 
-/** Why the cluster cannot make a backup now, and what to do; undefined if it can. */
+/** Returns why the cluster cannot be backed up now and how to fix that, or undefined if it can be. */
 export function backupProblem(cluster: ClusterRecord, host: HsmHosts): string | undefined {
   if (cluster.state !== 'ACTIVE')
     return 'It is not active yet, so its HSM has no keys except that of the cluster.';

@@ -1,4 +1,7 @@
-/** The jobs of backups. Each reads its row again, and does nothing if the work was done or cancelled. */
+/**
+ * The background jobs that create, copy, expire and destroy backups of HSM clusters. Each job rereads its
+ * row, and does nothing if the work is already done or was cancelled.
+ */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -27,8 +30,8 @@ import { limitOf } from './run-request.ts';
 /**
  * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent
  * between machines. `leaving` is the HSM about to be erased, which may have changes that the others lack
- * after a network partition. Rejects if no file was written, or none from an active `leaving`, so that the
- * job is retried.
+ * after a network partition. Rejects, so that the job is retried, if no machine wrote a file or if `leaving`
+ * is active and failed to write one.
  */
 export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: string): Promise<void> {
   const stored = await parts.backups.get(timer, timer.backupId);
@@ -74,8 +77,8 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
 }
 
 /**
- * Each machine copies its own file of the source. The row lists them all from its creation. Rejects if none
- * did, so that the job is retried.
+ * Creates a copy of a backup: each machine copies its own file of the source backup. The copy's row has
+ * listed all these machines since its creation. Rejects if no machine succeeded, so that the job is retried.
  */
 async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
@@ -130,7 +133,10 @@ export async function destroyBackup(timer: BackupTimer, now: number, parts: Clou
   await condemn(stored, now, parts);
 }
 
-/** Commits before it erases, so that a call which keeps the backup either comes first or is refused. */
+/**
+ * Marks the backup as being erased, and then erases it. Because the mark is committed first, a concurrent
+ * call that would keep the backup either wins or is refused.
+ */
 async function condemn(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
   await parts.rows.commit(putBackup(stored, { state: 'PENDING_DELETION', deletion: now, isErasing: true }));
   const condemned = await parts.backups.get(stored.value, stored.value.id);
@@ -138,8 +144,8 @@ async function condemn(stored: StoredBackup, now: number, parts: CloudHsm): Prom
 }
 
 /**
- * A machine that cannot be reached keeps its file, and stays in the row until `eraseLeftBackups` has erased
- * that.
+ * Erases the backup's files and marks it DELETED. An unreachable machine stays listed in the row until
+ * `eraseLeftBackups` has erased its file.
  */
 async function erase(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
   const { account, id: backupId, elsewhere } = stored.value;
@@ -162,7 +168,7 @@ export async function eraseLeftBackups(parts: CloudHsm, account = ''): Promise<v
   }
 }
 
-/** Returns the machines that did not erase their files. */
+/** Erases the backup's files on remote machines. Returns the machines on which that failed. */
 async function eraseRemoteCopies(backup: BackupRecord, { host }: CloudHsm): Promise<readonly string[]> {
   const left: string[] = [];
   for (const machine of remoteCopiesOf(backup)) {
@@ -197,7 +203,10 @@ export async function backUpDaily(timer: ClusterTimer, due: number, parts: Cloud
   );
 }
 
-/** At the account's storage limit, daily backups add about 1 MiB a day: a larger one is made less often. */
+/**
+ * Returns whether today's backup may be made. At its storage limit, an account may add only about 1 MiB of
+ * daily backups a day, so a larger cluster is backed up less often.
+ */
 async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: CloudHsm): Promise<boolean> {
   if (!(await limitOf(cluster, parts))?.isReached) return true;
   const backups = await parts.backups.ofCluster(cluster, cluster.id);
@@ -207,8 +216,8 @@ async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: Clo
 }
 
 /**
- * A tenant's machine can be slow on purpose, so after this time the job gives up its slot, and a new one
- * continues.
+ * After this time, the expiry job releases its slot and schedules a successor, because a tenant's machine can
+ * be slow on purpose.
  */
 const EXPIRY_TURN_MS = 60_000;
 
@@ -230,8 +239,9 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
 }
 
 /**
- * Leaves out the two records of a cluster that never expire. The newest shows until when it had HSMs. The
- * last that the server's seal opened stands in for `wasUnattended`, which 0.3.0 did not record.
+ * Omits the two backup records that the custody report always needs. The newest record shows until when the
+ * cluster had HSMs. The newest one that the server's seal could decrypt substitutes for `wasUnattended`,
+ * which 0.3.0 did not record.
  */
 function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
   const underSeal = newestFirst.find(
@@ -242,7 +252,7 @@ function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredB
 
 /** A destroyed backup is still listed for this long. */
 const RECORD_DAYS = 30;
-/** This bounds one commit. A longer backlog takes several days. */
+/** The most records that one commit removes. A longer backlog takes several days. */
 const RECORDS_AT_ONCE = 100;
 
 /**

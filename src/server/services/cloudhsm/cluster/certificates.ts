@@ -1,6 +1,6 @@
 /**
- * The certificates that a cluster has now. The server cannot change them: it follows what the HSMs have
- * signed.
+ * Tracks a cluster's current certificates and their expiry. Administrators renew the certificates inside the
+ * HSMs. The server cannot change them, and only records a renewal that the HSMs have signed.
  */
 import {
   type Certification,
@@ -22,11 +22,14 @@ export const certificationOf = ({
   trustAnchor,
 }: Initialization): Certification => renewal ?? { certificate: clusterCertificate, trustAnchor };
 
-/** The fingerprint of the first key, which every certificate of the family has. */
+/**
+ * Returns the fingerprint of the cluster's original key, which every certificate for the cluster, or for a
+ * cluster restored from it, contains.
+ */
 export const firstKeyOf = ({ clusterCertificate }: Initialization): string =>
   keyFingerprintOf(parseCertificate(clusterCertificate));
 
-/** Key stores ask several times a second, and parsing a certificate is slow. */
+/** Caches expiry times. Key stores check them several times a second, and parsing a certificate is slow. */
 const expiries = new WeakMap<Initialization, number>();
 
 /** Returns when the certificate of the cluster or of its CA expires, in milliseconds since the epoch. */
@@ -37,13 +40,15 @@ export function expiryOfCluster({ initialization }: ClusterRecord): number {
   return expires;
 }
 
-/** This uses the machine's clock, as the check of a connection does. */
+/**
+ * Returns whether a certificate has expired. It uses the machine's clock, as the check of a connection does.
+ */
 export const hasExpired = (cluster: ClusterRecord): boolean => expiryOfCluster(cluster) < Date.now();
 
 /**
- * Returns the row's new `initialization` if all `active` HSMs have other certificates than the row: after a
- * renewal, or after a restore from before one. A report counts only if the pinned cluster key has signed it,
- * because a host could otherwise name a CA of its own.
+ * Returns the row's new `initialization` if all `active` HSMs report certificates that differ from the row's.
+ * That happens after a renewal, or after a restore of a backup from before a renewal. A report counts only if
+ * the pinned cluster key has signed it, because a host could otherwise name a CA of its own.
  */
 export function followRenewal(
   cluster: ClusterRecord,

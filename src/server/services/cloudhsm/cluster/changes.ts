@@ -3,8 +3,9 @@ import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { HsmRecord } from '../cluster.ts';
 
 /**
- * Returns the number of changes by HSM id. For an HSM that is not active, it uses the host's last report. If
- * `isStrict`, it rejects rather than return a number that may be too low.
+ * Returns how many changes each HSM has made to its users and keys, by HSM id. For an inactive HSM, the
+ * host's last report is used. If `isStrict`, the function rejects rather than return a count that may be too
+ * low.
  */
 export async function changesOf(
   hsms: readonly HsmRecord[],

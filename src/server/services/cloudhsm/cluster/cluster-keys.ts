@@ -1,6 +1,7 @@
 /**
- * The server learns a cluster's key through the hosts, not from the addresses at which HSMs can be
- * impersonated.
+ * Determines which cluster key the server pins, that is, expects in the certificates of a cluster's HSMs. The
+ * key is read from the status reports of the HSM hosts, and not from the HSMs' network addresses, where an
+ * attacker could impersonate an HSM.
  */
 import {
   checkIssuer,
@@ -13,8 +14,8 @@ import type { HsmStatus } from '../../../../keys/hsm-host/messages.ts';
 import type { ClusterRecord } from '../cluster.ts';
 
 /**
- * Returns the keys in an HSM's certificates, newest first. None if they are of another family, or lack the
- * activation's key.
+ * Returns the fingerprints of the cluster keys in an HSM's certificates, newest first. The list is empty if
+ * the certificates belong to an unrelated cluster, or lack the key that was generated at activation.
  */
 export function reportedKeys(
   { initialization }: ClusterRecord,
@@ -32,9 +33,9 @@ export function reportedKeys(
 }
 
 /**
- * Whether the pin may move to these keys: only a successor of the pinned key replaces it. All `active` HSMs
- * must have it, because a concurrent change on another member can undo a replacement, and the pin could not
- * follow that.
+ * Returns whether the first of `keys` may replace the pinned key. It must be a successor of the pinned key,
+ * and all `active` HSMs must have it: until then, a concurrent change on another HSM can undo the
+ * replacement, and the pin cannot move back.
  */
 export function isSuccession(
   cluster: ClusterRecord,
@@ -46,7 +47,7 @@ export function isSuccession(
   return isNewer && active.every((status) => reportedKeys(cluster, status)[0] === keys[0]);
 }
 
-/** Returns the changes of the row at activation. */
+/** Returns the fields of the cluster's row that pin its keys at activation. */
 export function activatedKeys(cluster: ClusterRecord, status: HsmStatus): Partial<ClusterRecord> {
   const { initialization } = cluster;
   const clusterKeys = reportedKeys(cluster, status);

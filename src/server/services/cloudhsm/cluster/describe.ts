@@ -1,6 +1,4 @@
-/**
- * Clusters, HSMs and backups as the API returns them: the stored rows, and the status that the HSMs report.
- */
+/** Builds the API's descriptions of clusters, HSMs and backups from their rows and the HSMs' live status. */
 import { DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import { QUORUM_TAG } from '../../../../base/aws/quorum-tag.ts';
 import type { Backup, Certificates, Cluster, Hsm } from '../../../../base/aws/shapes/cloudhsmv2.ts';
@@ -62,7 +60,7 @@ export const tagsOf = ({ tags, start, device, quorum }: ClusterRecord) => [
     .filter(({ Key }) => Key !== QUORUM_TAG)
     .map((tag) => (tag.Key === MODE_TAG ? { ...tag, Value: start } : tag)),
   ...(quorum ? [{ Key: QUORUM_TAG, Value: String(quorum.size) }] : []),
-  // A cluster that was restored from a backup has a device without having been given the tag.
+  // A cluster that was restored from a backup can have a hardware HSM without the tag.
   ...(device === undefined || tags.some(({ Key }) => Key === DEVICE_TAG)
     ? []
     : [{ Key: DEVICE_TAG, Value: device }]),
@@ -115,7 +113,10 @@ export function clusterState(
   return { State: 'DEGRADED', StateMessage: `No HSM is active. ${problem?.message ?? ''}`.trim() };
 }
 
-/** The two hardware certificates of AWS are left out, because there is no hardware to certify. */
+/**
+ * Returns the API's `Certificates`. The two hardware certificates of AWS are left out, because there is no
+ * hardware to certify.
+ */
 function certificatesOf(cluster: ClusterRecord, initialized: boolean, host: HsmHosts): Certificates {
   const issued = cluster.hsms.map(({ id }) => host.status(id)?.certificate ?? '').find((pem) => pem !== '');
   return {

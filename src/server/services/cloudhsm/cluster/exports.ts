@@ -5,8 +5,9 @@
  *
  * Without these records, the custody report could claim that a key exists only in HSMs although a copy has
  * left them. The server reads the receipts page by page, verifies each signature, commits the page, and only
- * then lets the HSM drop those receipts. A tenant's machine can invent receipts without end, so reading is
- * limited. If receipts may have been lost, the cluster gets a permanent flag that says so.
+ * then lets the HSM drop those receipts. A tenant's machine can invent any number of receipts, so each read
+ * is limited in pages and time. If receipts may have been lost, the cluster gets a permanent flag that says
+ * so.
  */
 
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
@@ -30,11 +31,17 @@ import { isTenantMachine } from '../machines/machine.ts';
 import { firstKeyOf } from './certificates.ts';
 import { eventOf } from './progress.ts';
 
-/** That is a million receipts, whose ids alone would not fit into the backup of a cluster. */
+/** The most pages in one read: a million receipts, whose ids alone would not fit into a cluster's backup. */
 const MAX_PAGES = 10_000;
-/** A job that removes an HSM occupies one of the few slots that all accounts share. */
+/**
+ * The time limit for the read before an HSM is removed. That job occupies one of a few slots that all
+ * accounts share.
+ */
 const LAST_READING_MS = 120_000;
-/** A reading for a report may outlast the report (report-readings.ts), but not for ever. */
+/**
+ * The time limit for a read that a custody report starts. The read may outlast the report
+ * (report-readings.ts).
+ */
 const REPORT_READING_MS = 20_000;
 
 /** One attempt to read the lists of one HSM. */
@@ -50,9 +57,9 @@ interface Reading {
  * missing: no HSM could report them, or a limit ended the reading. Rejects with StoreError `conflict` if
  * another caller records them concurrently.
  *
- * A tenant's machine is asked for no page after `deadline`, on the clock of `performance.now()`. A caller for
- * which other accounts wait MUST set it. The reconciler does not, so that even the longest list is recorded
- * in the end.
+ * After `deadline`, a time of `performance.now()`, no more pages are requested from a tenant's machine. A
+ * caller that could delay other accounts MUST set a deadline. The reconciler does not, so that even the
+ * longest list is recorded in the end.
  */
 export async function recordExports(
   cluster: ClusterRecord,
@@ -121,8 +128,8 @@ async function tryRecordFrom(reading: Reading, parts: CloudHsm): Promise<boolean
 }
 
 /**
- * `readPage` returns the last id of its page, or undefined if that is empty. Rejects with QuotaError at a
- * limit.
+ * Calls `readPage` until it returns undefined for an empty page. Otherwise `readPage` returns the last id of
+ * its page. Rejects with QuotaError if the page limit or the deadline is reached.
  */
 async function readPages(
   { hsmId, isOnTenantMachine, deadline }: Reading,
@@ -137,8 +144,8 @@ async function readPages(
 }
 
 /**
- * A tenant's machine can invent records without end, so the account's limit and the disk's reserve apply to
- * them.
+ * Commits one page of records. Records from a tenant's machine are subject to the account's storage limit and
+ * the disk's reserve, because that machine can invent any number of them.
  */
 async function commitPage(
   { cluster, hsmId, isOnTenantMachine }: Reading,
@@ -174,7 +181,10 @@ async function recordReceipts(reading: Reading, after: string, parts: CloudHsm):
   return exports.at(-1)?.id;
 }
 
-/** The key of a cluster can certify an HSM under the id of any other. Rejects with HsmError `untrusted`. */
+/**
+ * Rejects with HsmError `untrusted` if a receipt names a cluster that does not share this cluster's key. The
+ * check is needed because a cluster key can certify an HSM under any cluster id.
+ */
 async function requireOwnFamily(
   exports: readonly Export[],
   { id, family }: ClusterRecord,
@@ -187,8 +197,8 @@ async function requireOwnFamily(
 }
 
 /**
- * The HSM removed this receipt after the server had recorded it. If the record is missing, the server was
- * restored to an earlier time, and no longer knows every export of the cluster.
+ * Checks that the server still has its record of a receipt that the HSM has dropped. If not, the server was
+ * restored to an earlier time, and the cluster is flagged as having unknown exports.
  */
 async function checkRemoved(
   id: string,
@@ -238,7 +248,9 @@ const NAME = /^[\w-]{1,64}$/;
 const hasForm = (form: RegExp, ...values: readonly unknown[]): boolean =>
   values.every((value) => typeof value === 'string' && form.test(value));
 
-/** The owner of a machine can obtain the key of its HSMs, and sign any JSON. */
+/**
+ * Validates a signed statement's fields. A machine's owner can obtain the key of its HSMs, and sign any JSON.
+ */
 const isWellFormed = ({ wrapped, wrappingKey = wrapped, ...stated }: ExportStatement): boolean =>
   hasForm(NAME, stated.clusterId, stated.hsmId) &&
   hasForm(HANDLE, stated.handle) &&
@@ -286,7 +298,7 @@ export async function recordLastExports(
   const { value: cluster } = stored;
   const isComplete = await recordExports(cluster, parts, performance.now() + LAST_READING_MS);
   const others = cluster.hsms.filter(({ id }) => id !== removed);
-  // The others may lack the last exports of an erased HSM, which a limit may have kept from the record.
+  // A limit may have interrupted the read of an erased HSM, and the other HSMs may lack its last exports.
   const mayLoseExports =
     !isComplete &&
     parts.host.state(removed) === 'zeroized' &&

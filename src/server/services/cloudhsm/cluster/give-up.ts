@@ -1,10 +1,10 @@
 /**
- * Gives up HSMs whose machine will never answer (docs/internals/decisions/lost-hsms.md).
+ * Marks HSMs as lost when their machine is permanently unreachable (docs/internals/decisions/lost-hsms.md).
  *
- * Deleting an HSM waits for its last backup, its export receipts and its erasure, and disconnecting a key
- * store waits until every HSM has discarded a password. Giving up ends all of these waits at once, because
- * the HSM leaves the cluster's row in one commit. It moves to `lost`, where the custody report keeps counting
- * it as a holder of the keys.
+ * Deleting an HSM waits for its last backup, its export receipts and its erasure. Disconnecting a key store
+ * waits until every HSM has discarded a password. Marking an HSM as lost ends all these waits, because one
+ * commit moves the HSM from the cluster's `hsms` to its `lost` list. The custody report still counts a lost
+ * HSM as a holder of the keys.
  */
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -13,8 +13,7 @@ import { type HsmRecord, hsmsByAddress, replaceCluster, type StoredCluster } fro
 import { withoutHsm } from './jobs.ts';
 
 /**
- * Returns the change that gives up these HSMs of the cluster, which may include lost ones that await their
- * erasure.
+ * Returns the change that marks the chosen HSMs as lost. They may include deleted HSMs that await erasure.
  */
 export function giveUpHsms(
   stored: StoredCluster,
@@ -28,7 +27,8 @@ export function giveUpHsms(
   const lost = (left.lost ?? []).map((hsm) =>
     isChosen(hsm) ? { deleted: now, deletedIn: start, givenUp: now, ...hsm } : hsm,
   );
-  // It may have exported a key after its last report, and after it lost contact with the other members.
+  // A lost HSM may have exported a key after its last report, and after it lost contact with the other
+  // members.
   const unheard = state === 'ACTIVE' && leaving.some(({ heard }) => !heard) && { unheard: true };
   const change = replaceCluster(stored, { ...left, lost, ...unheard });
   // The job that deletes an HSM would have finished its last backup. Another HSM now makes it, or it is

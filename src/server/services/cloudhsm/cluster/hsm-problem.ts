@@ -1,4 +1,4 @@
-/** Why an HSM cannot be used, and what to do: the StateCode and StateMessage of the API. */
+/** Diagnoses why an HSM cannot be used, and returns the API's StateCode and a StateMessage with advice. */
 import type { HsmStateCode } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import { RENEW_COMMAND, UNLOCK_COMMAND } from '../../../../keys/hsm/client/address.ts';
 import type { HsmState } from '../../../../keys/hsm/protocol/values.ts';
@@ -36,7 +36,7 @@ const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
 
 export interface HsmProblem {
   readonly code: HsmStateCode;
-  /** A description of the problem and its remedy, on one line. */
+  /** A description of the problem and its fix, on one line. */
   readonly message: string;
 }
 
@@ -54,7 +54,7 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHost
       'CERTIFICATE_EXPIRED',
       `The certificate of the cluster or of its CA expired at ${new Date(expiryOfCluster(cluster)).toISOString()}, so clients refuse the HSM. No key is lost. An administrator renews it: ${RENEW_COMMAND}`,
     );
-  // A peer that is down has a problem of its own.
+  // A peer that is down reports its own problem, so consider only active peers.
   const cutOff = status.unreached.find(
     (id) => cluster.hsms.some((each) => each.id === id) && host.state(id) === 'active',
   );

@@ -1,6 +1,6 @@
 /**
- * The jobs of clusters and HSMs. Each reads its row again, and does nothing if the work was done or
- * cancelled.
+ * The background jobs that finish creating, initializing and deleting clusters, and that remove HSMs. Each
+ * job rereads its row, and does nothing if the work is already done or was cancelled.
  */
 
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
@@ -128,8 +128,8 @@ async function findDeleted(timer: HsmTimer, parts: CloudHsm): Promise<FoundHsm |
 }
 
 /**
- * A cluster that is not active yet has its key in this HSM only, so without the HSM it is uninitialized
- * again.
+ * Returns the cluster's record without the HSM. A cluster that is not active yet becomes uninitialized again,
+ * because only that HSM had its key.
  */
 export function withoutHsm(
   cluster: ClusterRecord,

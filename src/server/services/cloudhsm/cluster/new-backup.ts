@@ -1,4 +1,4 @@
-/** Automatic backups: on activation, when HSMs are added or removed, and daily. */
+/** Schedules the automatic backups of a cluster: on activation, when HSMs are added or removed, and daily. */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';

@@ -1,4 +1,7 @@
-/** Updates to a cluster's row that follow from the status of its HSMs. */
+/**
+ * Computes the next update to a cluster's row from the status that its HSMs report, for example when an HSM
+ * has started, was locked or detected tampering. The reconciler commits one update at a time.
+ */
 
 import { modes } from '../../../../keys/hsm/protocol/values.ts';
 import type { HsmStatus } from '../../../../keys/hsm-host/messages.ts';
@@ -30,9 +33,11 @@ export interface Progress {
 }
 
 /**
- * Returns the next update with its journal event, or undefined if the row is up to date. If `isRationed`, it
- * returns only updates without which the row would look safer than the cluster is. An HSM cannot repeat
- * those, because the updates that undo them wait.
+ * Returns the next update with its audit event, or undefined if the row is up to date.
+ *
+ * `isRationed` means that the account has reached its rate limit for such updates. Then the function returns
+ * only updates without which the row would look safer than the cluster is. An HSM cannot trigger those
+ * repeatedly, because the updates that undo them are rate-limited.
  */
 export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = false): Progress | undefined {
   const { value: cluster } = stored;
@@ -54,7 +59,10 @@ export function progressOf(stored: StoredCluster, parts: CloudHsm, isRationed = 
   return undefined;
 }
 
-/** Committing the event with the row puts it into the tenant's log exactly once. */
+/**
+ * Records that tampering was detected or cleared. The event is committed with the row, so it is logged
+ * exactly once.
+ */
 function tamperingStep(
   stored: StoredCluster,
   hsm: HsmRecord,
@@ -72,7 +80,7 @@ function tamperingStep(
   return { change: putHsm(stored, hsm.id, { tampering }), event: { ...event, additionalEventData } };
 }
 
-/** Records that an HSM was unlocked, that the seal opens it, or that its quorum has changed. */
+/** Records that an HSM was unlocked, that it now unlocks automatically, or that its quorum has changed. */
 function exposureStep(
   stored: StoredCluster,
   hsm: HsmRecord,
@@ -163,7 +171,7 @@ function stepOf(
 const isMade = (hsm: HsmRecord, state: string | undefined): boolean =>
   state === 'active' || (hsm.beginning === 'first' && (state === 'uninitialized' || state === 'initialized'));
 
-/** Builds a journal event about the cluster and, if `hsmId` is given, one of its HSMs. */
+/** Builds an audit event about the cluster and, if `hsmId` is given, one of its HSMs. */
 export const eventOf = (cluster: ClusterRecord, name: ClusterEventName, hsmId?: string): ClusterEvent => ({
   account: cluster.account,
   region: cluster.region,

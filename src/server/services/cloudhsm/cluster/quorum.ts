@@ -1,11 +1,12 @@
 /**
- * Follows the quorum of administrators that a cluster's HSMs report. The HSMs enforce it; the row has it for
- * the API and the custody report.
+ * Copies the administrator quorum that a cluster's HSMs report into the cluster's row. The HSMs enforce the
+ * quorum. The row records it only for the API and the custody report.
  *
- * The row must never look safer than the cluster is. So one HSM that disagrees removes the quorum from the
- * row, and it returns only when all active HSMs agree. Every change of the quorum takes that path, and loses
- * `keeperSince` on it: between two reports the quorum may have been off, and one administrator may have
- * replaced the unlock code.
+ * The row must never look safer than the cluster is. So the quorum is removed from the row as soon as one HSM
+ * disagrees, and is recorded again only when all active HSMs agree. Every change of the quorum passes through
+ * this removal, which also drops `keeperSince`, the declaration that only a designated holder has the unlock
+ * code. That is intended: between two reports the quorum may have been off, and a single administrator may
+ * have replaced the code.
  */
 
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
@@ -23,7 +24,7 @@ const reportsOf = ({ hsms }: ClusterRecord, host: HsmHosts): readonly (ClusterQu
 const areAll = (reports: readonly (ClusterQuorum | undefined)[], { size, since }: ClusterQuorum): boolean =>
   reports.every((each) => each?.size === size && each.since === since);
 
-/** If an HSM reports less than the row has, returns the change to the row. */
+/** Returns the row's new quorum if any HSM reports a different or weaker quorum than the row has. */
 export function weakenQuorum(
   cluster: ClusterRecord,
   host: HsmHosts,
@@ -37,7 +38,7 @@ export function weakenQuorum(
     : undefined;
 }
 
-/** If all active HSMs agree on more than the row has, returns the change to the row. */
+/** Returns the row's new quorum if all active HSMs agree on a stronger quorum than the row has. */
 export function strengthenQuorum(
   cluster: ClusterRecord,
   host: HsmHosts,
@@ -51,7 +52,7 @@ export function strengthenQuorum(
     : undefined;
 }
 
-/** Returns the change to the row after which the unlock code no longer counts as the keeper's alone. */
+/** Returns the change that drops the declaration that only a designated holder has the unlock code. */
 export function forgetKeeper({ quorum }: ClusterRecord): { readonly quorum?: ClusterQuorum } {
   if (!quorum) return {};
   const { keeperSince: _, ...rest } = quorum;

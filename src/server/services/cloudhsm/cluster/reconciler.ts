@@ -1,6 +1,6 @@
 /**
- * Keeps HSMs and database in sync. Every node follows the status of the HSMs in the rows. The leader also
- * asks the hosts to run them, and updates the rows from their status.
+ * Keeps the HSMs and their database rows in sync. Every node tracks the status of the HSMs that the rows
+ * list. The leader node also asks the hosts to run those HSMs, and updates the rows from the reported status.
  */
 
 import type { Log } from '../../../../base/log.ts';
@@ -28,20 +28,17 @@ import { tamperingOf } from './tampering.ts';
 export type ClusterLog = Pick<Log, 'warn' | 'error'>;
 
 const RETRY_MS = 1000;
-/**
- * A tenant's machine can change its reports without end. This bounds the commits and the log entries that
- * follow.
- */
+/** The rate limit for commits and log entries, because a tenant's machine can change its reports at will. */
 const RATION = { burst: 200, perSecond: 1 / 60 };
 /**
- * These begin the names of tasks about many clusters, and an account may follow. The others are named by the
- * id of their cluster's row.
+ * The name prefixes of tasks that cover many clusters. An account id may follow the prefix. A task for one
+ * cluster is named by the cluster's row id.
  */
 const ALL_CLUSTERS = 'all clusters';
 const LEFT_BACKUPS = 'left backups';
 /**
- * The id of a cluster's row follows. It is a task of its own, because a tenant's machine can make it last for
- * hours.
+ * The name prefix, before a cluster's row id, of the task that records key exports. It is a separate task
+ * because a tenant's machine can make it last for hours.
  */
 const EXPORTS = 'exports of ';
 
@@ -56,18 +53,18 @@ export class Reconciler {
   readonly #wanted = new Set<string>();
   readonly #running = new Map<string, Promise<void>>();
   readonly #retries = new Map<string, NodeJS.Timeout>();
-  /** The last `run` request for each HSM, since the term began or a host was connected. */
+  /** The last `run` request for each HSM, since this node became the leader or a host was connected. */
   #requested = new Map<string, string>();
   /** Row id of the cluster by HSM. */
   readonly #clusterOf = new Map<string, string>();
   /** The number of recorded exports and unwrapped keys, keyed by cluster. */
   readonly #exports = new Map<string, number>();
-  /** Row ids of clusters without an active HSM, unless only their tenant can change that. */
+  /** Row ids of clusters without an active HSM, except those that only their tenant can fix. */
   readonly #degraded = new Set<string>();
   /** The ids of HSMs that reported tampering, by the row id of their cluster. */
   readonly #tampered = new Map<string, readonly string[]>();
   readonly #auditHeads = new AuditHeads();
-  /** Keyed by account for commits, and by event and task for log entries. */
+  /** The rate limiters, keyed by account for commits, and by event and task for log entries. */
   readonly #rations = new Map<string, TokenBucket>();
   #term: Term | undefined;
   #stopped = false;
@@ -94,7 +91,9 @@ export class Reconciler {
     return [...this.#tampered.values()].flat();
   }
 
-  /** Changes hosts and rows during a term. Returns the function that ends that. */
+  /**
+   * Starts updating hosts and rows as the leader, for this term. Returns a function that stops the updates.
+   */
   lead(term: Term): () => void {
     this.#term = term;
     this.#parts.host.lead(term);
@@ -165,8 +164,8 @@ export class Reconciler {
   }
 
   /**
-   * Each account gets a task of its own, so that a tenant's slow machine does not delay the erasure for
-   * others.
+   * Schedules the erasure of deleted backups that still have files on remote machines. Each account gets a
+   * task of its own, so that a tenant's slow machine does not delay the erasure for others.
    */
   async #findLeftBackups(): Promise<void> {
     for await (const { value } of this.#parts.backups.everywhere())
@@ -229,8 +228,8 @@ export class Reconciler {
   }
 
   /**
-   * Returns whether it has committed an update. One that has to wait follows a later report: hosts send one
-   * every ten seconds.
+   * Commits the next update to the row, and returns whether there was one. A rate-limited update is retried
+   * after a later report. Hosts report every ten seconds.
    */
   async #updateRow(stored: StoredCluster): Promise<boolean> {
     const { value: cluster } = stored;
@@ -253,7 +252,7 @@ export class Reconciler {
     return this.#rations.getOrInsertComputed(key, () => new TokenBucket(RATION));
   }
 
-  /** This does not depend on a commit, so that a full disk cannot hide tampering. */
+  /** Logs tampering and tracks it in memory. No commit is needed, so a full disk cannot hide tampering. */
   #noteTampering({ id, value }: StoredCluster): void {
     const { host } = this.#parts;
     const found = value.hsms.filter((hsm) => tamperingOf(hsm, host) !== null);

@@ -1,10 +1,10 @@
 /**
- * Asks HSMs for their state and exports before a custody report.
+ * Refreshes the state and key exports of HSMs before a custody report is computed.
  *
- * The operator's report covers all accounts, and the questions of tenants share a few slots. So a report
- * waits only briefly for a tenant's machine, and then notes that exports may be missing. The reading
- * continues in the background. Later reports do not wait for that cluster at all, until one of its readings
- * has ended in time.
+ * A slow machine of one tenant must not delay other reports: the operator's report covers all accounts, and
+ * tenants' queries share a few slots. So a report waits only briefly for a tenant's machine, and then notes
+ * that exports may be missing. The read continues in the background. Later reports do not wait for that
+ * cluster at all, until one of its reads has finished in time.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
@@ -15,6 +15,7 @@ import { recordExportsForReport } from './exports.ts';
 
 const PATIENCE_MS = 3000;
 
+/** Reads the key exports of clusters for custody reports, and remembers which clusters are slow. */
 export class ReportReadings {
   readonly #parts: CloudHsm;
   readonly #patienceMs: number;

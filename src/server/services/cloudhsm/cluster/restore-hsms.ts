@@ -1,6 +1,6 @@
 /**
- * Replaces the HSMs of a cluster that lost all files: the first new one is restored from a backup, and the
- * others join it.
+ * Replaces the HSMs of a cluster that has lost all its files. The first new HSM is restored from a backup,
+ * and the others join it.
  */
 
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -41,7 +41,8 @@ export function restoreHsms(
 }
 
 /**
- * The replacement gets a new id. Use counts are keyed by HSM id and boot number, and its counts restart at 1.
+ * Returns the replacement for an HSM. It needs a new id, because use counts are keyed by HSM id and boot
+ * number, and the replacement starts counting at 1.
  */
 function newHsmFor({ zone, address }: HsmRecord, created: number): HsmRecord {
   const id = newId('hsm');

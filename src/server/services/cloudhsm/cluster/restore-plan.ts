@@ -1,7 +1,10 @@
 /**
- * A restore of the server replaces the local HSMs of each cluster. A damaged row cannot record that. After
- * its repair the former HSMs would run again, perhaps on files that lack newer keys. So the plan for such a
- * cluster is stored beside its row, and the reconciler carries it out before it runs any of its HSMs.
+ * Stores and applies the plan for replacing a cluster's HSMs after the server was restored from a backup.
+ *
+ * Normally the restore replaces each cluster's local HSMs by updating the cluster's row. That is impossible
+ * if the row is damaged, and after the row's repair the old HSMs would run again, perhaps from files that
+ * lack newer keys. So the restore stores a plan in a separate row, and the reconciler applies the plan before
+ * it runs any HSM of that cluster.
  */
 
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
@@ -13,9 +16,9 @@ import type { ClusterImage } from '../images/image.ts';
 import { restoreHsms } from './restore-hsms.ts';
 
 export interface RestorePlan {
-  /** The images that have no row of a backup yet. */
+  /** The cluster's images (its snapshots in the server's backup) that have no backup row yet. */
   readonly images: readonly ClusterImage[];
-  /** The newest backup or image whose file is there. */
+  /** The newest backup or image whose file exists. */
   readonly newest?: Pick<BackupRecord, 'id' | 'created'>;
 }
 

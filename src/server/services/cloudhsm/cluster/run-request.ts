@@ -1,4 +1,4 @@
-/** The request that tells a host how to run one HSM. */
+/** Builds the request that asks an HSM host to run one HSM, with its address, peers and storage limit. */
 import { bootstraps } from '../../../../keys/hsm/protocol/host-messages.ts';
 import { modes } from '../../../../keys/hsm/protocol/values.ts';
 import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
@@ -25,11 +25,14 @@ export async function limitOf(
   const { bytes, isReached } = await ledger.storageLimit(account);
   if (bytes === Number.POSITIVE_INFINITY) return undefined;
   const isShare = bytes === 'share';
-  // The ledger's share is one of the server's disk, which HSMs on other machines do not use.
+  // A `share` limit is a share of the server's disk, which HSMs on other machines do not use.
   return { account, isShare, isReached: isReached && (!isShare || elsewhere === undefined) };
 }
 
-/** `removed` is the result of `removedMembers`, and `limit` that of `limitOf`. */
+/**
+ * Returns the `run` request for an HSM. `removed` is the result of `removedMembers`, and `limit` that of
+ * `limitOf`.
+ */
 export function runRequest(
   cluster: ClusterRecord,
   hsm: HsmRecord,
@@ -73,7 +76,8 @@ export function runRequest(
 
 /**
  * Returns the members that HSMs still report, but the cluster no longer has. The row is read after the
- * reports and past the cache, because a new member that was removed by mistake would miss keys unnoticed.
+ * reports, and the read bypasses the cache, because a new member that was removed by mistake would miss keys
+ * unnoticed.
  */
 export async function removedMembers(
   stored: StoredCluster,

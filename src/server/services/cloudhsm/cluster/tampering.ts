@@ -3,7 +3,8 @@ import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { HsmRecord } from '../cluster.ts';
 
 /**
- * A halted HSM forgets the reason when it restarts, so its row keeps it until the HSM has verified its files.
+ * Returns the tampering that an HSM has detected, or null. A halted HSM loses the reason when it restarts, so
+ * the value in its row applies until the HSM has verified its files.
  */
 export function tamperingOf({ id, tampering }: HsmRecord, host: HsmHosts): Tampering | null {
   const state = host.state(id);

@@ -1,6 +1,6 @@
 /**
- * An image is a backup of a cluster that is in the server's repository, and has no row until a restore uses
- * it.
+ * Types for cluster images. An image is a snapshot of an HSM cluster that is stored in the server's backup
+ * repository. Unlike a CloudHSM backup, it has no database row until a restore uses it.
  */
 import type { BackupTargetKind } from '../../../../keys/hsm-host/backup-target.ts';
 import type { BackupContent } from '../backup.ts';
@@ -33,20 +33,21 @@ export interface ImageWithBytes {
 export const hasChanges = ({ content }: ClusterImage, changes: Readonly<Record<string, number>>): boolean =>
   Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
 
-/** The server's repository, as any node sees it. */
+/** The view of the server's backup repository that every node has. */
 export interface ImageRepository {
-  /** The images of its newest point. */
+  /** The images in the newest recovery point. */
   readonly images: readonly StoredImage[];
   /** Whether new keys are refused while they cannot be backed up. */
   readonly refusesInOutage: boolean;
   readonly isFailing: boolean;
-  /** Whether it would be lost with the disk of the server's data. */
+  /** Whether the repository is on the same disk as the server's data. */
   readonly isOnDataDisk: boolean;
   /**
-   * Returns bytes of a copy, fewer at its end. Resolves with undefined if the copy is damaged or cannot be
-   * read. Parties take turns, and one with too many open reads gets ThrottlingException.
+   * Returns `size` bytes of a stored image from offset `at`, or fewer at its end. Resolves with undefined if
+   * the image is damaged or unreadable. Callers, identified by `party`, are served in turn, and one with too
+   * many pending reads gets ThrottlingException.
    */
   read(party: string, copy: string, at: number, size: number): Promise<Buffer | undefined>;
-  /** Starts a point soon, if this node writes the repository. */
+  /** Starts a recovery point soon, if this node writes the repository. */
   wake(): void;
 }

@@ -1,16 +1,17 @@
 /**
- * Fetches the images of clusters on other machines, and makes a new key wait for one.
+ * Backs up clusters whose HSMs run on remote machines, by fetching their images (encrypted snapshots) into
+ * the server's backup repository.
  *
- * Every change on the server waits for a point of the repository, so a point must never wait for a machine
- * that a tenant controls. The leader therefore fetches each image in the background as soon as a host reports
- * a change, and the next point takes whatever has arrived. Only CreateKey in that cluster waits: the HSMs
- * generate the key, the call asks them for their number of changes, and it commits the key's row once a point
- * has an image with that many. If none comes, the key never existed, and the job for orphans removes it from
- * the HSMs.
+ * Every change on the server waits for a recovery point, so a recovery point must never wait for a machine
+ * that a tenant controls. The leader therefore fetches an image in the background as soon as a host reports a
+ * change, and the next recovery point includes whatever has arrived. Only CreateKey in that cluster waits.
+ * After the HSMs have generated the key, the call reads their change counts, and commits the key's row once a
+ * recovery point has an image with those counts. If no such image arrives, the key is not created, and the
+ * cleanup job for orphaned keys removes it from the HSMs.
  *
- * An HSM counts a change before the other members have it, so an image from another member can be credited
- * with a key that is still on its way. The number of keys shows that: the leader then fetches again, and
- * CreateKey waits for it.
+ * An HSM counts a change before it has replicated the change. So an image from another HSM can be labelled
+ * with a count that includes a key which the image lacks. Comparing the number of keys detects this: the
+ * leader then fetches another image, and CreateKey waits for it.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -34,9 +35,12 @@ import {
 } from './image.ts';
 import type { SpareImages } from './spare-images.ts';
 
-/** Every image stays in the repository for days. In bytes, this lets an account add about 1 GiB a day. */
+/** The rate limit in bytes: about 1 GiB per account and day. Every image stays in the repository for days. */
 const RATION = { burst: 128 * MIB, perSecond: 12 * 1024 };
-/** An attempt costs this much even if it fails or is empty, because it causes a point. */
+/**
+ * The minimum cost of an attempt, in bytes. Even a failed or empty attempt pays it, because it causes a
+ * recovery point.
+ */
 const MIN_COST = 16 * 1024;
 const WAIT_MS = 30_000;
 const POLL_MS = 20;
@@ -56,8 +60,9 @@ interface Parts {
   readonly clock: Clock;
 }
 
+/** Fetches the images of remote clusters, and reports whether their keys are backed up. */
 export class RemoteImages {
-  /** Undefined if the server has none. */
+  /** Undefined if the server has no backup repository. */
   repository: ImageRepository | undefined;
   /** Undefined until the data folder is known. */
   spares: SpareImages | undefined;
@@ -66,7 +71,7 @@ export class RemoteImages {
   readonly #fetched = new Map<string, ImageWithBytes>();
   readonly #fetching = new Set<string>();
   readonly #failures = new Map<string, { readonly message: string; readonly at: number }>();
-  /** The image that was last given to a point, which the repository may not show yet. */
+  /** The image that was last given to a recovery point, which the repository may not show yet. */
   readonly #taken = new Map<string, ClusterImage | undefined>();
   /** The number of keys that the HSMs had reported when the last image was requested. */
   readonly #reportedKeys = new Map<string, number>();
@@ -108,7 +113,7 @@ export class RemoteImages {
   async awaitImage(cluster: ClusterRecord): Promise<void> {
     const { repository } = this;
     const { host } = this.#parts;
-    // A host that has just been disconnected may have a target.
+    // A host that has just disconnected may have a backup target, so it does not count as sending no images.
     const sendsNone = cluster.hsms.every(
       (hsm) => host.find(locationOf(cluster, hsm))?.backupTarget.kind === 'none',
     );
@@ -134,8 +139,8 @@ export class RemoteImages {
   }
 
   /**
-   * Returns the image for a point: one that has arrived, or the `known` one, or the spare. `save` must copy a
-   * new one.
+   * Returns the image for a recovery point: a newly fetched image, else the local spare copy if it is newer
+   * than `known`, else `known`. `save` must copy a new image into the repository.
    */
   async take<Saved extends ClusterImage>(
     cluster: ClusterRecord,
@@ -170,7 +175,7 @@ export class RemoteImages {
       remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
     const keys = this.#keysIn(sources);
     const hasKeys = keys <= Math.max(last?.content.keys ?? 0, this.#reportedKeys.get(id) ?? 0);
-    // The custody report counts an image from before the keeper's unlock code as one without a quorum.
+    // The custody report counts an image from before `keeperSince` as one without a quorum.
     const isRecent = (last?.created ?? 0) >= (cluster.quorum?.keeperSince ?? 0);
     const isCurrent =
       last !== undefined && isRecent && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
@@ -191,9 +196,9 @@ export class RemoteImages {
   }
 
   /**
-   * Without a repository, a spare is kept only for HSMs that cannot send an image. That of a running cluster
-   * would come to have keys that were deleted since, and the owner of a cluster without HSMs expects no copy
-   * to remain.
+   * Updates or removes the local spare copy of the cluster's image. Without a repository, a spare is kept
+   * only while the HSMs cannot send an image. The spare of a running cluster would retain deleted keys, and
+   * the owner of a cluster without HSMs expects no copy to remain.
    */
   #updateSpare(cluster: ClusterRecord): void {
     if (cluster.elsewhere === undefined) return;
@@ -210,7 +215,7 @@ export class RemoteImages {
     return Math.min(...sources.map(({ hsmId }) => this.#parts.host.status(hsmId)?.keys ?? 0));
   }
 
-  /** Returns the active HSMs whose hosts have a target. */
+  /** Returns the active HSMs whose hosts have a backup target. */
   #sourcesOf(cluster: ClusterRecord): readonly Source[] {
     const { host } = this.#parts;
     return cluster.hsms.flatMap((hsm) => {
@@ -256,7 +261,8 @@ export class RemoteImages {
     const { host } = this.#parts;
     const { size, keys, hostOpens, sha256: stated } = await host.call('makeImage', { hsmId });
     const sha256 = Buffer.from(stated).toString('hex');
-    // The account's other clusters may have spent the ration while this machine took its time to answer.
+    // The account's other clusters may have used up the rate limit while this machine took its time to
+    // answer.
     if (ration.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
     ration.spend(size, performance.now());
     const bytes = Buffer.alloc(size);

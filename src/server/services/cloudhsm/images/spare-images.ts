@@ -1,10 +1,12 @@
 /**
- * Keeps a spare of each cluster's newest image in the data folder (docs/internals/formats/hsm-image.md).
+ * Keeps a spare copy of each remote cluster's newest image (encrypted snapshot) in the server's data folder
+ * (docs/internals/formats/hsm-image.md).
  *
- * A new repository starts empty, a former one is behind, and a bucket's copies cannot be read after a
- * rotation of the seal. A machine that is lost or locked at that time cannot send its image again, so the
- * next point takes the spare. An image without a recovery key gets no spare, because the unlock code would
- * then open a copy of the server's disk.
+ * The backup repository can lack a current image: a new repository starts empty, a reused one is out of date,
+ * and copies in a bucket cannot be read after the seal is rotated. If the cluster's machine is lost or locked
+ * at that time, it cannot resend the image, so the next recovery point uses the spare. An image that is not
+ * encrypted under a recovery key gets no spare, because the unlock code and a copy of the server's disk would
+ * then be enough to read it.
  */
 import { hash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -16,19 +18,23 @@ import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import type { ClusterImage, ImageWithBytes, StoredImage } from './image.ts';
 
 const MAGIC = 'lockholm-hsm-spare-image-v1 ';
-/** Updates are requested at each report of a host, and a failed one may have read a whole image. */
+/**
+ * The delay before a failed update is retried. Every host report requests an update, and a failed one may
+ * have read a whole image.
+ */
 const RETRY_MS = 60_000;
 
 const needsSpare = ({ remote }: ClusterImage): boolean => remote !== undefined && remote.target !== 'server';
 
+/** Reads, replaces and removes the spare images, one file per cluster. */
 export class SpareImages {
   readonly #folder: string;
   readonly #clock: Clock;
   /** Each cluster's spare, or null if it has none. A cluster is absent until that is known. */
   readonly #kept = new Map<string, ClusterImage | null>();
-  /** One image at a time is in memory. */
+  /** Runs updates one at a time, so that only one image is in memory. */
   readonly #updates = new TaskQueue();
-  /** What the next update of each cluster is to keep. */
+  /** The image that each cluster's queued update should store, or undefined to remove the spare. */
   readonly #wanted = new Map<string, StoredImage | undefined>();
   /** The last image of each cluster that was to become its spare, and when. */
   readonly #attempts = new Map<string, { readonly backupId: string; readonly at: number }>();
@@ -107,8 +113,9 @@ export class SpareImages {
 }
 
 /**
- * The file is not authenticated. The tenant's secrets authenticate the image, and its id becomes part of a
- * file name.
+ * Parses a spare's file, and returns undefined if it is invalid. The file is not authenticated (the tenant's
+ * secrets authenticate the image itself), so the backup id is validated before it becomes part of a file
+ * name.
  */
 function spareIn(file: Buffer, clusterId: string): ImageWithBytes | undefined {
   const end = file.indexOf('\n');

@@ -1,5 +1,6 @@
 /**
- * Keeps a node's hosts in line with the machines that tenants have added, and with the operator's allow-list.
+ * Maintains this node's connections to the HSM machines that tenants have added. The connections follow the
+ * machines' rows and the operator's allow-list of networks.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -22,14 +23,18 @@ import {
 
 type Parts = Pick<Platform, 'rows' | 'engine' | 'hsmHost' | 'live' | 'log'>;
 
-/** Every failure reads the same, so that a tenant cannot scan the ports of the allowed networks. */
+/**
+ * The advice for every connection failure. It never varies, so that a tenant cannot scan ports in the allowed
+ * networks.
+ */
 const ADVICE =
   'check that its service runs (lockholm doctor there), and that the port is open to the server. After a restore of the server, restart it';
 
+/** Creates, replaces and removes one client for each machine that a tenant has added. */
 export class MachineConnections {
   readonly #parts: Parts;
   readonly #loads = new TaskQueue();
-  /** Keyed by row id. `terms` has everything whose change needs a new client. */
+  /** Keyed by row id. If anything in `terms` changes, the client is replaced. */
   readonly #known = new Map<string, { readonly terms: unknown; readonly client: HostClient }>();
   /** The allow-list of the last complete load. Undefined if a load has failed since. */
   #applied: readonly string[] | undefined;
@@ -57,7 +62,7 @@ export class MachineConnections {
         const gone = new Set(this.#known.keys().filter((id) => id.startsWith(prefix)));
         let isComplete = true;
         for await (const { id, value } of scanAllPastDamage(rows, tenantMachineTable, prefix)) {
-          // A machine whose row is damaged may have been given up, so it is not used until the repair.
+          // A machine whose row is damaged may have been marked as lost, so it is not used until the repair.
           isComplete &&= value !== undefined;
           if (value === undefined) continue;
           // A removed machine can be added again.
@@ -91,7 +96,7 @@ export class MachineConnections {
       readKey: () => retryConflicts(() => this.#prepareConnection(rowId)),
       warn: (event: string, facts: object) => this.#parts.log.warn(event, { ...facts, account }),
     };
-    // A forbidden machine keeps its place, or the account's next HSM would silently go to a machine of the
+    // A forbidden machine stays registered, or the account's next HSM would silently go to a machine of the
     // operator.
     const client = isAllowed
       ? remoteHsmClient(remote, use)
@@ -108,7 +113,8 @@ export class MachineConnections {
   }
 
   /**
-   * Returns the machine's key. Only this node can see that the machine is its own, so it first records that.
+   * Returns the machine's pre-shared key. If the machine has this node's own address, that is recorded first,
+   * because no other node can detect it.
    */
   async #prepareConnection(id: string): Promise<Buffer> {
     const { rows, engine, hsmHost } = this.#parts;

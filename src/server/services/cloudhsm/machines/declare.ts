@@ -1,6 +1,6 @@
 /**
- * DeclareHsmMachine, an operation of the `lockholm` service. Only custody answers about the account's data
- * use it.
+ * DeclareHsmMachine, an operation of the `lockholm` service. A tenant uses it to declare which hosting
+ * provider runs one of its HSM machines. The declaration affects only the custody report for that account.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -12,20 +12,21 @@ import { noResource } from '../../../platform/service/resolvers.ts';
 import { type MachineProvider, tenantMachineTable } from './machine.ts';
 import type { MachineParts } from './operations.ts';
 
-/** Each company that has had the machine stays on record. */
+/** The most hosting providers that a machine can have had. All of them stay on record. */
 const MAX_PROVIDERS = 8;
-/** Earlier addresses of the account's own hardware. One that drops off the record counts as rented. */
+/** The most earlier addresses that are recorded as the account's own hardware. Older ones count as rented. */
 const MAX_OWN_ADDRESSES = 64;
 const operation = operationsOf<typeof model, Pick<MachineParts, 'rows'>>();
 
-/** Declares who rents out a machine at its present address. */
+/** Declares the hosting provider of a machine at its current address. */
 export const declareHsmMachine = operation('DeclareHsmMachine', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
   audit: ['MachineId', 'Provider', 'Laws'],
   async run({ MachineId: id, Provider: name, Laws = [] }, call, _, { rows }) {
-    // The declaration improves answers, and the session of a role may belong to an outsider.
+    // A declaration can make the custody report look safer, and a role session may belong to an external
+    // principal.
     if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
       throw accessDenied(
         'Only a user of the account, or its root, can declare whose an HSM machine is. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',

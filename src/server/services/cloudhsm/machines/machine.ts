@@ -1,6 +1,6 @@
 /**
- * The machines that tenants have added for their HSMs:
- * docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
+ * Defines the database record of a machine that a tenant has added to run its HSMs, and the checks on its
+ * address. See docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
  */
 
 import { isIP, SocketAddress } from 'node:net';
@@ -19,7 +19,10 @@ export interface TenantMachine {
   /** An IP address, so that no name server decides where the server connects. */
   readonly host: string;
   readonly port: number;
-  /** If this is empty, it gets the zones that no other machine of the account names. */
+  /**
+   * The zones whose HSMs the machine runs. If empty, it gets all zones that the account's other machines do
+   * not name.
+   */
   readonly zones: readonly string[];
   /**
    * The ARN of the caller that added it and gave all its addresses since, and the time in milliseconds since
@@ -27,33 +30,35 @@ export interface TenantMachine {
    */
   readonly addedBy: string;
   readonly added: number;
-  /** Whether it has had an address of a node, or of a host in the settings. */
+  /** Whether it has had an address of a node, or of a host in the configuration. */
   readonly wasOnServer: boolean;
-  /** Who the account says rents it out, oldest first. Absent until that is declared. */
+  /**
+   * The hosting providers that the account has declared, oldest first. Absent until the first declaration.
+   */
   readonly providers?: readonly MachineProvider[];
   /** Its pre-shared key as a token, in base64. */
   readonly token: string;
   /**
-   * When the account gave it up. The row stays, so that the machine is refused and its past counts as the
-   * account's.
+   * When the account marked the machine as lost. The row is kept, so that the machine is refused and the
+   * custody report still attributes its history to the account.
    */
   readonly givenUp?: number;
 }
 
 /**
- * Followed by a machine id, this names the row of the table `setting` for a host that the operator has given
- * up.
+ * The id prefix, before a machine id, of the rows in the table `setting` that mark an operator's host as
+ * lost.
  */
 export const GIVEN_UP_HOSTS = 'hsm-host-given-up/';
 /** `time` is in milliseconds since the epoch. Rows of 0.4.0 lack it. */
 export const givenUpHostTable = settingTable.as<{ readonly time?: number }>();
 
 export interface MachineProvider {
-  /** A company, or the word of custody/laws.ts for a machine of the account's own. */
+  /** A company's name, or `OWN_HARDWARE` (custody/laws.ts) if the account owns the machine. */
   readonly name: string;
   readonly laws: readonly Law[];
   /**
-   * The address that the machine had. At another one, the same files may be on another company's hardware.
+   * The address to which the declaration applies. At another address, the machine may have another provider.
    */
   readonly host: string;
   /** The ARN of the caller that declared it. Times are milliseconds since the epoch. */
@@ -67,7 +72,7 @@ export interface MachineProvider {
 export const presentProvider = ({ host, providers = [] }: TenantMachine): MachineProvider | undefined =>
   providers.slice(-1).find((last) => last.host === host);
 
-/** Returns the binding of a machine's token. */
+/** Returns the context to which the machine's encrypted pre-shared key is bound. */
 export const bindingOf = ({ account, id }: Pick<TenantMachine, 'account' | 'id'>): Binding => ({
   kind: 'store-credential',
   partition: PARTITION,
@@ -100,7 +105,7 @@ export const tenantMachineTable = defineTable<TenantMachine>({
 export const isTenantMachine = (id: string | undefined): boolean =>
   id?.startsWith(TENANT_MACHINE_PREFIX) === true;
 
-/** Whether the text is an IP address in its only spelling. An IPv4 address inside an IPv6 one is not. */
+/** Returns whether the text is an IP address in canonical form. An IPv4-mapped IPv6 address is not. */
 export const isCanonicalAddress = (address: string): boolean =>
   isIP(address) === 4 ||
   (isIP(address) === 6 &&
@@ -108,7 +113,8 @@ export const isCanonicalAddress = (address: string): boolean =>
     new SocketAddress({ address, family: 'ipv6' }).address === address);
 
 /**
- * Applies the setting `hsm-allow-list`, in which a network of all addresses stands for the public ones only.
+ * Returns whether the setting `hsm-allow-list` allows the address. A `/0` network matches only public
+ * addresses.
  */
 export const isAllowedAddress = (address: string, allowList: readonly string[]): boolean =>
   addressMatcher(isPublicAddress(address) ? allowList : allowList.filter((each) => !/\/0{1,3}$/.test(each)))(

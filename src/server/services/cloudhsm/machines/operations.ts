@@ -1,6 +1,6 @@
 /**
- * AddHsmMachine, ListHsmMachines, GiveUpHsmMachine and RemoveHsmMachine, which are operations of the
- * `lockholm` service.
+ * The operations with which a tenant manages its own HSM machines: AddHsmMachine, ListHsmMachines,
+ * GiveUpHsmMachine and RemoveHsmMachine. They belong to the `lockholm` service.
  */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -58,7 +58,8 @@ export const addHsmMachine = operation('AddHsmMachine', {
     { rows, engine, cloudHsm },
   ) {
     const { account, caller } = call;
-    // The report counts the machine as the account's, but the session of a role may belong to an outsider.
+    // The custody report attributes the machine to the account, but a role session may belong to an external
+    // principal.
     if (caller.type !== 'Root' && caller.type !== 'IAMUser')
       throw accessDenied(
         'Only a user of the account, or its root, can add an HSM machine. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
@@ -170,8 +171,8 @@ async function requireMachine(rows: Rows, account: string, id: string) {
 }
 
 /**
- * Refuses a lost machine from now on, and frees its zones for another. GiveUpHsm comes first, for each of its
- * HSMs.
+ * Marks a machine as lost: it is refused from now on, and its zones are free for another machine. Each of its
+ * HSMs must first be marked as lost with GiveUpHsm.
  */
 export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
   on: noResource,

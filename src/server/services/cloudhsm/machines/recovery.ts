@@ -30,7 +30,10 @@ import type { MachineParts } from './operations.ts';
 const operation = operationsOf<typeof model, MachineParts>();
 const PAGE = 4 * 1024 * 1024;
 
-/** These operations do what a call of CloudHSM does, so a policy that denies that call must stop them too. */
+/**
+ * Resolves the cluster, and also requires the CloudHSM action `alsoNeeds`. These operations have the same
+ * effect as that action, so a policy that denies it must stop them too.
+ */
 const onCluster =
   (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, MachineParts> =>
   async (...given) => {
@@ -88,7 +91,7 @@ function eraseWithoutBackup(
   );
 }
 
-/** Says why a new key would be on one disk only. */
+/** Returns why a new key would not be backed up, or nothing if it would be. */
 export const describeKeyBackup = operation('DescribeKeyBackup', {
   on: noResource,
   accepts: 'all',
@@ -102,10 +105,12 @@ export const describeKeyBackup = operation('DescribeKeyBackup', {
 });
 
 /**
- * An image and the unlock code yield even keys that are not extractable, which the administrator of HSMs on
- * the operator's machines cannot get otherwise. So only an image under a recovery key is returned whole: the
- * holder of that key had the HSMs' files. Of any other, the caller gets the header, which an HSM that
- * restores it shows to anyone.
+ * Returns a page of the cluster's newest image (its snapshot in the server's backup).
+ *
+ * An image and the unlock code together reveal even non-extractable keys, which a tenant cannot otherwise get
+ * from HSMs on the operator's machines. So the whole image is returned only if it is encrypted under a
+ * recovery key, whose holder already had the HSMs' files. For any other image, the caller gets only the
+ * header, which is not secret: an HSM that restores the image shows it to anyone.
  */
 export const getHsmImage = operation('GetHsmImage', {
   on: onCluster('cloudhsm:DescribeBackups'),
@@ -212,8 +217,8 @@ async function adoptImage(
 }
 
 async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
-  // With the unlock code, the file yields keys that are not extractable. A machine's own claim does not earn
-  // it that.
+  // With the unlock code, the image reveals non-extractable keys. So a tenant's machine must not receive an
+  // image from the operator's machines, whatever backup target it claims.
   if (isTenantMachine(location.machine) && !isTenantMachine(image.remote?.machine))
     throw invalidRequest(
       "An image from the operator's machines is restored only on the operator's machines.",

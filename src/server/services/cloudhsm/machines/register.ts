@@ -1,4 +1,7 @@
-/** Reads the machines of HSMs for the register: platform/machines/register.ts. */
+/**
+ * Lists the machines that run or have run HSMs, for the server's machine register
+ * (platform/machines/register.ts).
+ */
 
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
@@ -79,6 +82,9 @@ const withLatest = (names: readonly string[], latest: readonly string[]): readon
   ...latest,
 ];
 
-/** A time that was not recorded is before all that were. */
+/**
+ * Returns the earlier time. Null means that the time was not recorded, and is earlier than all recorded
+ * times.
+ */
 const earlier = (a: number | null, b: number | null): number | null =>
   a === null || b === null ? null : Math.min(a, b);

@@ -16,7 +16,7 @@ import { backupArn, newId } from '../ids.ts';
 import { backupResource } from '../resources.ts';
 import { requireNoReservedTags, requireValidTags } from '../tags.ts';
 
-/** Copies never expire, and each can take 64 MiB on every host. */
+/** The most backup copies in one account. Copies never expire, and each can take 64 MiB on every host. */
 const MAX_COPIES = 100;
 
 interface Copy {
@@ -27,8 +27,8 @@ interface Copy {
 }
 
 /**
- * The caller needs the action in both Regions, and TagResource if the copy gets tags (Service Authorization
- * Reference, "dependent actions").
+ * Resolves the source backup and the permissions to check. The caller needs the action in both Regions, and
+ * TagResource if the copy gets tags (Service Authorization Reference, "dependent actions").
  */
 const onBothRegions: Resolver<CopyBackupToRegionRequest, Copy, CloudHsm> = async (
   input,

@@ -112,7 +112,8 @@ function newCluster(
 }
 
 /**
- * The custody report of the owner needs this record. The write also conflicts with a withdrawal of the share.
+ * Returns the change that records a restore by another account, for the custody report of the backup's owner.
+ * The write also makes the commit conflict if the owner stops sharing the backup concurrently.
  */
 function recordRestore(backup: StoredBackup, account: AccountId): RowsChange {
   const { account: owner, restoredBy = [] } = backup.value;

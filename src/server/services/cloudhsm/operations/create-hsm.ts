@@ -1,3 +1,9 @@
+/**
+ * The CreateHsm operation, and `addHsm`, which it shares with RestoreHsm. The call chooses the new HSM's
+ * machine, address and source of keys, and commits them to the cluster's row. The reconciler then starts the
+ * HSM.
+ */
+
 import type { CreateHsmRequest, Hsm } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import type { Location } from '../../../../keys/hsm-host/hosts.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -33,7 +39,7 @@ export const createHsm = operation('CreateHsm', {
 /** A backup to restore in place of the cluster's newest. */
 export interface ChosenBackup {
   readonly id: string;
-  /** Makes sure that the machine has its file, and returns the change that records that. */
+  /** Ensures that the machine has the backup's file, and returns the change that records this. */
   provide(location: Location, placed: ClusterRecord): Promise<RowsChange>;
 }
 
@@ -90,8 +96,8 @@ export async function addHsm(
 }
 
 /**
- * How a new HSM gets its keys: it creates the cluster's key, restores a backup, or gets the keys of the other
- * HSMs.
+ * Returns how a new HSM gets its keys: it creates the cluster's key, restores a backup, or gets the keys of
+ * the other HSMs.
  */
 async function bootstrapOf(
   cluster: ClusterRecord,
@@ -112,8 +118,8 @@ async function bootstrapOf(
       `The cluster ${id} has an HSM that is being made or deleted: wait until that is done.`,
     );
   const newest = await backups.newestReady(cluster, id);
-  // An HSM that was given up or erased made no last backup, and restoring an earlier one would replace its
-  // image.
+  // An HSM that was marked as lost or erased made no last backup, and restoring an earlier backup would
+  // overwrite the newer image in the server's backup.
   const image = images.newestOf(id);
   const content = newest?.value.content;
   const isAhead =

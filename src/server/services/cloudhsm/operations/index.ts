@@ -1,4 +1,4 @@
-/** Every operation of the model. */
+/** Exports every operation of the CloudHSM v2 API. */
 export { copyBackupToRegion } from './copy-backup-to-region.ts';
 export { createCluster } from './create-cluster.ts';
 export { createHsm } from './create-hsm.ts';

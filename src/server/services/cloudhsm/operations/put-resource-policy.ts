@@ -14,7 +14,7 @@ export const putResourcePolicy = operation('PutResourcePolicy', {
   async run({ Policy, ResourceArn }, call, backup, parts) {
     const { account, device } = requireReady(backup);
     if (Policy === undefined) throw invalidRequest('Policy is required.');
-    // Another account's device of the same name would receive the PIN.
+    // Another account's hardware HSM of the same name would receive the PIN.
     if (device !== undefined)
       throw invalidRequest(`The keys are in the hardware HSM ${device}, which other accounts cannot use.`);
     await call.commit(putBackup(backup, { policy: await newBackupPolicy(Policy, account, parts) }));

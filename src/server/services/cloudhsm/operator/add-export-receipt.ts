@@ -1,3 +1,8 @@
+/**
+ * The operator's AddExportReceipt operation. An HSM signs a receipt when it exports a key. The operation
+ * verifies such a receipt and stores it, so that a later import of the key into KMS can be traced to the HSM.
+ */
+
 import { accountId, isoTime, structure, text, type ValueOf } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, rootArn } from '../../../../base/ids.ts';
@@ -40,8 +45,8 @@ const output = structure({
 });
 
 /**
- * Records that an HSM of this server exported a key, so that a later import of the same bytes has its origin.
- * A receipt proves no more than what the HSM signed.
+ * Records that an HSM of this server exported a key, so that a later import of the same bytes can be traced
+ * to that HSM. A receipt proves no more than what the HSM signed.
  */
 export const addExportReceipt = ({ rows, clusters }: ReceiptParts) =>
   operatorOperation({

@@ -1,6 +1,6 @@
 /**
- * CloudHSM backups on request of the operator, and what they lack. For backups of the server, see
- * cluster-images.ts.
+ * Backs up HSM clusters at the operator's request, and reports which keys are not in any backup. For the
+ * snapshots of clusters that go into the server's own backup, see cluster-images.ts.
  */
 
 import type { AccountRegion } from '../../../../base/ids.ts';
@@ -23,15 +23,18 @@ export interface SavedCluster extends AccountRegion {
   readonly id: string;
   /** Absent if the cluster has no backup. `created` is in milliseconds since the epoch. */
   readonly backup?: { readonly id: string; readonly created: number };
-  /** Its HSMs and their backups are on another machine than the server. */
+  /** Whether its HSMs and their backups are on a remote machine. */
   readonly elsewhere: boolean;
   /** Why the server's backup does not get the keys from that machine, and what to do. */
   readonly notSent?: string;
-  /** The device that holds its keys, which no backup has. */
+  /** The hardware HSM that holds its keys. No backup contains those keys. */
   readonly device?: string;
   /** Why the cluster cannot be backed up now, and what to do. */
   readonly problem?: string;
-  /** Users or keys in its HSMs changed since its newest backup, or an HSM cannot say that they did not. */
+  /**
+   * Whether users or keys in its HSMs have changed since the newest backup. Also true if an HSM is
+   * unreachable.
+   */
   readonly changed: boolean;
   /**
    * The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids.
@@ -148,7 +151,7 @@ export class ClusterBackups {
     return all.filter(which);
   }
 
-  /** Newest first. */
+  /** Returns the backups that are READY, newest first. */
   async #ready(): Promise<readonly BackupRecord[]> {
     const all = await Array.fromAsync(this.#parts.cloudHsm.backups.intact(), ({ value }) => value);
     return all

@@ -1,4 +1,10 @@
-/** Backups of clusters for a backup of the server. They have no row until a restore uses them. */
+/**
+ * Includes HSM clusters in the server's backup, and recreates their HSMs when the server is restored.
+ *
+ * Each cluster is saved as an image: a snapshot in the format of a CloudHSM backup that has no database row
+ * until a restore uses it. Images of local clusters are made here. Those of remote clusters come from
+ * images/remote-images.ts.
+ */
 
 import { existsSync, rmSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
@@ -35,13 +41,17 @@ export interface StaleCluster {
   readonly problem: string;
 }
 
-/** A hung HSM must not stop the backup of everything else. */
+/** How long to wait for an HSM. A hung HSM must not stop the backup of everything else. */
 const DEADLINE_MS = 3000;
 
-/** A cluster whose row is damaged keeps its image, because that may be the only copy of its keys. */
+/**
+ * Returns the images of the cluster with this row id. A cluster whose row is damaged keeps its image, because
+ * that may be the only copy of its keys.
+ */
 const imagesOfRow = <Saved extends ClusterImage>(known: readonly Saved[], row: string): readonly Saved[] =>
   known.filter(({ clusterId }) => row.endsWith(`/${clusterId}`));
 
+/** Supplies the cluster images for each recovery point, and restores clusters from them. */
 export class ClusterImages {
   readonly #parts: CloudHsm;
   readonly #data: string;
@@ -85,9 +95,12 @@ export class ClusterImages {
   }
 
   /**
-   * Returns an image of each local cluster. It is the `known` one if the cluster is locked, or is unchanged
-   * and `renew` is false. `save` must copy the file of a new image. If `isStrict`, a cluster that cannot be
-   * asked counts as stale.
+   * Returns an image of each local cluster, and the clusters whose image is out of date.
+   *
+   * @param known The images of the previous recovery point. One is reused if its cluster is locked, or if the
+   *   cluster is unchanged and `renew` is false.
+   * @param save Must copy the file of a new image.
+   * @param isStrict Whether a cluster that cannot be queried counts as out of date.
    */
   async take<Saved extends ClusterImage>(
     known: readonly Saved[],
@@ -127,8 +140,9 @@ export class ClusterImages {
 
   /**
    * Returns the change that recreates the local HSMs of a restored server, each cluster from its newest
-   * backup. If `keepsData`, the server continues with its own data, and so do HSMs that have their files.
-   * Otherwise files outside the data folder belong to the state that was replaced, and may lack newer keys.
+   * backup. If `keepsData`, the server keeps its existing data, and HSMs that still have their files are left
+   * alone. Otherwise files outside the data folder belong to the state that was replaced, and may lack newer
+   * keys.
    */
   async restore(images: readonly ClusterImage[], keepsData: boolean) {
     const home = keepsData ? this.#home : this.#data;
@@ -150,7 +164,7 @@ export class ClusterImages {
     return { change: joinChanges(changes), lost };
   }
 
-  /** It needs only the id of the cluster's row. */
+  /** Returns the restore plan for a cluster. It takes only the row's id, because the row may be damaged. */
   async #plan(row: string, images: readonly ClusterImage[]): Promise<RestorePlan> {
     const prefix = row.slice(0, row.lastIndexOf('/') + 1);
     const rows = await Array.fromAsync(scanAllPastDamage(this.#parts.rows, hsmBackupTable, prefix));

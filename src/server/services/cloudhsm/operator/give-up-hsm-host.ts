@@ -1,3 +1,5 @@
+/** The operator's GiveUpHsmHost operation, which marks a permanently unreachable HSM host as lost. */
+
 import { flag, listOf, structure, text } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { rootArn } from '../../../../base/ids.ts';
@@ -11,13 +13,13 @@ import { GIVEN_UP_HOSTS, givenUpHostTable, isTenantMachine } from '../machines/m
 
 type Parts = CloudHsm & { readonly machines: MachineConnections };
 
-/** Gives up a host of the settings that does not answer, with the HSMs of all accounts on it. */
+/** Marks an unreachable host from the configuration as lost, with the HSMs of all accounts on it. */
 export const giveUpHsmHost = (parts: Parts) =>
   operatorOperation({
     name: 'GiveUpHsmHost',
     input: structure(
       {
-        /** Its name or address in the settings, without the port. */
+        /** Its name or address in the configuration, without the port. */
         Host: text,
         DryRun: flag,
       },
@@ -50,8 +52,8 @@ export const giveUpHsmHost = (parts: Parts) =>
   });
 
 /**
- * A replacement may have the name of the lost host, so only the machines of that name that do not answer
- * count.
+ * Returns the machines, clusters and accounts that are affected if the named host is lost. Only unreachable
+ * machines count, because a replacement may have the same name.
  */
 async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
   const all = await Array.fromAsync(rows.everywhere());

@@ -1,4 +1,4 @@
-/** The HSMs of all accounts, for monitoring. Unlike the status, it calls no HSM and reads no keys. */
+/** Lists the HSMs of all accounts for monitoring. Unlike hsm-status.ts, it calls no HSM and reads no keys. */
 
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster } from '../cluster/certificates.ts';
@@ -11,12 +11,13 @@ export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 export interface HsmInventory {
   /** `state` is `unknown` while the HSM does not run. */
   readonly hsms: readonly { readonly id: string; readonly state: string; readonly isFaulty: boolean }[];
-  /** One for each cluster with a device. `state` is `unknown` while none of its HSMs is active. */
+  /** One for each cluster with a hardware HSM. `state` is `unknown` while none of its HSMs is active. */
   readonly devices: readonly { readonly id: string; readonly state: (typeof deviceStates)[number] }[];
   /** The active clusters on other machines whose new keys reach no backup, although the server has one. */
   readonly notBackedUp: readonly string[];
   /**
-   * The active clusters. `expires` is when their certificate or that of their CA does, in ms since the epoch.
+   * The active clusters. `expires` is when the cluster's or its CA's certificate expires, in ms since the
+   * epoch.
    */
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
 }
@@ -39,7 +40,7 @@ export async function hsmInventory({ clusters, host, images }: CloudHsm): Promis
       .map((cluster) => ({ id: `${cluster.device} of ${cluster.id}`, state: deviceState(cluster, host) })),
     notBackedUp: all
       .filter(({ state, elsewhere, device }) => state === 'ACTIVE' && elsewhere && !device)
-      // The keys of HSMs that were given up are still to be restored.
+      // The keys of HSMs that were marked as lost are still to be restored.
       .filter(({ hsms, lost = [] }) => hsms.length + lost.length > 0)
       .filter((cluster) => images.repository !== undefined && images.whyNotBackedUp(cluster) !== undefined)
       .map(({ id }) => id),

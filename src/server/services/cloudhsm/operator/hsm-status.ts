@@ -47,7 +47,7 @@ const cluster = structure(
      * The ids of HSMs that were deleted while their machine could not be reached, and still have their keys.
      */
     UnerasedHsms: listOf(text),
-    /** Those of them that were given up, and are not erased even if their machine returns. */
+    /** The unerased HSMs that were marked as lost. They are not erased even if their machine returns. */
     GivenUpHsms: listOf(text),
   },
   ['CertificateExpires', 'Device', 'NotSent', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
@@ -157,7 +157,10 @@ const shownExternalStore = ({
   }),
 });
 
-/** A disconnected store needs no advice, because a user disconnected it on purpose. */
+/**
+ * Returns a key store's problem and the command that fixes it. A store that a user has disconnected has no
+ * problem.
+ */
 function storeAdvice(
   { id, region, state, error }: KeyStoreRecord,
   of: ClusterRecord | undefined,

@@ -1,3 +1,5 @@
+/** The operator's ListHsmClusters operation, with which commands find the addresses of a cluster's HSMs. */
+
 import { count, listOf, structure, text, type ValueOf } from '../../../../base/aws/operator-shapes.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
@@ -32,7 +34,7 @@ const cluster = structure(
 
 const output = structure({ Clusters: listOf(cluster) });
 
-/** Lists the addresses of the HSMs of all accounts. A client needs a login as well. */
+/** Lists the addresses of the HSMs of all accounts. To use an HSM, a client must also log in to it. */
 export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) =>
   operatorOperation({
     name: 'ListHsmClusters',

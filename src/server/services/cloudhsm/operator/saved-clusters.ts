@@ -18,11 +18,11 @@ export const savedClusterMembers = {
   /** Its newest backup; absent if it has none. */
   HsmBackupId: text,
   HsmBackupCreated: text,
-  /** Its HSMs and their backups are on another machine than the server. */
+  /** Whether its HSMs and their backups are on a remote machine. */
   Elsewhere: flag,
   /** Why the server's backup does not get the keys from that machine, and what to do. */
   NotSent: text,
-  /** The device that holds its keys. Backups have only their labels. */
+  /** The hardware HSM that holds its keys. Backups have only their labels. */
   Device: text,
   /** Why the cluster cannot be backed up, and what to do. */
   Problem: text,

@@ -1,8 +1,9 @@
 /**
- * The addresses of HSMs. On the server's machine each HSM has its own loopback address, which stands for one
- * in a subnet. On another machine each has its own port, stored as `:<port>`, because the address of that
- * machine may change. On a machine that a tenant added it is `:<port>/<machine id>`, so that tenants do not
- * compete for ports.
+ * Allocates and formats the network addresses of HSMs. An address is stored in one of three forms:
+ * - On the server's machine, each HSM has its own loopback address, in place of the subnet address on AWS.
+ * - On a remote machine, each HSM has its own port, stored as `:<port>` because the machine's address may
+ *   change.
+ * - On a tenant's machine, the form is `:<port>/<machine id>`, so that tenants do not compete for ports.
  */
 
 import { createHash } from 'node:crypto';
@@ -37,7 +38,8 @@ export async function allocateAddress(
   const isRemote = machine !== undefined;
   const portAt = (index: number) =>
     added ? `:${added.port + 1 + index}/${added.id}` : `:${network.port + index}`;
-  // An HSM that was given up while its machine was cut off may still run there, and listen on its port.
+  // An HSM that was marked as lost while its machine was unreachable may still run there, and listen on its
+  // port.
   const abandoned = new Set<string>();
   for await (const { value } of isRemote ? clusters.intact() : [])
     for (const hsm of value.lost ?? [])
@@ -66,8 +68,8 @@ const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':')
 const portOf = ({ address }: HsmRecord): number => Number.parseInt(address.slice(1), 10);
 
 /**
- * While the HSM's host is not connected, its last name is used, because the HSM itself may still be
- * reachable.
+ * Returns the name of the HSM's machine. If its host is disconnected, the last recorded name is used, because
+ * the HSM itself may still be reachable.
  */
 function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
   const location = locationOf(cluster, hsm);
@@ -77,7 +79,10 @@ function machineName(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): s
   return hosts.find(location)?.machine ?? recorded ?? presumedHost(cluster, hsm, hosts)?.machine ?? '';
 }
 
-/** Formats the address for `lockholm hsm --hsm`. As in AWS, it has no port if that is CloudHSM's. */
+/**
+ * Formats the address for `lockholm hsm --hsm`. As in AWS, the port is omitted if it is CloudHSM's standard
+ * port.
+ */
 export function formatAddress(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string {
   if (!isElsewhere(hsm))
     return hosts.localPort === CLOUDHSM_PORT ? hsm.address : `${hsm.address}:${hosts.localPort}`;
@@ -96,8 +101,8 @@ const taken = (address: string, hsmId: string): AllocatedAddress => ({
 });
 
 /**
- * The address depends on the HSM's id, so that two servers on one machine rarely choose the same. It never
- * ends in .0 or .255.
+ * Returns a loopback address to try. The address depends on the HSM's id, so that two servers on one machine
+ * rarely choose the same. It never ends in .0 or .255.
  */
 function candidate(prefix: string, hsmId: string, attempt: number): string {
   const [third = 0, fourth = 0] = createHash('sha256').update(`${hsmId}/${attempt}`).digest();

@@ -1,4 +1,7 @@
-/** The resource policy that shares a backup ("Working with shared backups", CloudHSM user guide). */
+/**
+ * Validates and evaluates the resource policy that shares a backup with other accounts ("Working with shared
+ * backups", CloudHSM user guide).
+ */
 import { ServiceError } from '../../../../base/errors.ts';
 import { accountInArn, parseAccountId } from '../../../../base/ids.ts';
 import { PolicyError, parsePolicy, type Statement } from '../../../../policy/document.ts';
@@ -43,7 +46,10 @@ const hasSharingActions = ({ action }: Statement): boolean =>
   !action.not &&
   action.values.every((given) => ACTIONS.some((each) => each.toLowerCase() === given.toLowerCase()));
 
-/** A principal whose account is not evident counts as any account. */
+/**
+ * Returns the accounts that a statement allows. A principal whose account is not evident counts as any
+ * account.
+ */
 function allowedAccounts({ effect, principal }: Statement): readonly string[] {
   if (effect === 'Deny') return [];
   if (principal === undefined || principal.not) return [ANY_ACCOUNT];
@@ -71,7 +77,7 @@ export async function sharedBackups(call: CloudHsmCall, parts: CloudHsm): Promis
 }
 
 async function mayDescribe(backup: BackupRecord, call: CloudHsmCall, parts: CloudHsm): Promise<boolean> {
-  // The copy of the record keeps these decisions out of the call's event.
+  // Copy the audit record, so that these authorization decisions stay out of the call's audit event.
   const probe = { ...call, record: { ...call.record, allowedBy: [] } };
   const arn = backupArn(backup, backup.id);
   const { targets } = await existing(backupResource, 'arn')({ arn }, probe, parts, DESCRIBE);

@@ -1,4 +1,6 @@
-/** Clusters whose keys are in a device: docs/kms/hardware-hsms.md. */
+/**
+ * Selects the hardware HSM ("device" in the code) that holds a cluster's keys. See docs/kms/hardware-hsms.md.
+ */
 import { DEVICE_NAME, DEVICE_TAG } from '../../../../base/aws/device-tag.ts';
 import type { Tag } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import { deviceDigest } from '../../../../keys/hsm-host/devices.ts';
@@ -12,8 +14,8 @@ const findDevice = (name: string, account: string, parts: CloudHsm) =>
   parts.devices().find((device) => device.name === name && device.account === account);
 
 /**
- * Returns the device of a new cluster: that of its backup, or the one that its tags name. Throws if the
- * account may not use that. A host on another machine checks this itself, when the PIN is entered.
+ * Returns the hardware HSM of a new cluster: that of its backup, or the one that its tags name. Throws if the
+ * account may not use it. A host on another machine checks this itself, when the PIN is entered.
  */
 export function chosenDevice(
   tags: readonly Tag[],
@@ -35,7 +37,10 @@ export function chosenDevice(
   return name;
 }
 
-/** Returns what the host needs to know about the cluster's device. Another machine has its own entries. */
+/**
+ * Returns the hardware HSM's part of a `run` request. A remote machine looks the name up in its own
+ * configuration.
+ */
 export function deviceRequest(
   { device: name, account, elsewhere }: ClusterRecord,
   parts: CloudHsm,

@@ -1,6 +1,6 @@
 /**
- * The two certificates of InitializeCluster ("Initialize the cluster", CloudHSM user guide): the customer's
- * CA, which is self-signed, and the certificate that it issued for the cluster's signing request.
+ * Validates the two certificates of InitializeCluster ("Initialize the cluster", CloudHSM user guide): the
+ * customer's CA, which is self-signed, and the certificate that it issued for the cluster's signing request.
  */
 import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { CertificationRequest } from '@peculiar/asn1-csr';

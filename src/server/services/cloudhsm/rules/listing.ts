@@ -1,6 +1,6 @@
 /**
- * Filters and pages of the listings. A token has the name of its listing and the last item returned, and no
- * secret.
+ * Filtering and pagination for the CloudHSM list operations. A page token contains the operation's name and
+ * the last item returned, and is not secret.
  */
 import { makePageToken, parsePageToken, takePage } from '../../../../base/aws/paging.ts';
 import { invalidRequest } from '../errors.ts';

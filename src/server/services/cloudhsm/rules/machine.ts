@@ -1,4 +1,7 @@
-/** An HSM stays on the machine where it was created. That machine is chosen by account and zone. */
+/**
+ * Chooses the machine for a new HSM, and explains why an existing HSM's machine is unreachable. The machine
+ * is chosen by account and availability zone, and an HSM never moves to another machine.
+ */
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import type { HostClient } from '../../../../keys/hsm-host/client.ts';
 import type { HsmHosts, Location } from '../../../../keys/hsm-host/hosts.ts';
@@ -13,13 +16,16 @@ import { isTenantMachine, tenantMachineTable } from '../machines/machine.ts';
 const NO_HOST =
   'This server has no machine for HSMs. Its operator adds one with lockholm init --as hsm-host: ' +
   'docs/deployment/hosts.md. Or add your own: docs/kms/on-premises-hsms.md.';
-/** A host states its own id, so a hostile one could make the list grow without end. */
+/**
+ * The most machines that a cluster can ever use. A host reports its own id, so a hostile host could otherwise
+ * grow the list without limit.
+ */
 const MAX_MACHINES = 64;
 
 const notReached = ({ problem, machine }: HostClient): string =>
   problem ?? `The HSM machine ${machine} cannot be reached yet.`;
 
-/** Returns the host of an HSM. While it is not connected, that is presumably the one for its zone. */
+/** Returns the host of an HSM. If that host is not connected, the host for the HSM's zone is assumed. */
 export function presumedHost(
   cluster: ClusterRecord,
   hsm: HsmRecord,
@@ -30,7 +36,7 @@ export function presumedHost(
   return hosts.find(locationOf(cluster, hsm)) ?? (isUnidentified ? ofZone : undefined);
 }
 
-/** Why an HSM cannot be reached now; undefined if it can. */
+/** Returns why an HSM is unreachable, or undefined if it is reachable. */
 export function machineProblem(cluster: ClusterRecord, hsm: HsmRecord, hosts: HsmHosts): string | undefined {
   const location = locationOf(cluster, hsm);
   if (hosts.find(location) !== undefined) return undefined;
@@ -78,8 +84,8 @@ export interface Placement {
 }
 
 /**
- * Chooses the machine of a new HSM. `isFirst`: no earlier HSM of the cluster had keys. Throws
- * CloudHsmInvalidRequestException if there is none, or if it is not connected.
+ * Chooses the machine of a new HSM. `isFirst` means that no earlier HSM of the cluster had keys. Throws
+ * CloudHsmInvalidRequestException if there is no suitable machine, or if it is not connected.
  */
 export async function placeHsm(
   cluster: ClusterRecord,
@@ -130,8 +136,8 @@ function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: Hs
 }
 
 /**
- * Checks that a machine has the file of a backup, and returns the change that records a copy that its owner
- * has put there. Throws CloudHsmInvalidRequestException if it has none.
+ * Checks that a machine has the file of a backup, and returns the change that records the file if the
+ * machine's owner has copied it there. Throws CloudHsmInvalidRequestException if the file is missing.
  */
 export async function requireBackupAt(
   location: Location,
@@ -156,7 +162,8 @@ export async function requireBackupAt(
   const { exists } = await host.callAt(location, 'hasBackup', { backupId }).catch((error: unknown) => {
     throw error instanceof HsmError ? invalidRequest('The HSM machine did not answer: try again.') : error;
   });
-  // A machine that is reserved for another account is not the owner's to know of, or to erase a file on.
+  // Do not record a machine that is reserved for another account. The backup's owner must not learn of that
+  // machine, or erase files on it.
   const isNew = !copies.includes(machine) && host.find({ account, machine }) !== undefined;
   if (exists) return isNew ? putBackup(stored, { machines: [...copies, machine] }) : {};
   const source = await clusters.get(cluster, stored.value.clusterId);

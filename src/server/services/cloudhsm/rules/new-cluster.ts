@@ -1,4 +1,7 @@
-/** What CreateCluster accepts (AWS CloudHSM API reference, "CreateCluster"). */
+/**
+ * Validates the input of CreateCluster, and supplies its defaults (AWS CloudHSM API reference,
+ * "CreateCluster").
+ */
 
 import type {
   BackupRetentionPolicy,

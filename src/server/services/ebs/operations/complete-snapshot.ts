@@ -22,7 +22,8 @@ export const completeSnapshot = operation('CompleteSnapshot', {
     const { value } = found;
     if (value.state === 'ready') return COMPLETED;
     await withDataKey(ec2, call, value, async (key) => {
-      // The first check leaves a wrong upload writable. The second finds the writes that came in between.
+      // Check before freezing, so that a mismatched upload stays writable. Check again afterwards, to catch
+      // writes that arrived in between.
       await requireMatchingBlocks(ec2.rows, found.id, input, key);
       await ec2.volumeHost.call('freeze', { id: value.id }).catch(hostFailure(value.id));
       await ec2.peers?.catchUp();

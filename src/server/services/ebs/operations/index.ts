@@ -1,3 +1,5 @@
+/** Exports every operation of the EBS direct APIs. */
+
 export { completeSnapshot } from './complete-snapshot.ts';
 export { getSnapshotBlock } from './get-snapshot-block.ts';
 export { listChangedBlocks } from './list-changed-blocks.ts';

@@ -8,7 +8,7 @@ import { hostFailure, invalid } from '../errors.ts';
 import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
 import { blockRowId, blockTable, maskChecksum } from '../uploads.ts';
 
-/** The writers of one block on this node take turns, so that their commits rarely conflict. */
+/** Serializes this node's writes to each block, so that their commits rarely conflict. */
 const writers = new TaskQueue();
 
 /** EBS direct APIs reference, "PutSnapshotBlock". */
@@ -45,8 +45,8 @@ export const putSnapshotBlock = operation('PutSnapshotBlock', {
         const row = await rows.get(blockTable, rowId);
         return row?.value.salt === begun.salt ? row : undefined;
       };
-      // The writer that changed the row last wins. One that it has overtaken counts as written and
-      // overwritten.
+      // Of concurrent writers, the last to change the row wins. The others succeed, as if their data had been
+      // written and then overwritten.
       const block = { id, index, key, data, writer, sequence: (before?.version ?? 0) + 1 };
       await volumeHost
         .callIf(async () => (await findOwn()) !== undefined, 'writeBlock', block)

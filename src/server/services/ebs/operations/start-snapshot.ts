@@ -1,3 +1,8 @@
+/**
+ * The StartSnapshot operation of the EBS direct APIs. It creates a pending snapshot, either empty or with the
+ * content of a parent, to which the client then uploads blocks.
+ */
+
 import type { StartSnapshotRequest, StartSnapshotResponse } from '../../../../base/aws/shapes/ebs.ts';
 import { BLOCK_SIZE, MAX_IMAGE_SIZE } from '../../../../keys/volume-host/layout.ts';
 import type { RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
@@ -50,7 +55,10 @@ export const startSnapshot = operation('StartSnapshot', {
   },
 });
 
-/** The new snapshot has the content of its parent, so the caller needs the permission on both. */
+/**
+ * Resolves the parent and the permissions to check. The new snapshot has the content of its parent, so the
+ * caller needs the permission on both.
+ */
 async function plan(
   { ParentSnapshotId: SnapshotId, VolumeSize, Description, Tags = [] }: StartSnapshotRequest,
   call: ServiceCall,
@@ -121,7 +129,10 @@ async function create(
   return snapshot;
 }
 
-/** A child shares the blocks of its parent, so it cannot have another key. */
+/**
+ * Returns the ARN of the new snapshot's KMS key, if any. A child shares its parent's blocks, so it must use
+ * the same key.
+ */
 async function keyArnOf(
   { Encrypted, KmsKeyArn }: StartSnapshotRequest,
   call: ServiceCall,

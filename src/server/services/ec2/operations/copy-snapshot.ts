@@ -1,3 +1,8 @@
+/**
+ * EC2's CopySnapshot operation. A copy under the same KMS key shares the source's blocks. Under another key,
+ * the blocks are re-encrypted in the background.
+ */
+
 import type { CopySnapshotRequest } from '../../../../base/aws/shapes/ec2.ts';
 import { parseRegion } from '../../../../base/ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';

@@ -1,3 +1,5 @@
+/** EC2's CreateSnapshot operation, which makes a read-only clone of a volume's image. */
+
 import type { CreateSnapshotRequest } from '../../../../base/aws/shapes/ec2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import type { ServiceCall } from '../../../platform/service/operation.ts';
@@ -29,7 +31,7 @@ export const createSnapshot = operation('CreateSnapshot', {
     await using undo = new Undo(ec2, call);
     await undo.addImages(id);
     await cloneImage(ec2, volume.value.account, volume, { id, frozen: true, size: undefined });
-    // The image is smaller than its row says while the volume grows.
+    // Take the size from the image, which is smaller than the row's size while the volume is growing.
     const size = (await ec2.volumeHost.call('describe', { id })).size / GIB;
     const snapshot: SnapshotRecord = {
       account,

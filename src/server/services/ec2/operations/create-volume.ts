@@ -1,3 +1,5 @@
+/** EC2's CreateVolume operation, which creates an empty volume or one with the content of a snapshot. */
+
 import type { CreateVolumeRequest, Volume } from '../../../../base/aws/shapes/ec2.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -62,7 +64,10 @@ export const createVolume = operation('CreateVolume', {
   },
 });
 
-/** Policies see the volume as it will be, with the defaults and with what it inherits from its snapshot. */
+/**
+ * Resolves the new volume's settings and the permissions to check. Policies see the volume as it will be,
+ * with the defaults and with what it inherits from its snapshot.
+ */
 async function plan(input: CreateVolumeRequest, call: ServiceCall, ec2: Ec2, action: string) {
   const { SnapshotId: snapshotId } = input;
   const source = snapshotId ? await findSnapshot(ec2.rows, call, snapshotId) : undefined;

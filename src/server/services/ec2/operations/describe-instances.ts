@@ -1,3 +1,8 @@
+/**
+ * A minimal DescribeInstances for tools that look up an instance before they attach a volume. Lockholm runs
+ * no instances.
+ */
+
 import type { Instance, InstanceBlockDeviceMapping } from '../../../../base/aws/shapes/ec2.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
@@ -17,8 +22,8 @@ export function requireInstanceId(id: string): void {
 }
 
 /**
- * An instance id is only a name for the machine that uses a volume. Terraform checks the instance before it
- * attaches one, so every well-formed id in the request is `running`.
+ * Reports every well-formed id in the request as a `running` instance. An instance id is only a name for the
+ * machine that uses a volume, and Terraform checks the instance before it attaches one.
  */
 export const describeInstances = operation('DescribeInstances', {
   on: onRegion,
@@ -49,7 +54,10 @@ export const describeInstances = operation('DescribeInstances', {
   },
 });
 
-/** Kubernetes' EBS CSI driver looks here to see whether an earlier AttachVolume succeeded. */
+/**
+ * Returns the volumes attached to an instance. Kubernetes' EBS CSI driver reads them to see whether an
+ * earlier AttachVolume succeeded.
+ */
 async function devicesOf(
   rows: Rows,
   call: ServiceCall,

@@ -12,8 +12,8 @@ const filters: Filters<Region> = {
 };
 
 /**
- * EC2 API reference, "DescribeRegions". A server that serves all Regions lists those of AWS and that of the
- * call. No Region has an `Endpoint`, because one address serves them all.
+ * EC2 API reference, "DescribeRegions". A server that serves all Regions lists AWS's Regions and the call's
+ * own Region. No Region has an `Endpoint`, because one address serves them all.
  */
 export const describeRegions = operation('DescribeRegions', {
   on: onRegion,

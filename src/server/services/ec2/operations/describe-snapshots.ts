@@ -20,8 +20,8 @@ export const describeSnapshots = operation('DescribeSnapshots', {
       const shared = await Array.fromAsync(shares, ({ id }) =>
         findSnapshot(rows, call, id.slice(rowId(call, '').length)),
       );
-      // A shared snapshot may be gone by now. An own one must not take its place if unread shares come before
-      // it.
+      // A shared snapshot may have been deleted since the scan. Stop at the last share that was read, so that
+      // an own snapshot cannot fill the gap and make the page skip unread shares.
       const end = shares[BATCH - 1]?.id.slice(rowId(call, '').length);
       const found = [...(await scanAfter(rows, snapshotTable, call, after)), ...shared]
         .flatMap((row) => row?.value ?? [])

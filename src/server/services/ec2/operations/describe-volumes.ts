@@ -1,4 +1,7 @@
-/** EC2 API reference, "DescribeVolumes", "DescribeVolumesModifications" and "DescribeVolumeStatus". */
+/**
+ * The operations that list volumes: DescribeVolumes, DescribeVolumesModifications and DescribeVolumeStatus
+ * (EC2 API reference).
+ */
 
 import type { VolumeStatusItem } from '../../../../base/aws/shapes/ec2.ts';
 import { ServiceError } from '../../../../base/errors.ts';

@@ -1,4 +1,7 @@
-/** The settings of an account in a Region (EBS user guide, "Enable Amazon EBS encryption by default"). */
+/**
+ * The operations that read and set an account's default EBS encryption and default KMS key in a Region (EBS
+ * user guide, "Enable Amazon EBS encryption by default").
+ */
 import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { type Ec2, operation } from '../ec2.ts';
 import { MANAGED_KEY, resolveKey } from '../keys.ts';

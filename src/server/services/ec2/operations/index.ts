@@ -1,3 +1,5 @@
+/** Exports every EC2 operation that Lockholm implements. */
+
 export { attachVolume } from './attach-volume.ts';
 export { copySnapshot } from './copy-snapshot.ts';
 export { createSnapshot } from './create-snapshot.ts';

@@ -33,7 +33,10 @@ function resultOf(input: ModifyVolumeRequest, before: VolumeRecord) {
   return { size, performance: performanceOf(input, size, before.performance) };
 }
 
-/** Policies must allow the volume as it is and as it will be, or a change would evade a Deny on the other. */
+/**
+ * Returns the sets of condition keys to authorise. Policies must allow the volume both before and after the
+ * change, or a modification could evade a Deny.
+ */
 function viewsOf(input: ModifyVolumeRequest, volume: VolumeRecord | undefined): readonly Keys[] {
   const { Size, VolumeType, Iops, Throughput } = input;
   const result = volume && sizeKeys(resultOf(input, volume));

@@ -112,7 +112,7 @@ async function requireShareableKey(rows: Rows, { dataKey }: SnapshotRecord): Pro
 const share = (found: Stored<SnapshotRecord>, sharedWith: readonly string[]): RowsChange =>
   withShares(snapshotTable.update(found, { ...found.value, sharedWith }), found.value, sharedWith);
 
-/** Adds the index entries to a change of the snapshot's row, after which it is shared with `accounts`. */
+/** Extends `change` with the index updates that make the snapshot shared with exactly `accounts`. */
 export function withShares(
   change: RowsChange,
   { account: owner, region, id, sharedWith }: SnapshotRecord,

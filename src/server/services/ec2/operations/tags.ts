@@ -1,6 +1,6 @@
 /**
- * EC2 API reference, "CreateTags", "DeleteTags" and "DescribeTags". A call changes all of its resources or
- * none.
+ * The tag operations for volumes and snapshots: CreateTags, DeleteTags and DescribeTags (EC2 API reference).
+ * A call changes all of its resources or none.
  */
 
 import type { DeleteTagsRequest } from '../../../../base/aws/shapes/ec2.ts';
@@ -16,7 +16,7 @@ import { mergeTags, validTags } from '../rules/tags.ts';
 import { onRegion, snapshotTarget, volumeTarget } from '../rules/targets.ts';
 import { type ImageRecord, snapshotTable, type Tag, volumeTable } from '../tables.ts';
 
-/** AWS takes 1000, but the ARNs must fit in one event. */
+/** AWS accepts 1000 resources, but here all ARNs must fit in one audit event. */
 const MAX_RESOURCES = 150;
 
 type Images = readonly Stored<ImageRecord>[];

@@ -13,7 +13,7 @@ import { invalidCombination, invalidValue } from '../errors.ts';
 import { findVolume, rowId, volumeResource } from '../resources.ts';
 import { type VolumeRecord, volumeTable } from '../tables.ts';
 
-/** A call looks at this many rows at most, so a page can be empty although more follow. */
+/** The most rows that one call examines. A page can therefore be empty although more pages follow. */
 export const MAX_ROWS = 1000;
 /** Rows are read this many at a time, because one with many tags has tens of kilobytes. */
 export const BATCH = 32;
@@ -39,7 +39,10 @@ export const tagFilters: Filters<{ readonly Tags?: readonly Tag[] | undefined }>
 export const timeText = (time: number | undefined) =>
   time === undefined ? undefined : new Date(time).toISOString();
 
-/** An item matches if each filter has a value that matches. */
+/**
+ * Compiles the request's filters into a predicate. An item passes if it matches at least one value of every
+ * filter.
+ */
 export function compileFilters<Item>(
   known: Filters<Item>,
   { budget }: ServiceCall,

@@ -1,4 +1,4 @@
-/** EC2 user guide, "Tag restrictions". */
+/** Validates the tags of volumes and snapshots (EC2 user guide, "Tag restrictions"). */
 
 import type * as model from '../../../../base/aws/shapes/ec2.ts';
 import { MAX_TAGS, tagMerger, tagValidator } from '../../../../base/aws/tags.ts';

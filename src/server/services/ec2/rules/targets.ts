@@ -1,6 +1,6 @@
 /**
- * What calls are authorised against, with the condition keys of AWS's service authorization reference for
- * EC2.
+ * Builds the authorization targets of EC2 calls. A target is an action, a resource ARN and the values of its
+ * condition keys, as listed in AWS's service authorization reference for EC2.
  */
 import type { Target } from '../../../../base/aws/call.ts';
 import type { AccountRegion } from '../../../../base/ids.ts';
@@ -30,7 +30,7 @@ export interface RequestFacts extends Partial<Omit<TagFacts, 'resource'>> {
   readonly keys?: Keys;
 }
 
-/** The model does not bound ids, and a call whose ARNs do not fit in its event could not be journalled. */
+/** The API model does not limit the length of ids, but a call's ARNs must fit in its audit event. */
 const MAX_ARN_LENGTH = 256;
 
 function toValues(value: Value) {
@@ -100,7 +100,10 @@ export function volumeTarget(
   );
 }
 
-/** As on AWS, the owner's tags do not exist for an account that the snapshot is shared with. */
+/**
+ * Returns the target for an action on a snapshot. As on AWS, the owner's tags do not exist for an account
+ * that the snapshot is shared with.
+ */
 export function snapshotTarget(
   action: string,
   scope: AccountRegion,
@@ -152,8 +155,8 @@ export function attributeKeys(attributes: Readonly<Record<string, Value>>): Keys
 }
 
 /**
- * Each value of the `singleValued` keys is authorised separately, so that an allowed one cannot carry others
- * along.
+ * Returns one set of keys per value of each `singleValued` key, besides `all`. Each set is authorised
+ * separately, so that one allowed value cannot authorise the others.
  */
 export const eachValueOf = (all: Keys, singleValued: readonly string[]): readonly Keys[] => [
   all,
@@ -165,7 +168,7 @@ export const onRegion: Resolver<unknown, null, unknown> = (_input, call, _ec2, a
   targets: [target(action, call, '*')],
 });
 
-/** The call is authorised once for each set of keys that `viewsOf` returns. */
+/** Resolves VolumeId. The call is authorised once for each set of keys that `viewsOf` returns. */
 export const onVolume =
   <Input extends { readonly VolumeId: string }>(
     viewsOf: (input: Input, volume: VolumeRecord | undefined) => readonly Keys[] = () => [{}],
@@ -180,7 +183,10 @@ export const onVolume =
     };
   };
 
-/** The call is authorised once for each set of keys that `viewsOf` returns. */
+/**
+ * Resolves SnapshotId among the account's own snapshots. The call is authorised once for each set of keys
+ * that `viewsOf` returns.
+ */
 export const onOwnSnapshot =
   <Input extends { readonly SnapshotId: string }>(
     viewsOf: (input: Input) => readonly Keys[] = () => [{}],

@@ -16,7 +16,10 @@ const types = new Map<string, { readonly size: Range; readonly iops?: Range; rea
   ['sc1', { size: [125, 16_384] }],
 ]);
 
-/** Applies the defaults, or the values from `before` a modification. It validates nothing. */
+/**
+ * Returns the requested type, IOPS and throughput. Missing values come from `before` or the defaults. Nothing
+ * is validated.
+ */
 export function performanceOf(request: Request, size: number, before?: Performance): Performance {
   const type = request.VolumeType ?? before?.type ?? 'gp2';
   if (type === 'gp2') return { type, iops: Math.min(Math.max(100, 3 * size), 16_000) };

@@ -1,4 +1,7 @@
-/** IAM API reference: access keys. Only an account's root can manage the root access keys. */
+/**
+ * The IAM operations on access keys (IAM API reference). Only an account's root can manage the root access
+ * keys.
+ */
 
 import type { GetAccessKeyLastUsedRequest } from '../../../../base/aws/shapes/iam.ts';
 import { accessDenied } from '../../../../base/errors.ts';
@@ -44,7 +47,10 @@ export const keysOf = async (
   return all.filter(({ value }) => value.type === 'Root');
 };
 
-/** Reads no other key, so that a damaged one cannot prevent a revocation. */
+/**
+ * Returns the user's key, or throws NoSuchEntity. No other key is read, so that a damaged one cannot prevent
+ * a revocation.
+ */
 async function requireKey(
   id: string,
   user: User | undefined,
@@ -69,8 +75,8 @@ async function touchAccount({ account }: IamCall, { rows }: Iam): Promise<RowsCh
 }
 
 /**
- * The account's policies cannot limit its root, so the holder of a sign-in link must neither become it nor
- * lock it out.
+ * Stops a console session from changing the root access keys. Policies cannot limit the root user, so the
+ * holder of a sign-in link must not be able to obtain a root key or delete one.
  */
 function protectRootKeys(user: User | undefined, { caller }: IamCall): void {
   if (user === undefined && caller.consoleKey !== undefined)

@@ -1,4 +1,7 @@
-/** IAM API reference: the account's alias, its summary and its authorization details. */
+/**
+ * The IAM operations on the account as a whole: its alias, summary and authorization details (IAM API
+ * reference).
+ */
 
 import type { AccountId } from '../../../../base/ids.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';

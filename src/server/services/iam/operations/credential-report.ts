@@ -1,6 +1,7 @@
 /**
- * IAM user guide, "Generate credential reports for your AWS account". AWS keeps a report for four hours. Here
- * it is computed when it is read, so it is always ready and current.
+ * Generates the CSV report of an account's credentials (IAM user guide, "Generate credential reports for your
+ * AWS account"). AWS keeps a report for four hours. Here it is computed when it is read, so it is always
+ * ready and current.
  */
 import { rootArn } from '../../../../base/ids.ts';
 import type { AccessKey } from '../../../platform/auth/access-keys.ts';
@@ -56,8 +57,8 @@ export const getCredentialReport = operation('GetCredentialReport', {
 type Key = Stored<AccessKey>;
 
 /**
- * An operator can give a root more than two keys. The oldest active ones come first, as they matter most to
- * an audit.
+ * Formats one line, which has room for two keys. An operator can give a root user more, so the oldest active
+ * keys come first: they matter most to an audit.
  */
 async function formatLine(identity: readonly string[], keys: readonly Key[], iam: Iam): Promise<string> {
   const [first, second] = keys.toSorted(
@@ -77,5 +78,8 @@ async function keyFields(key: Key | undefined, { lastUse }: Iam): Promise<readon
 const isActive = ({ value }: Key): boolean => value.status === 'Active';
 const formatTime = (time: number): string => `${new Date(time).toISOString().slice(0, 19)}+00:00`;
 
-/** Names and paths can contain commas, with which a user could otherwise forge its columns (RFC 4180). */
+/**
+ * Quotes a CSV field. Names and paths can contain commas, with which a user could otherwise forge its columns
+ * (RFC 4180).
+ */
 const quoteField = (text: string): string => (/[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text);

@@ -1,6 +1,7 @@
 /**
- * IAM API reference: attached and inline policies of users, groups and roles. The operations for the three
- * kinds differ only in the input member that names the entity.
+ * The IAM operations on the attached policies, inline policies and permissions boundaries of users, groups
+ * and roles (IAM API reference). The operations for the three kinds differ only in the input member that
+ * names the entity.
  */
 
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
@@ -23,7 +24,7 @@ type HolderName = 'User' | 'Group' | 'Role';
 type Named = Readonly<Record<`${HolderName}Name`, string>>;
 type Holder = StoredEntity<HolderKind>;
 
-/** The input of each operation has the member of its own kind. */
+/** Resolves the user, group or role that the input names in `member`. */
 const holderIn = <Kind extends HolderKind>(kind: Kind, member: keyof Named) =>
   entityNamedBy(kind, (input: Partial<Named>) => String(input[member]));
 

@@ -1,4 +1,4 @@
-/** IAM API reference: groups and their members. */
+/** The IAM operations on groups and their members (IAM API reference). */
 
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';

@@ -1,4 +1,4 @@
-/** IAM API reference: instance profiles, each with one role at most. */
+/** The IAM operations on instance profiles, each of which holds at most one role (IAM API reference). */
 
 import type { AddRoleToInstanceProfileRequest } from '../../../../base/aws/shapes/iam.ts';
 import { deleteConflict, limitExceeded, noSuchEntity } from '../../../platform/auth/directory/errors.ts';

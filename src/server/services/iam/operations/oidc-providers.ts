@@ -1,4 +1,7 @@
-/** IAM API reference: OpenID Connect providers, whose tokens AssumeRoleWithWebIdentity accepts. */
+/**
+ * The IAM operations on OpenID Connect providers, whose tokens AssumeRoleWithWebIdentity accepts (IAM API
+ * reference).
+ */
 
 import type {
   CreateOpenIDConnectProviderRequest,

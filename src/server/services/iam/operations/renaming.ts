@@ -1,4 +1,4 @@
-/** IAM API reference: UpdateUser and UpdateGroup, which give an entity a new name or path. */
+/** The shared implementation of UpdateUser and UpdateGroup, which give an entity a new name or path. */
 import { entityArn, type StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { entityNamedBy } from '../resolvers.ts';
@@ -15,8 +15,9 @@ const changesOf = ({ newName, newPath }: Renaming) => ({
 });
 
 /**
- * Returns the row of a rename. The caller also needs permission for the new ARN (IAM API reference,
- * "UpdateUser"). Otherwise a user who may update itself could move into a path that policies trust.
+ * Returns the definition of a rename operation. The caller also needs permission for the new ARN (IAM API
+ * reference, "UpdateUser"). Otherwise a user who may update itself could move into a path that policies
+ * trust.
  */
 export const renaming = <Input>(
   kind: 'user' | 'group',

@@ -1,4 +1,4 @@
-/** IAM API reference: roles and their trust policies. */
+/** The IAM operations on roles and their trust policies (IAM API reference). */
 
 import type { AccountId } from '../../../../base/ids.ts';
 import { deleteConflict, malformedPolicy } from '../../../platform/auth/directory/errors.ts';
@@ -13,7 +13,7 @@ import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } fro
 import { refuseReservedPath } from '../service-links.ts';
 import { requireLimitedSignIn, requireLimitedTrust } from '../shared-issuers.ts';
 
-/** Seconds. */
+/** A role's default MaxSessionDuration, in seconds. */
 export const DEFAULT_SESSION = 3600;
 
 /** The actions that are valid in a trust policy. A misspelt action would silently allow nothing. */

@@ -1,5 +1,6 @@
 /**
- * IAM API reference: service-linked roles. No service assumes them here, so they have no permissions policy.
+ * The IAM operations on service-linked roles (IAM API reference). No service assumes these roles in Lockholm,
+ * so they have no permissions policy.
  */
 import { hash } from 'node:crypto';
 import type {

@@ -1,4 +1,7 @@
-/** IAM API reference: the policy simulator, which evaluates policies without performing a request. */
+/**
+ * The operations of the IAM policy simulator, which evaluates policies without performing a request (IAM API
+ * reference).
+ */
 
 import type { Call } from '../../../../base/aws/call.ts';
 import type {
@@ -31,7 +34,8 @@ const named = (documents: readonly string[] | undefined, member: string): readon
   (documents ?? []).map((document, index) => ({ name: `${member}.${index + 1}`, document }));
 
 /**
- * Costs in steps: of parsing or compiling one character of a policy, and of one XML element of the answer.
+ * The costs that are charged to the call's CPU budget, in steps: for parsing or compiling one character of a
+ * policy, and for one XML element of the response.
  */
 const PARSE_STEPS = 20;
 const ELEMENT_STEPS = 100;
@@ -56,7 +60,10 @@ async function compileAll(
   return compiled;
 }
 
-/** Charges for the texts of an answer. An answer is encoded in one turn, so it has a budget of its own. */
+/**
+ * Charges for strings in the response. A response is encoded without yielding to other calls, so it has its
+ * own budget.
+ */
 function spendOnAnswer(answer: StepBudget, texts: readonly string[]): void {
   for (const text of texts) answer.spend(ELEMENT_STEPS + 2 * text.length);
 }

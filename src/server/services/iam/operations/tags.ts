@@ -1,4 +1,7 @@
-/** IAM API reference: tags of users, roles, policies, instance profiles and OpenID Connect providers. */
+/**
+ * The IAM operations on the tags of users, roles, policies, instance profiles and OpenID Connect providers
+ * (IAM API reference).
+ */
 
 import type { Tag } from '../../../../base/aws/shapes/iam.ts';
 import type { Entities, StoredEntity } from '../../../platform/auth/directory/entity.ts';
@@ -15,8 +18,8 @@ type TaggedName = 'User' | 'Role' | 'Policy' | 'InstanceProfile' | 'OpenIDConnec
 type AnyResolver<Found> = EntityResolver<never, Found>;
 
 /**
- * Returns the Tag, Untag and List...Tags operations for one kind. `listed` finds undefined for an entity that
- * cannot have tags.
+ * Returns the Tag, Untag and List...Tags operations for one kind. The resolver `listed` returns undefined for
+ * an entity that cannot have tags.
  */
 function tagOperationsOf(
   name: TaggedName,

@@ -1,6 +1,6 @@
 /**
- * IAM API reference: operations on unsupported credentials, such as passwords and MFA devices. They respond
- * as AWS does for a user who has none, because Terraform calls them all before it deletes a user.
+ * The IAM operations on credentials that Lockholm does not support, such as passwords and MFA devices. They
+ * respond as AWS does for a user who has none, because Terraform calls them all before it deletes a user.
  */
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { noSuchEntity } from '../../../platform/auth/directory/errors.ts';

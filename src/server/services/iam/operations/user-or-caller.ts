@@ -1,4 +1,7 @@
-/** Operations whose `UserName` defaults to the caller (IAM API reference, "GetUser", "CreateAccessKey"). */
+/**
+ * Resolves the user for operations whose `UserName` defaults to the caller (IAM API reference, "GetUser",
+ * "CreateAccessKey").
+ */
 import { ServiceError } from '../../../../base/errors.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import type { IamCall } from '../iam.ts';
@@ -21,7 +24,7 @@ interface MayNameUser {
   readonly UserName?: string | undefined;
 }
 
-/** For an operation on the user in `UserName`, by default the caller. It finds undefined for a root user. */
+/** Resolves the user in `UserName`, by default the caller. The result is undefined for a root user. */
 export const userOrCaller: EntityResolver<MayNameUser, StoredEntity<'user'> | undefined> = {
   resource: ({ UserName }, call, iam) =>
     isRootItself(UserName, call)

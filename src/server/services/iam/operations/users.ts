@@ -1,4 +1,6 @@
-/** IAM API reference: CreateUser, GetUser, UpdateUser, DeleteUser, ListUsers. */
+/**
+ * The IAM operations on users: CreateUser, GetUser, UpdateUser, DeleteUser and ListUsers (IAM API reference).
+ */
 
 import { assertDefined } from '../../../../base/ids.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';

@@ -1,4 +1,8 @@
-/** Adopts the ciphertexts of the source of a migration: docs/internals/decisions/migration.md. */
+/**
+ * AdoptCiphertext and ListAdoptedCiphertexts, which `lockholm migrate` uses. Adopting records a local
+ * replacement for a ciphertext from the KMS that is being migrated from, so that applications can still
+ * decrypt the old one. See docs/internals/decisions/migration.md.
+ */
 
 import { assertDefined } from '../../../../base/ids.ts';
 import { tagCondition } from '../../../platform/auth/tag-conditions.ts';

@@ -2,7 +2,10 @@ import { validationError } from '../../../../base/errors.ts';
 import { bucketArn, describeCopy, getBucket } from '../../s3/index.ts';
 import { operation } from '../operation.ts';
 
-/** Returns where the copying of each object continues: docs/internals/decisions/migration.md. */
+/**
+ * Returns, for each object key, the last source version that a migration has copied, so that `lockholm
+ * migrate` can resume from there. See docs/internals/decisions/migration.md.
+ */
 export const listCopyMarks = operation('ListCopyMarks', {
   on: ({ Bucket }, { account }, _, action) => ({
     resolved: () => null,

@@ -1,7 +1,9 @@
 /**
- * The records in which `lockholm migrate` notes what it has copied, so that it needs no state on the tenant's
- * machine (docs/internals/decisions/migration.md). The command writes a setting's record before the
- * setting. So the server stops the mirroring of a resource's settings by rejecting their records.
+ * PutMigrationRecord and ListMigrationRecords. `lockholm migrate` stores its progress in these records, so
+ * that it needs no state on the tenant's machine (docs/internals/decisions/migration.md).
+ *
+ * The command writes a setting's record before it changes the setting. After a resource's cutover, the server
+ * rejects further records for that resource, which stops the command from mirroring its settings.
  */
 
 import { CUTOVER_PREFIX, type CutoverState } from '../../../../base/aws/migration.ts';

@@ -1,4 +1,8 @@
-/** Finds lasting keys, which are access keys and XKS credentials, and the people that they derive from. */
+/**
+ * Finds and revokes long-term credentials (access keys and XKS proxy credentials), for offboarding. Each
+ * credential records the SSO user, if any, who created it directly or through other credentials. The code
+ * calls these credentials "lasting keys".
+ */
 import type { SignedInPerson, Target } from '../../../../base/aws/call.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { type AccessKey, accessKeyTable } from '../../../platform/auth/access-keys.ts';
@@ -27,8 +31,8 @@ export type LastingKey = {
 } & ({ readonly accessKey: Stored<AccessKey> } | { readonly credential: Stored<ProxyCredential> });
 
 /**
- * Returns the keys of all accounts that `isWanted` selects. A damaged key cannot sign, so it stops nothing.
- * It will after its repair, though, so the result is incomplete if it may be of `account`.
+ * Returns the keys of all accounts that `isWanted` selects. A damaged key is skipped, because it cannot sign.
+ * It will work again after its repair, so `isComplete` is false if it may belong to `account`.
  */
 export async function findLastingKeys(
   rows: Rows,
@@ -57,7 +61,7 @@ export async function findLastingKeys(
   return { keys, isComplete };
 }
 
-/** Returns whose key it is, and when it was created. */
+/** Returns the key's owner and creation time. */
 export async function originOf(rows: Rows, key: LastingKey) {
   if ('accessKey' in key)
     return { Principal: key.accessKey.value.principal, Created: key.accessKey.value.created };
@@ -91,7 +95,7 @@ async function revocationTarget(rows: Rows, call: ServiceCall, key: LastingKey):
   return iamTarget('UpdateAccessKey', user ? entityArn('user', user.value) : principal, call, rows);
 }
 
-/** Returns the change that ends these keys. A proxy's credential has no status, so it is deleted. */
+/** Returns the change that deactivates these keys. A proxy's credential has no status, so it is deleted. */
 export const deactivationOf = async (rows: Rows, keys: readonly LastingKey[]): Promise<RowsChange> =>
   joinChanges(
     keys

@@ -1,3 +1,8 @@
+/**
+ * The ListPeople operation, which lists the people who have signed in through SSO. The account that manages
+ * SSO sees all of them. Another account sees only those who created one of its long-term credentials.
+ */
+
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { type PersonRow, personId, personTable } from '../../../platform/auth/people.ts';
@@ -10,7 +15,10 @@ import { findLastingKeys } from './lasting-keys.ts';
 
 const PAGE = 500;
 
-/** A damaged row must not keep other people from being removed, so the list only says that it lacks one. */
+/**
+ * Returns one page of people. A damaged row only sets `IsIncomplete`, so that it cannot block the offboarding
+ * of others.
+ */
 export const listPeople = operation('ListPeople', {
   on: noResource,
   accepts: 'all',

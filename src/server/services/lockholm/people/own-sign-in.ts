@@ -1,6 +1,8 @@
 /**
- * Separates the company's own sign-in from the rights that a leaver or a thief may have left behind. An
- * administrator runs the commands that come with those rights, so none of them may lock colleagues out.
+ * Recognizes the trust policy statements on which the company's own SSO depends.
+ *
+ * After an offboarding or a theft, the server lists suspicious permissions, each with a command that removes
+ * it. An administrator runs those commands, so none of them may lock colleagues out.
  */
 import type { SignedInPerson } from '../../../../base/aws/call.ts';
 import { providerName } from '../../../../base/aws/issuers.ts';
@@ -12,12 +14,13 @@ import { isSameName } from '../../../platform/auth/person-search.ts';
 import type { SignInSettings } from '../../../platform/service/platform.ts';
 import type { OwnSignIn, SignInUse } from '../theft/outside-rights.ts';
 
-/** The settings that identify the company's sign-in. */
+/** The settings that identify the company's SSO provider. */
 type SignInNames = Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;
 
 /**
- * Returns undefined if the server has no sign-in. Without a leaver, it is for a theft. A thief may have added
- * any group, so the owner must then read the statements for groups too.
+ * Returns a classifier for trust policies, or undefined if SSO is not configured. `leaver` is the person
+ * being offboarded, and is omitted after a theft. An attacker may have added any group, so statements for
+ * groups then need review too.
  */
 export function ownSignIn(
   { signIn: issuer, signInClient: clientId, signInClaim: nameClaim }: SignInNames,
@@ -35,7 +38,7 @@ export function ownSignIn(
     const isOwn = principal?.values.map(({ kind, name }) => kind === 'Federated' && name === arn) ?? [];
     if (effect === 'Deny' || principal?.not || !isOwn.includes(true)) return 'none';
     const limits = peopleLimitsOf(statement, { provider, nameClaim });
-    // STS gives no session for a statement that admits everybody.
+    // STS gives no session for a statement that allows all users of the provider.
     if (limits.length === 0) return 'none';
     if (leaver === undefined) return 'review';
     const names = limits.filter(({ isGroup }) => !isGroup);

@@ -1,10 +1,10 @@
 /**
- * Lists the access within an account that a removal cannot revoke.
+ * Lists the access within an account that offboarding a person cannot revoke.
  *
- * The server knows which credentials derive from a person, but not which other secrets the person has seen.
+ * The server records which credentials derive from a person, but not which other secrets the person has seen.
  * With another access key, the person can assume a role. That session outlives the key, and renews itself
  * indefinitely if the role trusts its own account. So the administrator must first replace such keys, and
- * then have all sessions ended.
+ * then ask the operator to end all sessions.
  */
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../../base/ids.ts';
@@ -27,7 +27,9 @@ export const REMAINING_SESSIONS: TheftItem = {
   Steps: ['lockholm admin domain revoke-sessions --yes'],
 };
 
-/** Each key costs reads of the audit log, for which the removal waits. An account can have thousands. */
+/**
+ * The most user keys to describe. Each one needs reads of the audit log, and an account can have thousands.
+ */
 const MAX_USER_KEYS = 100;
 
 const isOfUser = (key: LastingKey): boolean => 'accessKey' in key && key.accessKey.value.user !== undefined;
@@ -70,7 +72,8 @@ async function revocationSteps(rows: Rows, key: LastingKey): Promise<readonly st
     return [sh`lockholm xks revoke ${name} ${key.id} --region ${region}`];
   }
   const { user, account } = key.accessKey.value;
-  // The root access key is the way in while the identity provider is down, so its replacement comes first.
+  // The root access key is the only way to sign in while the identity provider is down, so its replacement
+  // comes first.
   if (user === undefined)
     return [
       sh`lockholm account create-access-key ${account}`,
@@ -102,7 +105,7 @@ export async function findInternalTrust(rows: Rows, account: AccountId): Promise
   return items;
 }
 
-/** A stored trust policy names a user or a role by its unique id. */
+/** Returns a principal's ARN. A stored trust policy names a user or a role by its unique id. */
 async function displayName(rows: Rows, principal: string): Promise<string> {
   if (!/^A(?:IDA|ROA)[A-Z0-9]+$/.test(principal)) return principal;
   const entity = (await rows.get(userOrRoleTable, principal))?.value;

@@ -1,12 +1,15 @@
 /**
- * Removes a leaver: docs/internals/decisions/sign-in.md.
+ * The RemovePerson operation, which offboards an SSO user: it ends the person's sessions, and deactivates the
+ * long-term credentials that the person created. See docs/internals/decisions/sign-in.md.
  *
- * The search for keys is not a snapshot, and a hostile leaver could replace keys behind it. So a first commit
- * marks the person as removed, after which no credential of theirs can create or activate a key. The second
- * one deactivates the keys that a search has found since, and ends the sessions that those got meanwhile.
+ * The search for those credentials is not atomic, so a hostile person could create new ones while it runs.
+ * The operation therefore commits twice. The first commit marks the person as removed, after which none of
+ * their credentials can create or activate a key. The second commit deactivates the keys that a new search
+ * finds, and ends any sessions that were obtained in between.
  *
- * A leaver who administers another account can rewrite the row in a loop, by removing herself there. A commit
- * on a version from before a search would then always conflict. So each commit reads the row just before.
+ * A person who administers another account can rewrite their own row in a loop, by removing themselves there.
+ * A commit based on a row that was read before the search would then always conflict. So the row is read
+ * again just before each commit.
  */
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { validationError } from '../../../../base/errors.ts';
@@ -33,7 +36,7 @@ import { describeOtherKeys, findInternalTrust, REMAINING_SESSIONS } from './rema
 type RemovalParts = Pick<Parts, 'rows' | 'guard' | 'live' | 'lastUse' | 'authorizer'>;
 const operation = operationsOf<typeof model, RemovalParts>();
 
-/** The keys that one commit deactivates. */
+/** The most keys that one commit deactivates. */
 const MAX_KEYS = 100;
 
 const INCOMPLETE: model.TheftItem = {
@@ -80,7 +83,8 @@ export const removePerson = operation('RemovePerson', {
     }
     const own = ownKeys();
     const due = dueKeys();
-    // Clients ask once, and then repeat the call, so a dry run shows the keys of all those calls.
+    // A client asks for confirmation once and then repeats the call until all keys are deactivated, so a dry
+    // run lists all keys.
     const ended = DryRun ? due : due.slice(0, MAX_KEYS);
     const others = isForAll ? found.keys.filter((key) => key.isActive && key.account !== account) : [];
     const remaining = found.keys.filter((key) => key.isActive && !isOfPerson(key));
@@ -110,7 +114,7 @@ export const removePerson = operation('RemovePerson', {
   },
 });
 
-/** Reads the row past the cache, which may lag behind another node. */
+/** Reads the row from the database and not from the cache, which may lag behind another node. */
 const readLatest = async (rows: Rows, id: string): Promise<Stored<PersonRow>> =>
   assertDefined((await rows.getTogether([[personTable, id]]))[0], 'person');
 

@@ -1,9 +1,11 @@
 /**
- * Lists everything in an account that lets others in, or sends its data to others' keys. A thief with a
- * stolen access key may have added any of it, and would keep it when all access keys are replaced.
+ * Lists everything in an account that gives access to external principals, or that encrypts its data under
+ * another account's keys. An attacker with a stolen access key may have added any of it, and would keep that
+ * access after all access keys are replaced.
  *
- * The list comes from the present rows and not from the log, because the time of a theft is rarely known, and
- * entries expire. Rights among the account's own users and roles are left out: they need an access key.
+ * The list comes from the current rows and not from the audit log, because the time of a theft is rarely
+ * known and log entries expire. Permissions among the account's own users and roles are omitted, because
+ * using them requires an access key.
  */
 
 import { hash } from 'node:crypto';
@@ -31,16 +33,20 @@ import { arnOf, externalStoreTable, grantTable, keyStoreTable, keyTable } from '
 import { bucketArn, bucketsByAccount, getBucket } from '../../s3/index.ts';
 
 export interface OutsideRight extends Pick<TheftItem, 'Name' | 'Why' | 'Steps'> {
-  /** Everything that decides what it allows, so that a confirmation does not cover a later change. */
+  /**
+   * Everything that determines what the permission allows, so that a confirmation does not cover a later
+   * change.
+   */
   readonly content: unknown;
-  /** The principals of other accounts that it lets in. */
+  /** The principals of other accounts to which it gives access. */
   readonly admits?: readonly string[];
 }
 
 /**
- * `group`: only a group of colleagues signs in through a trust statement, so it is not listed. `review`:
- * colleagues do, but others may too, so it is listed without a step that removes it.
- * `none`: no colleague does.
+ * How the company's own SSO depends on a trust policy statement:
+ * - `group`: it allows only a group of colleagues, so it is not listed.
+ * - `review`: it allows colleagues and perhaps others, so it is listed without a command that removes it.
+ * - `none`: no colleague signs in through it.
  */
 export type SignInUse = 'group' | 'review' | 'none';
 
@@ -67,7 +73,10 @@ interface Statement {
 
 const finders = [ofRoles, ofProviders, ofKeys, ofBuckets, ofVolumes, ofKeyStores];
 
-/** With `signIn`, no step of the result keeps colleagues from signing in. */
+/**
+ * Returns the account's external permissions, each with the commands that remove it. If `signIn` is given,
+ * none of those commands locks colleagues out.
+ */
 export async function findOutsideRights(
   rows: Rows,
   account: AccountId,
@@ -78,11 +87,14 @@ export async function findOutsideRights(
   return found;
 }
 
-/** Returns a code for exactly these rights. It has 128 bits, because a thief chooses part of the input. */
+/**
+ * Returns a digest with which the owner confirms exactly these permissions. It has 128 bits, because an
+ * attacker chooses part of the input.
+ */
 export const digestOfRights = (rights: readonly OutsideRight[]): string =>
   hash('sha256', JSON.stringify(rights), 'hex').slice(0, 32);
 
-/** Returns the recipient as a right, unless custodians have approved it. */
+/** Returns the account's `age` recipient as an item to review, unless the custodians have approved it. */
 export async function findUnconfirmedRecipient(
   rows: Rows,
   account: AccountId,
@@ -102,7 +114,10 @@ async function* rowsOf<T>({ rows, account }: Scope, table: Table<T>): AsyncGener
   }
 }
 
-/** `principal` is an account, an ARN, or a unique id with or without a session. */
+/**
+ * Returns the account of a principal. `principal` is an account, an ARN, or a unique id with or without a
+ * session.
+ */
 export async function accountOfPrincipal(rows: Rows, principal: string): Promise<string | undefined> {
   if (principal.startsWith('arn:')) return accountInArn(principal);
   const [id = ''] = principal.split(':');
@@ -113,7 +128,10 @@ export async function accountOfPrincipal(rows: Rows, principal: string): Promise
 const isOwn = async ({ rows, account }: Scope, principal: string): Promise<boolean> =>
   (await accountOfPrincipal(rows, principal)) === account;
 
-/** A statement with `NotPrincipal` has no `Principal`, and admits everybody else. */
+/**
+ * Returns the external principals that a statement allows. A statement with `NotPrincipal` counts as allowing
+ * `*`.
+ */
 async function outsidersIn(scope: Scope, { Effect, Principal = '*' }: Statement): Promise<readonly string[]> {
   if (Effect === 'Deny') return [];
   if (Principal === '*') return ['*'];
@@ -123,11 +141,14 @@ async function outsidersIn(scope: Scope, { Effect, Principal = '*' }: Statement)
   return outsiders;
 }
 
-/** Returns the accounts and unique ids by which a statement for everybody may choose its principals. */
+/**
+ * Returns the accounts and unique ids in a statement's conditions, which may select the principals of a `*`
+ * statement.
+ */
 const namedInConditions = ({ Condition = {} }: Statement): readonly string[] =>
   JSON.stringify(Condition).match(/\b(?:\d{12}|A(?:IDA|ROA)[A-Z0-9]+)\b/g) ?? [];
 
-/** Returns the principals of other accounts that these statements let in. */
+/** Returns the principals of other accounts that these statements allow. */
 async function admittedBy(scope: Scope, statements: readonly Statement[]): Promise<readonly string[]> {
   const admits: string[] = [];
   for (const statement of statements) {
@@ -193,7 +214,10 @@ async function* ofRole(scope: Scope, role: Role): AsyncGenerator<OutsideRight> {
   };
 }
 
-/** An added audience admits other tokens, although no trust policy has changed. */
+/**
+ * Yields the audiences of OIDC providers. An added audience allows more tokens without any change to a trust
+ * policy.
+ */
 async function* ofProviders({ rows, account, signIn }: Scope): AsyncGenerator<OutsideRight> {
   const isOwn = (id: string) => ownsEntity(rows, account, id);
   const providers = scanConcerning(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider'], isOwn);

@@ -1,10 +1,11 @@
 /**
- * Takes an account back from the thief of a copy: docs/internals/decisions/theft.md.
+ * The operations with which an owner regains control of an account after an attacker has stolen a copy of the
+ * server. See docs/internals/decisions/theft.md.
  *
- * The thief has every access key that the owner has, so a signature cannot tell them apart, and whatever a
- * call returns the thief can ask for too. Hence two operations. `CreateRecoveryKey` encrypts a new root
- * access key to a recipient that the thief can neither open nor choose. `SecureAccount` accepts only such a
- * key.
+ * The attacker has every access key that the owner has, so a signature cannot distinguish the two, and the
+ * attacker can make any call that the owner can. Recovery therefore takes two operations. `CreateRecoveryKey`
+ * creates a root access key, and encrypts it to a public key that the attacker can neither choose nor decrypt
+ * with. `SecureAccount` accepts only calls that are signed with such a new access key.
  */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -92,8 +93,9 @@ export const createRecoveryKey = operation('CreateRecoveryKey', {
 
 /**
  * Ends every stolen access key and every session in one commit, so that none is left to restore the others.
- * From then on only the owner can change the account (platform/auth/revocation.ts). It counts as secured
- * after a further call, which finds no stolen key, and the same rights that its owner has read.
+ * From then on only the owner can change the account (platform/auth/revocation.ts). The account counts as
+ * secured after a further call, if that call finds no stolen key, and finds exactly the external permissions
+ * that the owner has reviewed.
  */
 export const secureAccount = operation('SecureAccount', {
   on: noResource,
@@ -142,16 +144,17 @@ export const secureAccount = operation('SecureAccount', {
 });
 
 /**
- * Returns, for each right, an admitted account in which the thief can act. Through it the thief could add new
- * credentials after this account counts as secured. The lack of a stolen access key there proves nothing,
- * because the thief may have a session or a role.
+ * Returns, for each external permission, an account that it allows and that the attacker still controls, if
+ * any. Through such an account, the attacker could add credentials after this one is secured. That account
+ * may be compromised even without a stolen access key, because the attacker may have a session or a role.
  */
 async function findStolenPartners(rows: Rows, theft: Theft, own: AccountId, rights: readonly OutsideRight[]) {
   if (rights.length === 0) return [];
   const admitted = await Array.fromAsync(rights, ({ admits = [] }) =>
     Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal)),
   );
-  // The ARN of an identity provider names the account itself, whose thief gets no token there.
+  // An identity provider's ARN names this account itself, but the attacker cannot get tokens from the
+  // provider.
   const ids = new Set(admitted.flat().filter((id) => id !== own));
   const found = await Array.fromAsync(scanConcerning(rows, accountTable, '', (id) => ids.has(id)));
   const partners = found.filter(({ id }) => ids.has(id)).map(({ value }) => value);

@@ -1,4 +1,7 @@
-/** Finds the KMS keys that still encrypt or sign with stolen material. */
+/**
+ * Determines whether key rotation can replace a KMS key's material after an attacker has stolen a copy of the
+ * server.
+ */
 
 import { stolenBefore, type Theft } from '../../../platform/auth/theft.ts';
 import { hasOnDemandRotationLeft, type KeyRecord } from '../../kms/index.ts';

@@ -1,3 +1,8 @@
+/**
+ * The AssumeRoleWithWebIdentity operation, which exchanges an OpenID Connect token for a role's temporary
+ * credentials. The token is verified earlier, during authentication (web-identity.ts).
+ */
+
 import type { Caller, ConditionValues, Target } from '../../../../base/aws/call.ts';
 import { isOpenTrust } from '../../../../policy/open-trust.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
@@ -42,10 +47,11 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
         'ProviderId is for OAuth 2.0 access tokens, which are not supported: use an OpenID Connect ID token.',
       );
     const { account, id, name, maxSession } = role.value;
-    // A person's session is cut to an hour, which every role allows.
+    // An SSO session is shortened to an hour, which every role allows.
     if (duration > maxSession && person === undefined)
       throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
-    // The custody report counts such a session as anybody's, also after the trust is narrowed.
+    // The custody report assumes that anyone may hold such a session, even after the trust policy is
+    // narrowed.
     if (isOpenTrust(role.value.trust)) record.additionalEventData = { openTrust: true };
     const limits = await sessionLimits(input, account, sts);
     const { issuer, provider, audience, subject } = webIdentity;
@@ -72,7 +78,10 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
   },
 });
 
-/** The server names a person's session, so that one person cannot act under the name of another. */
+/**
+ * Returns the session name. For an SSO user the server chooses it, so that one person cannot act under
+ * another's name.
+ */
 const sessionName = ({ RoleSessionName }: Request, { person }: Caller): string | undefined =>
   person === undefined ? RoleSessionName : sessionNameOf(person);
 

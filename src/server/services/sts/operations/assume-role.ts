@@ -1,3 +1,8 @@
+/**
+ * The AssumeRole operation, and the role lookup and trust policy check that it shares with
+ * AssumeRoleWithWebIdentity.
+ */
+
 import type { ConditionValues, Target } from '../../../../base/aws/call.ts';
 import type { AssumeRoleRequest, Tag } from '../../../../base/aws/shapes/sts.ts';
 import { accountInArn, parseAccountId, parseIamArn } from '../../../../base/ids.ts';
@@ -149,7 +154,7 @@ export function trustTarget(
   };
 }
 
-/** IAM user guide, "Available keys for AWS STS". */
+/** Returns a lookup for the request's condition keys (IAM user guide, "Available keys for AWS STS"). */
 function conditionsOf(input: AssumeRoleRequest, { caller }: StsCall): (key: string) => ConditionValues {
   const values = new Map<string, ConditionValues>([
     ['sts:externalid', one(input.ExternalId)],

@@ -6,8 +6,8 @@ import { operation } from '../sts.ts';
 
 /**
  * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages,
- * here or on AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the
- * journal.
+ * here or on AWS. Lockholm accepts the id of a refused request instead, and reads the reason from the audit
+ * log.
  */
 export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage', {
   accepts: 'all',

@@ -1,3 +1,8 @@
+/**
+ * The GetResources operation of the tagging API, which finds the tagged resources of all services by tag,
+ * type or ARN.
+ */
+
 import type {
   GetResourcesInput,
   ResourceTagMapping,
@@ -102,7 +107,10 @@ async function search(
 const matchesType = (type: string, filter: string): boolean =>
   type === filter || type.startsWith(`${filter}:`);
 
-/** Uses a set, so that matching a resource costs no more than reading its tags. */
+/**
+ * Compiles a tag filter into a predicate. It uses a set, so that matching costs no more than reading the
+ * tags.
+ */
 function compileFilter({ Key: key, Values }: TagFilter): (tags: Tags) => boolean {
   const values = new Set(Values);
   return (tags) =>

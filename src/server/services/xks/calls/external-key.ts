@@ -1,4 +1,4 @@
-/** Finds the key that a call of AWS KMS names, and says what its policy must allow. */
+/** Looks up and authorises the key that AWS KMS names in a call to an XKS (external key store) proxy. */
 
 import type * as model from '../../../../base/aws/shapes/kms-xks-proxy.ts';
 import type { Usage } from '../../../../base/aws/shapes/xks.ts';
@@ -16,7 +16,10 @@ export interface FoundKey extends ExternalKey {
   readonly key: StoredKey;
 }
 
-/** The condition keys for what AWS says about its own caller. The proxy cannot verify any of it. */
+/**
+ * The condition keys for the metadata that AWS sends about its own caller. The proxy cannot verify these
+ * values.
+ */
 const claims: ReadonlyMap<string, keyof model.KeyContext> = new Map([
   ['xks:principalarn', 'awsPrincipalArn'],
   ['xks:kmsoperation', 'kmsOperation'],
@@ -41,8 +44,8 @@ const keyNamed = (proxy: Stored<ProxyRecord> | undefined, wanted: string): Exter
 };
 
 /**
- * Authorises the call as `action` on the KMS key. Only the key's policy can allow it: the caller has no
- * other.
+ * Resolves the external key, and authorises the call as `action` on its KMS key. Only the key policy can
+ * allow the call, because a proxy credential has no identity policies.
  */
 export const onExternalKey =
   (action: `kms:${'DescribeKey' | 'Encrypt' | 'Decrypt'}`): Resolver<model.MetadataRequest, FoundKey, Xks> =>

@@ -1,4 +1,7 @@
-/** XKS proxy API specification, "GetHealthStatus". No policy applies, and no tenant's key is used. */
+/**
+ * The health check that AWS KMS sends to an XKS (external key store) proxy (XKS proxy API specification,
+ * "GetHealthStatus"). No policy applies, and no tenant's key is used.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { FleetMember, HealthStatus } from '../../../../base/aws/shapes/kms-xks-proxy.ts';
@@ -10,7 +13,9 @@ const MAX_MEMBERS = 10;
 /** AWS waits 250 ms for the answer. */
 const PROBE_MS = 150;
 
-/** Asks the engine, and the HSMs or device behind each key store of the proxy's keys, for a random byte. */
+/**
+ * Requests one random byte from the key engine, and from each HSM cluster that holds one of the proxy's keys.
+ */
 export const getHealthStatus = operation('GetHealthStatus', {
   on: anyCaller,
   accepts: 'all',

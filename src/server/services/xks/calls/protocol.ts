@@ -1,4 +1,7 @@
-/** The paths, signatures and errors of the XKS proxy API (specification 1.0.3). */
+/**
+ * The HTTP protocol of the XKS (external key store) proxy API, through which AWS KMS uses keys in Lockholm:
+ * routing, signature verification and error responses (specification 1.0.3).
+ */
 
 import * as model from '../../../../base/aws/shapes/kms-xks-proxy.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -20,7 +23,7 @@ import { decrypt, encrypt, getKeyMetadata } from './use.ts';
 const CONTENT_TYPE = 'application/json';
 const PATH =
   /^\/([0-9]{12})\/([a-z0-9-]{1,32})\/([\w-]{1,64})\/kms\/xks\/v1\/(?:health|keys\/([\w.-]{1,128})\/(metadata|encrypt|decrypt))$/;
-/** The specification allows less than AWS's own services do. */
+/** The allowed clock skew. The specification allows less than AWS's own services do. */
 const SKEW_MS = 5 * 60_000;
 const MAX_MESSAGE = 511;
 
@@ -75,8 +78,8 @@ function parsePath({ path, query }: HttpHead) {
 }
 
 /**
- * Accepts only credentials of the proxy in the path. The scope has AWS's Region, which need not be the
- * proxy's.
+ * Returns an authenticator that accepts only credentials of the proxy in the path. The signature's scope
+ * names an AWS Region, which need not be the proxy's Region.
  */
 function proxyAuthenticator({ rows, engine, clock, kms }: Xks): Authenticator {
   const sessionKeys = () => [];

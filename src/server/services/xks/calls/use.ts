@@ -1,4 +1,7 @@
-/** The calls on a key (XKS proxy API specification, "GetKeyMetadata", "Encrypt" and "Decrypt"). */
+/**
+ * The calls with which AWS KMS uses a key behind an XKS (external key store) proxy (XKS proxy API
+ * specification, "GetKeyMetadata", "Encrypt" and "Decrypt").
+ */
 
 import { timingSafeEqual } from 'node:crypto';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -68,18 +71,22 @@ export const decrypt = operation('Decrypt', {
 
 const INVALID = 'InvalidCiphertextException';
 
-/** A new ciphertext that does not decrypt is the server's fault. */
+/**
+ * Rethrows InvalidCiphertextException as an internal error, because the server has just produced that
+ * ciphertext.
+ */
 function asFault(error: unknown): never {
   if (!(error instanceof ServiceError && error.code === INVALID)) throw error;
   throw new Error('a new ciphertext does not decrypt', { cause: error });
 }
 
-/** Rejects with InvalidCiphertextException, whichever part was changed. */
+/** Decrypts a ciphertext. Rejects with InvalidCiphertextException if any part was altered. */
 async function open(key: KeyRecord, parts: XksCiphertext, aad: Uint8Array, call: ServiceCall, kms: Kms) {
   const prefix = parseMetadata(parts.ciphertextMetadata);
   const materialId = prefix && key.materials.find(({ id }) => id.startsWith(prefix))?.id;
   const material = materialId && (await kms.materials.find(key, materialId));
-  // The parts are joined, so a shorter IV could be made up for by a longer ciphertext.
+  // Check the IV's length. The parts are concatenated, so bytes could otherwise move between the IV and the
+  // ciphertext.
   if (!material || parts.initializationVector.length !== IV_SIZE) throw new ServiceError(INVALID);
   const name =
     material.backend === 'hsm'

@@ -1,4 +1,7 @@
-/** A proxy has up to two credentials, so that one can replace the other without downtime. */
+/**
+ * The operations that create and delete the credentials of an XKS (external key store) proxy. A proxy can
+ * have two, so that one can replace the other without downtime.
+ */
 
 import { checkKeyCreator } from '../../../platform/auth/people.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -11,7 +14,7 @@ import { operation } from '../xks.ts';
 export const createProxyCredential = operation('CreateProxyCredential', {
   async on(input, call, xks, action) {
     const at = { account: call.account, region: call.region, name: input.Name };
-    // The commit expects the row whose keys were authorised, so it MUST be read only once.
+    // The commit must be based on the same row whose keys were authorised, so the row MUST be read only once.
     const proxy = await proxyResource.find(xks.rows, at);
     const keys = await Array.fromAsync(proxy?.value.keys ?? [], ({ keyId }) => xks.kms.keys.get(at, keyId));
     return {

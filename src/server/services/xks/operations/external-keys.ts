@@ -1,4 +1,4 @@
-/** The KMS keys that a proxy exposes. */
+/** The operations that add a KMS key to an XKS (external key store) proxy and remove it again. */
 
 import { usageValues } from '../../../../base/aws/shapes/xks.ts';
 import { validationError } from '../../../../base/errors.ts';
@@ -36,7 +36,7 @@ export const putExternalKey = operation('PutExternalKey', {
         'An external key must be a customer managed SYMMETRIC_DEFAULT key whose material is in this server or its HSMs.',
       );
     const { value } = proxy;
-    // With another key under the same name, the provider's ciphertexts would no longer decrypt.
+    // With another key under the same name, the ciphertexts that AWS has stored would no longer decrypt.
     if (value.keys.some((each) => each.name === name && each.keyId !== key.id))
       throw conflict(`${name} is the name of another key in the proxy ${value.name}.`);
     const others = value.keys.filter((each) => each.name !== name);

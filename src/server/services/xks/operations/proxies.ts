@@ -1,4 +1,4 @@
-/** Creating, describing and deleting proxies. */
+/** The operations that create, describe, list and delete XKS (external key store) proxies. */
 
 import type { XksProxy } from '../../../../base/aws/shapes/xks.ts';
 import { keyArn } from '../../../../base/ids.ts';
@@ -80,7 +80,7 @@ export const deleteProxy = operation('DeleteProxy', {
     const { name, keys, credentials } = proxy.value;
     if (keys.length > 0) throw conflict(`The proxy ${name} has keys. Remove them first.`);
     const found = await Array.fromAsync(credentials, (each) => rows.get(credentialTable, each.accessKeyId));
-    // A credential that is missing was deleted with a change of the proxy, so the commit conflicts.
+    // A missing credential was deleted in a commit that also changed the proxy, so this commit will conflict.
     const deletions = found.flatMap((row) => (row === undefined ? [] : credentialTable.delete(row)));
     await call.commit(joinChanges(proxyTable.delete(proxy), deletions));
   },
