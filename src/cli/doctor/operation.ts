@@ -134,7 +134,7 @@ const timer: Check = (checkup) => {
   return passUnless(
     showUnit(checkup, `${CHECKS}.service`).ActiveState === 'failed' &&
       problem(
-        `The last weekly check failed. Mend what ${['journalctl', ...manager].join(' ')} --unit ${CHECKS} shows, and repeat it:`,
+        `The last weekly check failed. Fix what ${['journalctl', ...manager].join(' ')} --unit ${CHECKS} shows, and repeat it:`,
         systemctl(checkup, `start ${CHECKS}`),
         'failed',
       ),

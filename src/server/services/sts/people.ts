@@ -49,7 +49,7 @@ export function openRoleRefusal(
   const claims = { provider: providerName(issuer), nameClaim };
   const isOpen = parsePolicy(trust, 'trust').statements.some((each) => admitsEverybody(each, claims));
   return isOpen
-    ? cannotCall(`Ask an administrator to mend this role. ${adviceOnOpenSignIn(claims)}`)
+    ? cannotCall(`Ask an administrator to correct this role. ${adviceOnOpenSignIn(claims)}`)
     : undefined;
 }
 
