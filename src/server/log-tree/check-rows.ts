@@ -1,4 +1,8 @@
-/** Starts the comparison of deciding rows with the journal: docs/internals/decisions/fresh-rows.md. */
+/**
+ * Schedules the comparison of database rows with the audit log, at startup and in the background. It covers
+ * the rows that authorization depends on, and detects that one was rolled back or removed:
+ * docs/internals/decisions/fresh-rows.md.
+ */
 
 import { repeat, repeatSerially } from '../../base/scheduling/repeat.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
@@ -11,8 +15,9 @@ import { sharedSettingsTable } from '../settings/shared-row.ts';
 import type { StartContext } from '../settings/start-context.ts';
 
 /**
- * The end of a start and an approval read these, so a refusal of their rows would leave no way to accept
- * them. No account is among them: one whose row is damaged or refused is suspended.
+ * The tables that are compared before startup continues. The rest of startup and the approval process read
+ * them, so refusing one of their rows later would leave no way to accept it. Accounts are not included,
+ * because an account whose row is damaged or refused is simply suspended.
  */
 const NEEDED_TO_ACCEPT = [settingTable, sharedSettingsTable, rulesTable, actionTable];
 
@@ -29,8 +34,10 @@ const COMPARE_TICK_MS = 10_000;
 const SAVE_TICK_MS = 1000;
 
 /**
- * Compares the rows that the rest of a start needs. `laterTables` are those among them that this folder
- * cannot import. Call it after `domain.start`.
+ * Compares the rows that the rest of startup needs. Call it after `domain.start`.
+ * @param laterTables Further tables that startup needs, and that this directory may not import.
+ * @param isRestored Whether the server was just restored. Tables that are in no backup are then trusted as
+ *   they are.
  */
 export async function checkRowsAtStart(
   freshRows: FreshRows,
@@ -43,9 +50,10 @@ export async function checkRowsAtStart(
 }
 
 /**
- * Keeps a node from using a cached row whose change the feed hides: each read of the journal evicts the rows
- * that it names. If three ticks pass without one, no deciding row is used until the journal has been read.
- * Returns how to stop.
+ * Polls the audit log, and evicts the rows that it names from the cache. Otherwise an attacker who tampers
+ * with the database's change feed could keep a node on an outdated row. If no poll succeeds for three ticks,
+ * no row that authorization depends on is used until the audit log has been read. Returns a function that
+ * stops the polling.
  */
 export function followJournal(
   { log, tables }: FreshRows,
@@ -72,7 +80,10 @@ export function followJournal(
   };
 }
 
-/** Compares all rows once in the background, which the scrub repeats daily. The leader stores snapshots. */
+/**
+ * Compares all rows once in the background; the scrub repeats that daily. On the leader, it also saves
+ * snapshots of the rows' expected states.
+ */
 export function watchRows({ log, closing, freshRows, leader }: CheckedFront): void {
   const report = (error: Error) => log.warn('rows could not be compared with the audit log', { error });
   const stopping = new AbortController();
@@ -104,7 +115,10 @@ export function watchRows({ log, closing, freshRows, leader }: CheckedFront): vo
   );
 }
 
-/** Call it after the last commit. A single server then survives the loss of its journal without an alarm. */
+/**
+ * Saves the rows' expected states at shutdown. Call it after the last commit. A single server can then lose
+ * its journal without raising an alert about its rows.
+ */
 export async function saveRowStates({ log, freshRows }: SavedFront) {
   const saveChanges = () => (freshRows.log.hasUnsavedChanges ? freshRows.log.save() : undefined);
   await freshRows.log.catchUp().then(saveChanges).catch(notSaved(log));

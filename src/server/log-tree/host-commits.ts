@@ -1,6 +1,6 @@
 /**
- * Keeps a copy of the database away from the original's hosts: docs/internals/formats/hsm-host.md, "The last
- * commit".
+ * Stops a copy of the database from taking over the original's hosts. Each host stores the last commit that
+ * it has seen, and a copy lacks that commit: docs/internals/formats/hsm-host.md, "The last commit".
  */
 import { type Commits, hostAheadRow } from '../../keys/hosts/last-commit.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
@@ -9,8 +9,8 @@ import type { Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 
 /**
- * A copy that keeps running prunes the position of the host's commit. A row therefore records that it lacked
- * one.
+ * Returns the check of whether this database lacks a host's last commit. The result is also stored in a row,
+ * because a copy that keeps running eventually prunes that position, and could then no longer check it.
  */
 export const commitsForHosts = (
   { gate }: { readonly gate: Pick<PostgresStore['gate'], 'lastLine' | 'lacks'> },

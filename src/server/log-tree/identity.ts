@@ -1,5 +1,6 @@
 /**
- * The ids of the server and of its log. Approvals name both, so they are void elsewhere and after a restore.
+ * The ids of the server and of its audit log. An approval names both, so it is invalid on another server and
+ * after a restore.
  */
 
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -10,9 +11,9 @@ import type { Rows, RowsChange } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 
 export interface Identity {
-  /** It never changes. */
+  /** The server's id, which never changes. */
   readonly server: string;
-  /** It changes at every restore, because a restore may lose entries and rows. */
+  /** The audit log's id. It changes at every restore, because a restore may lose entries and rows. */
   readonly log: string;
   /** The ids of the last logs before this one. */
   readonly earlier?: readonly string[] | undefined;
@@ -25,7 +26,7 @@ export const KEPT_LOGS = 16;
 const identityTable = settingTable.as<Identity & { readonly logAccepted?: number }>();
 const ROW_ID = 'identity';
 
-/** The ids that stand for a removed row until its removal is accepted. */
+/** Placeholder ids, which are used while the row is missing and its removal has not been accepted. */
 const standIns = new WeakMap<Rows, Identity>();
 
 /** Returns undefined if the ids do not exist yet, or their row was removed. */
@@ -33,8 +34,8 @@ export const getIdentity = async (rows: Pick<Rows, 'get'>): Promise<Identity | u
   (await rows.get(identityTable, ROW_ID))?.value;
 
 /**
- * Returns the ids, and creates them on first use. If the row was removed, the approval that accepts this
- * needs ids too.
+ * Returns the ids, and creates them on first use. If the row was removed, this returns placeholder ids,
+ * because the approval that accepts the removal needs ids too.
  */
 export const ensureIdentity = (rows: Rows): Promise<Identity> =>
   retryConflicts(async () => {
@@ -50,7 +51,9 @@ export const ensureIdentity = (rows: Rows): Promise<Identity> =>
   });
 
 /**
- * Returns the change that gives the log a new id. `logAccepted` is the time, unless a restore is the cause.
+ * Returns the change that gives the audit log a new id.
+ * @param logAccepted When the operator began the new log, in milliseconds since the epoch. Omit it for a
+ *   restore.
  */
 export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<RowsChange> {
   const stored = await rows.get(identityTable, ROW_ID);
@@ -64,8 +67,8 @@ export async function beginNewLog(rows: Rows, logAccepted?: number): Promise<Row
 }
 
 /**
- * Returns warnings for custody reports. A new log ends the other warnings about a data folder that was put
- * back.
+ * Returns a warning for custody reports if the operator has begun a new log. It is needed because a new log
+ * clears the other warnings about a data folder that was rolled back.
  */
 export async function newLogWarnings(rows: Rows): Promise<readonly string[]> {
   const time = (await rows.get(identityTable, ROW_ID))?.value.logAccepted;

@@ -1,5 +1,6 @@
 /**
- * The log: the Merkle tree over the journal, its checkpoints, and the comparison of rows with the journal.
+ * Registers the subsystem that makes the audit log tamper-evident: the Merkle tree over its entries, the
+ * tree's signed checkpoints, and the comparison of database rows with the audit log.
  */
 
 import { derivedTable } from '../platform/audit/follower/snapshots.ts';

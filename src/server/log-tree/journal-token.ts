@@ -1,4 +1,7 @@
-/** Lets commands read a journal that is not in the data folder. */
+/**
+ * Lets CLI commands read the audit log through the API when it is stored in PostgreSQL. A token in the data
+ * folder limits this to users who could read the log's files on a single server.
+ */
 import { rm } from 'node:fs/promises';
 import { randomBytes } from '../../base/crypto/random.ts';
 import { journalTokenPath } from '../../base/files/data-files.ts';

@@ -1,4 +1,4 @@
-/** The problems of the journal, of its tree and of the rows that it vouches for. */
+/** The alerts about the audit log, its Merkle tree and witnesses, and the rows that contradict it. */
 
 import type { Clock } from '../../base/clock.ts';
 import { DAY_MS } from '../../base/clock.ts';

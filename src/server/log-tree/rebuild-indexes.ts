@@ -1,6 +1,6 @@
 /**
- * Makes the indexes and the ledger agree with their tables again, after rows were accepted:
- * docs/operations/rollback-recovery.md.
+ * Rebuilds the index tables and the usage ledger from their source tables, after the operator has accepted
+ * rolled-back or missing rows: docs/operations/rollback-recovery.md.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -18,7 +18,9 @@ export const INDEX_JOB = 'rebuild-indexes';
 export const indexesOf = ({ allTables }: Tables): readonly Index<object>[] =>
   allTables.filter((table): table is Index<object> => 'sources' in table);
 
-/** The job fails, and is retried, while a row that it reads is refused. */
+/**
+ * Returns the job that rebuilds all indexes. It fails, and is retried, while a row that it reads is refused.
+ */
 export const indexJob = (rows: FrontRows, tables: Tables, store: Store): JobHandler => ({
   destructive: false,
   isSerial: true,

@@ -1,7 +1,8 @@
 /**
- * The record that rows which affect authorization were changed outside the server, and repaired. A repair
+ * Records that rows which affect authorization were changed outside the server and then repaired. A repair
  * removes the damage, but not the attacker who may have caused it, so the alert lasts until the operator
- * acknowledges it. The record is a deciding row itself: removing or changing it raises the same alert.
+ * acknowledges it. The record is itself checked against the audit log, so removing or changing it raises the
+ * same alert.
  */
 
 import { isoTime, structure, text } from '../../base/aws/operator-shapes.ts';
@@ -21,7 +22,10 @@ interface Tampering {
 const tamperingTable = settingTable.as<Tampering>();
 const TAMPERING_ROW = 'repaired-rows';
 
-/** Call it before the repair, so that a crash cannot leave a repair without an alert. */
+/**
+ * Records that a row was tampered with. Call it before the repair, so that a crash cannot leave a repair
+ * without an alert.
+ */
 export async function recordTampering(rows: Rows, { table, id }: RowRef, time: number): Promise<void> {
   // If the record itself is damaged, it raises the alert both before and after its repair.
   if (table === tamperingTable.name && id === TAMPERING_ROW) return;

@@ -1,5 +1,6 @@
 /**
- * Keeps the encrypted archives of orders: in the data folder of a single server, or in the database of nodes.
+ * Stores the encrypted archives that legal orders produce: in the data folder of a single server, or in the
+ * database of a high-availability cluster.
  */
 
 import { existsSync } from 'node:fs';
@@ -12,19 +13,25 @@ import { ignoreMissing } from '../../base/files/missing-files.ts';
 import { MIB } from '../../base/lru-cache.ts';
 import type { Queryable } from '../platform/database/postgres/database.ts';
 
-/** One attempt to produce an order's archive. A former leader may still write or remove its own. */
+/**
+ * Identifies one attempt to produce an order's archive. Attempts are kept apart because a former leader may
+ * still be writing or removing the archive of its own attempt.
+ */
 export interface ArchiveName {
   readonly order: string;
   readonly attempt: number;
 }
 
 export interface ArchiveStore {
-  /** Rejects if it is known that so many bytes do not fit. */
+  /** Rejects if the free space is known to be too small for this many bytes. */
   requireSpace(name: ArchiveName, bytes: number): Promise<void>;
   /** Resolves when the archive is durable. After a failure, the caller MUST remove it. */
   save(name: ArchiveName, chunks: AsyncIterable<Uint8Array>): Promise<void>;
   has(name: ArchiveName): Promise<boolean>;
-  /** Returns up to 512 KiB, none at the end, or undefined if there is no such archive. */
+  /**
+   * Returns up to 512 KiB from `offset`, an empty buffer at the end, or undefined if there is no such
+   * archive.
+   */
   read(name: ArchiveName, offset: number): Promise<Buffer | undefined>;
   /** Removes this attempt and the earlier ones. */
   remove(name: ArchiveName): Promise<void>;
@@ -35,7 +42,10 @@ const PIECE_BYTES = MIB / 2;
 const RESERVE_BYTES = 128 * MIB;
 const PIECES_PER_DELETE = 64;
 
-/** A single server makes one attempt at a time, so all attempts share a file. */
+/**
+ * Returns a store in the data folder. A single server makes one attempt at a time, so all attempts share a
+ * file.
+ */
 export function archivesInFolder(data: string): ArchiveStore {
   const pathOf = ({ order }: ArchiveName) => orderArchivePath(data, order);
   return {
@@ -80,7 +90,10 @@ const READ = `SELECT start::float8, bytes FROM ${PIECES} AND attempt = $2 AND st
 const DELETE = `DELETE FROM lockholm.order_archive WHERE order_id = $1 AND (attempt, start) IN
   (SELECT attempt, start FROM ${PIECES} AND attempt <= $2 ORDER BY attempt DESC, start DESC LIMIT ${PIECES_PER_DELETE})`;
 
-/** The pieces have no MACs, because the export checks the hash in the order's row. */
+/**
+ * Returns a store that keeps archives in PostgreSQL, in pieces. The pieces need no MACs, because the export
+ * checks the archive against the hash in the order's row.
+ */
 export function archivesInDatabase(database: Queryable, measure: () => FreeSpace): ArchiveStore {
   const exists = async (attempts: '=' | '<=', { order, attempt }: ArchiveName) =>
     (await database.query(`SELECT FROM ${PIECES} AND attempt ${attempts} $2 LIMIT 1`, [order, attempt]))

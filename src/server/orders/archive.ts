@@ -1,4 +1,7 @@
-/** Writes the members of an order's archive: docs/internals/formats/order-archive.md. */
+/**
+ * Writes the tar archive that is handed to an authority under a legal order. For each item it contains the
+ * content, or a statement of why the content is withheld: docs/internals/formats/order-archive.md.
+ */
 
 import { createHash } from 'node:crypto';
 import type { TarPackController } from 'modern-tar';
@@ -10,7 +13,10 @@ import { itemName, itemNumber, type ListedItem, type Order, type Tally } from '.
 const MANIFEST_LINES = 1000;
 const ZEROS_BYTES = 64 * 1024;
 
-/** Tenants choose the names of items, so a path keeps only harmless characters of the last segment. */
+/**
+ * Returns an item's path in the archive. Tenants choose the names of items, so the path keeps only safe
+ * characters of the name's last segment.
+ */
 export function contentPath(number: number, name: string): string {
   const last = name.slice(name.lastIndexOf('/') + 1);
   return `content/${itemNumber(number)}-${last.replaceAll(/[^\w.-]/g, '_').slice(-80)}`;
@@ -21,6 +27,7 @@ interface Outcome {
   readonly statement?: Withholding;
 }
 
+/** Adds items to a tar stream, and writes their manifest and the order's summary. */
 export class ArchiveWriter {
   readonly tally: Tally = { content: 0, statements: 0, bytes: 0 };
   readonly #tar: TarPackController;

@@ -1,4 +1,4 @@
-/** The checks that the operations on orders share. */
+/** Validation that the operations on legal orders share. The "rules" are the custodians' approval rules. */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
@@ -14,7 +14,8 @@ export const orderId = { type: 'string', pattern: '[0-9a-f]{12}' } as const;
 export const noticeDate = { type: 'string', max: 40 } as const;
 
 /**
- * Throws unless the rules allow orders, and a notice at `due` for an order that is approved at `approved`.
+ * Throws unless the rules allow legal orders, and allow the tenant's notice to be delayed from `approved`
+ * until `due`. Both times are in milliseconds since the epoch.
  */
 export async function checkRules(rows: Rows, approved: number, due = approved): Promise<void> {
   const { rules } = (await getRules(rows)) ?? {};
@@ -39,8 +40,8 @@ export function parseNoticeDate(text: string, after: number): number {
 }
 
 /**
- * Throws if new rules would not allow a pending delay. Tenants would conclude from them that no order is
- * hidden.
+ * Throws if new rules would not allow a notice delay that is in progress. Tenants would wrongly conclude from
+ * such rules that no order is hidden from them.
  */
 export async function checkPendingDelays(rows: Rows, { actions, maxNoticeDelayDays }: Rules): Promise<void> {
   const days = actions.disclose === undefined ? 0 : maxNoticeDelayDays;

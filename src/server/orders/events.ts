@@ -1,4 +1,4 @@
-/** The journal entries of an order, whose principal is `order:<id>`. */
+/** Builds and commits the audit events of a legal order. Their principal is `order:<id>`. */
 
 import type { Caller } from '../../base/aws/call.ts';
 import { OPERATOR_ACCOUNT } from '../../base/ids.ts';
@@ -18,8 +18,9 @@ export const callerOf = (order: string): Caller => ({
 });
 
 /**
- * Encodes an entry of the operator's log, with a copy for the tenant once it has notice. The names are not
- * those of KMS or S3, so the views that tenants read, such as a key's last use, ignore these entries.
+ * Encodes an event for the operator's audit log, with a copy for the tenant if it has been notified of the
+ * order. The event names differ from those of KMS and S3, so the views that tenants read, such as a key's
+ * last use, ignore these events.
  */
 export function orderEvent(
   { encodeEvent, clock, region }: OrderParts,

@@ -1,4 +1,7 @@
-/** Legal orders (docs/audit/legal-orders.md). */
+/**
+ * Registers the tables, jobs and operations for legal orders. With the custodians' approval, an order
+ * discloses a tenant's content to an authority, and the tenant is notified: docs/audit/legal-orders.md.
+ */
 
 import { messageOf } from '../../base/errors.ts';
 import { joinChanges } from '../platform/database/table.ts';
@@ -40,7 +43,7 @@ declare module '../platform/service/operator/api.ts' {
 }
 
 const orderJobs = (parts: OrderParts): Record<OrderJob, JobHandler> => ({
-  // A notice cannot be taken back, so it waits while the clock is in doubt.
+  // A notice cannot be undone, so this job waits while the clock is not trusted.
   'notice-order': {
     destructive: 'needs-trust',
     run: ({ id }, { now, signal }) => giveNotice(parts, id, now, signal),
@@ -74,7 +77,7 @@ interface OrdersStart extends Pick<StartContext, 'clock'>, Pick<OrderParts, 'row
   readonly jobs: LeaderJobs;
 }
 
-/** Call it once all services have started. */
+/** Returns the parts that legal orders use. Call it after all services have started. */
 export async function startOrders(front: OrdersStart): Promise<OrderParts> {
   const { clock, rows, events, archives, host, jobs } = front;
   return {

@@ -1,4 +1,7 @@
-/** Gives the tenant notice of an order, and publishes what the order has read. */
+/**
+ * Notifies a tenant of a legal order, and publishes the order's approvals and reads in the tenant's audit
+ * log.
+ */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import { assertDefined, rootArn } from '../../base/ids.ts';
@@ -18,7 +21,10 @@ import type { OrderParts } from './parts.ts';
 import type { ListedItem, Order, OrderItem } from './records.ts';
 import { itemName, itemsOf, itemTable, orderTable, requireOrder } from './records.ts';
 
-/** Gives notice if it is due at `now`. Each step is idempotent, so a run after a kill completes it. */
+/**
+ * Gives notice if it is due at `now`. Each step is idempotent, so running it again after a crash completes
+ * it.
+ */
 export async function giveNotice(parts: OrderParts, id: string, now: number, signal: AbortSignal) {
   const order = await retryConflicts(() => announce(parts, id, now));
   if (order.noticed === undefined) return;
@@ -55,8 +61,8 @@ async function publishAction(parts: OrderParts, order: Order, id: string): Promi
 }
 
 /**
- * Journals the read of an item. The commit requires that the order is unchanged, so a concurrent notice
- * either finds the unpublished read or causes it to be published here.
+ * Records in the audit log that an item was read. The commit requires that the order is unchanged, so a
+ * concurrent notice either finds the unpublished read or causes it to be published here.
  */
 export const recordRead = (parts: OrderParts, id: string, item: string, read: Required<OrderItem>['read']) =>
   retryConflicts(async () => {
@@ -82,7 +88,10 @@ export const recordRead = (parts: OrderParts, id: string, item: string, read: Re
     );
   });
 
-/** Returns the missing rows by which the custody report finds the disclosure. */
+/**
+ * Returns the inserts for the rows that let the custody report find this disclosure, unless they already
+ * exist.
+ */
 function custodyRows(rows: Rows, { terms }: Order, item: ListedItem, keys: readonly string[]) {
   const { id, account, authority, law } = terms;
   const names = new Set([itemName(item), item.resource, ...keys]);

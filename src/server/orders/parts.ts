@@ -16,10 +16,10 @@ export interface OrderParts extends EventParts {
   readonly archives: ArchiveStore;
   readonly services: readonly RunningService[];
   readonly keys: OrderKeys;
-  /** The state of this process's productions, by order. */
+  /** The progress of the archives that this process is producing, by order id. */
   readonly progress: Map<string, Progress>;
   /**
-   * Returns the state of a production, on whichever node it runs. It is only displayed, and may be seconds
+   * Returns the progress of an archive, on whichever node produces it. It is for display, and may be seconds
    * old.
    */
   progressOf(order: string): Progress | undefined;

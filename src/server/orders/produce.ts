@@ -1,6 +1,6 @@
 /**
- * Produces the archive of an approved order. Plaintext exists only in memory. After a kill or a failure the
- * job starts again from the first item, because the key of a partial archive is not kept.
+ * Produces the encrypted archive of an approved legal order. Plaintext exists only in memory. After a crash
+ * or a failure, the job starts again from the first item, because the key of a partial archive is not stored.
  */
 
 import { createHash, type Hash } from 'node:crypto';
@@ -43,11 +43,15 @@ export async function produceArchive(parts: OrderParts, id: string, signal: Abor
     await parts.archives.remove(name);
     throw error;
   });
-  // If this fails, it may still have been applied. So the next run decides whether the archive is removed.
+  // A failed commit may still have been applied, so leave the archive. The next run decides whether to remove
+  // it.
   await finish(parts, begun, 'OrderProduced', { state: 'produced', archive });
 }
 
-/** After this commit no earlier attempt can complete the order, so their archives can be removed. */
+/**
+ * Starts a new attempt. After this commit no earlier attempt can complete the order, so their archives can be
+ * removed.
+ */
 const beginAttempt = (parts: OrderParts, id: string): Promise<Order> =>
   retryConflicts(async () => {
     const stored = await requireApproved(parts, id);
@@ -62,8 +66,9 @@ async function wasRestored({ rows }: OrderParts, { actions: [id = ''] }: Order):
 }
 
 /**
- * After the restored time, the order may have been rejected, or its archive handed over. So it does not run
- * again, and the tenant is told that every item may have been read.
+ * Rejects an order that was approved before a restore. In the time that the restore lost, the order may have
+ * been rejected, or its archive handed over. So the order does not run again, and the tenant's notice shows
+ * every item as possibly read.
  */
 async function abandon(parts: OrderParts, order: Order, signal: AbortSignal): Promise<void> {
   const { id } = order.terms;
@@ -131,7 +136,9 @@ async function addItems(parts: OrderParts, order: Order, archive: ArchiveWriter)
   await archive.finish(order);
 }
 
-/** A volume can take hours, so a rejection must also stop the item that is being read. */
+/**
+ * Yields the chunks, and throws if the order is rejected meanwhile. Reading a single volume can take hours.
+ */
 async function* whileApproved(parts: OrderParts, { terms }: Order, chunks: AsyncIterable<Uint8Array>) {
   let unchecked = 0;
   for await (const chunk of chunks) {

@@ -1,4 +1,4 @@
-/** Decrypts one item of an approved order. */
+/** Decrypts one item, such as an object or a volume, for an approved legal order, and audits the read. */
 
 import type { EncryptionContext } from '../../base/aws/encryption-context.ts';
 import type { Stored } from '../platform/database/rows-contract.ts';
@@ -13,13 +13,17 @@ import { findResource } from './scope.ts';
 
 type Decrypt = (ciphertext: GivenCiphertext) => Promise<Uint8Array>;
 
-/** Yields at least one chunk, and none before the read is in the journal. Throws ItemWithheld. */
+/**
+ * Yields the item's plaintext in at least one chunk. No chunk is yielded before the read is in the audit log.
+ * @throws ItemWithheld if the item cannot be provided.
+ */
 export async function* readItem(
   parts: OrderParts,
   order: Order,
   { id, value: { listed } }: Stored<OrderItem>,
 ): AsyncGenerator<Uint8Array> {
-  // The approvers were told that such an item yields no content, even if its key has come back since.
+  // The approval was for a list in which this item is withheld, so withhold it even if its key is usable
+  // again.
   if (listed.withheld) throw new ItemWithheld(listed.withheld);
   const keys = new Set<string>();
   const decrypt: Decrypt = async (ciphertext) => {

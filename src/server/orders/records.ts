@@ -1,4 +1,7 @@
-/** The operator's records of legal orders. Tenants see only server/platform/service/custodians/notices.ts. */
+/**
+ * The tables of legal orders and their items, which only the operator can read. Tenants see only the records
+ * in server/platform/service/custodians/notices.ts.
+ */
 
 import { createHash } from 'node:crypto';
 import { ServiceError } from '../../base/errors.ts';
@@ -13,18 +16,20 @@ import { schedulerOf } from '../platform/service/jobs.ts';
 import type { GivenCiphertext } from '../services/kms/index.ts';
 import type { ArchiveName } from './archive-store.ts';
 
-/** `content` and `statements` count items, and `bytes` is the size of the content. */
+/**
+ * The totals of an order: the items with content, the withheld items (`statements`), and the content's size.
+ */
 export type Tally = { content: number; statements: number; bytes: number };
 
 export const orderStates = ['open', 'rejected', 'approved', 'produced'] as const;
 
-/** Times are milliseconds since the epoch. */
+/** A legal order. Times are in milliseconds since the epoch. */
 export interface Order {
   readonly terms: OrderTerms;
   readonly state: (typeof orderStates)[number];
   readonly opened: number;
   readonly list: Tally & { readonly hash: string };
-  /** The end of the delay. It is absent if notice is immediate. */
+  /** When the tenant must be notified. Absent if the notice is not delayed. */
   readonly noticeDue?: number;
   /** The ids of the approved actions: the production, then each further delay. */
   readonly actions: readonly string[];
@@ -48,13 +53,13 @@ export interface ListedItem extends DisclosureItem {
 export interface OrderItem {
   readonly listed: ListedItem;
   /**
-   * It is committed before the first byte enters an archive. `keys` are the ARNs of the KMS keys that were
-   * used.
+   * The record of the read, committed before the first byte enters an archive. `keys` are the ARNs of the KMS
+   * keys that were used.
    */
   readonly read?: {
     readonly time: number;
     readonly keys: readonly string[];
-    /** It is set if a restore may have lost the record of a read. */
+    /** Set if the read is only assumed, because a restore may have lost its record. */
     readonly assumed?: true;
   };
   /** Whether the tenant's log has the read. */
@@ -64,7 +69,9 @@ export interface OrderItem {
 }
 
 export const orderTable = defineTable<Order>({ name: 'legal-order', ...orderRecords });
-/** The order has the hash of its items. */
+/**
+ * The items of all orders. The audit log need not track these rows, because the order's row has their hash.
+ */
 export const itemTable = defineTable<OrderItem>({ name: 'order-item', ...orderRecords, isDeciding: false });
 
 export const archiveName = ({ terms, attempt = 0 }: Order): ArchiveName => ({ order: terms.id, attempt });
@@ -101,6 +108,9 @@ export async function summariseList(rows: Rows, order: string): Promise<Order['l
 
 export type OrderJob = 'produce-order' | 'notice-order' | 'clear-order';
 
-/** The payload names the account, so that the job waits while a restore has suspended it. */
+/**
+ * Returns the change that schedules a job for an order. The payload names the account, so that the job waits
+ * while the account is suspended after a restore.
+ */
 export const scheduleJob = (kind: OrderJob, { id, account }: OrderTerms, due: number) =>
   schedulerOf<Record<OrderJob, { account: string }>>()(kind, id, { account }, due);

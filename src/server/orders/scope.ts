@@ -1,4 +1,6 @@
-/** Lists the items that an order covers, and decides for each whether it can be produced. No key is used. */
+/**
+ * Lists the items that a legal order covers, and decides whether each can be disclosed. Nothing is decrypted.
+ */
 
 import { validationError } from '../../base/errors.ts';
 import { type AccountId, type AccountRegion, HOME_REGION, parseKmsArn } from '../../base/ids.ts';
@@ -20,7 +22,10 @@ const SERVICE_DATA_KEY: Withholding = {
     'This is the data key of a stored resource, and keys are never disclosed. An order can name the resource.',
 };
 
-/** Returns the resource with what its type needs to disclose it, or undefined unless the account owns it. */
+/**
+ * Returns a resource's row and its type's disclosure methods, or undefined if the account has no such
+ * resource.
+ */
 export async function findResource({ services, rows }: OrderParts, arn: string, scope: AccountRegion) {
   for (const { definition, started } of services)
     for (const type of definition.resources) {
@@ -31,7 +36,7 @@ export async function findResource({ services, rows }: OrderParts, arn: string, 
   return undefined;
 }
 
-/** Writes buckets as `s3://BUCKET/PREFIX`, and drops the entries that another one includes. */
+/** Normalizes buckets to `s3://BUCKET/PREFIX`, and drops the entries that another entry includes. */
 export function normaliseScope(given: readonly string[]): readonly string[] {
   const all = given
     .map((entry) => entry.replace(/^arn:aws:s3:::/, 's3://'))

@@ -1,8 +1,9 @@
 /**
- * Carries out the choice that the operator made in `lockholm recover`, for the database of several nodes.
+ * Carries out the operator's choice in `lockholm recover` for a high-availability cluster whose database was
+ * rolled back: either roll the database forward from the backup, or keep it as it is.
  *
- * Whether it is rolled forward or kept, the database then counts as restored. A new log begins, and all
- * accounts are suspended until the custodians approve. Until then, nothing outside the database is changed.
+ * In both cases the database then counts as restored. A new audit log begins, and all accounts are suspended
+ * until the custodians approve. Until then, nothing outside the database is changed.
  */
 import { rm } from 'node:fs/promises';
 import { choicePath, pendingRestorePath } from '../../base/files/data-files.ts';
@@ -24,8 +25,9 @@ import { applyPoints, findMissed } from './roll-forward.ts';
 import { readLiveNodes, readStoredState, reportedLosses, type StoredState } from './stored-state.ts';
 
 /**
- * It can be repeated after a kill or an outage, because the choice is removed last. Rejects with BackupError
- * if the choice is not possible; it is then removed too.
+ * Applies the choice, and writes the pending restore to the data folder `data`. It is safe to repeat after a
+ * crash or an outage, because the choice's file is removed last.
+ * @throws BackupError if the choice is not possible. The choice's file is then removed too.
  */
 export async function carryOut(choice: Choice, data: string, parts: ReconcilerParts): Promise<void> {
   const newest = choice.way === 'forward' ? await findNewest(parts, true) : undefined;
@@ -40,8 +42,9 @@ export async function carryOut(choice: Choice, data: string, parts: ReconcilerPa
 }
 
 /**
- * Opens the gate without a comparison, because the restore will suspend all accounts. Returns undefined if
- * that restore was already promoted, so that a leftover file cannot end a hold.
+ * Opens the gate (the check for lost commits) without comparing histories, because the restore will suspend
+ * all accounts. Returns undefined if that restore was already promoted, so that a leftover file cannot end
+ * recovery mode.
  */
 export const openForRestore = (
   { id }: PendingRestore,

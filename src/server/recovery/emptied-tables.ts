@@ -1,4 +1,4 @@
-/** The tables that are in no backup, and whose rows the server can do without. */
+/** Lists the tables that are not backed up, and whose rows the server can safely lose. */
 
 import { progressTable } from '../backup/nodes/records.ts';
 import { endedSealTable, leaderTable } from '../platform/database/nodes.ts';

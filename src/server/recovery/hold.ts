@@ -1,15 +1,19 @@
-/** The messages between a held front and `lockholm recover`: docs/internals/formats/history.md, "Holds". */
+/**
+ * The messages between `lockholm recover` and an API process in recovery mode, which the server enters when
+ * its database has been rolled back: docs/internals/formats/history.md, "Holds".
+ */
 import { choicePath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 
-/** A held front refuses every call of a command with this code. */
+/** The error code with which an API process in recovery mode refuses every call from the CLI. */
 export const HELD = 'HeldException';
 
+/** Describes why the server is in recovery mode, and what the operator can do. */
 export interface Hold {
-  /** Sentences that say what was lost. */
+  /** What was lost, in full sentences for the operator. */
   readonly reason: string;
   readonly isNode: boolean;
-  /** Set if the server can be rolled forward: its repository, and the hash of the newest point. */
+  /** Set if the server can be rolled forward: its repository, and the hash of the newest recovery point. */
   readonly forward?: { readonly repository: string; readonly point: string } | undefined;
   /** Why the operator's last choice could not be carried out. */
   readonly failure?: string | undefined;
@@ -17,7 +21,10 @@ export interface Hold {
   readonly hasBucket?: boolean;
 }
 
-/** The operator's choice for the database of several nodes. `id` becomes the id of the restore. */
+/**
+ * The operator's choice for a cluster's database: roll it forward, or keep it. `id` becomes the id of the
+ * restore.
+ */
 export interface Choice {
   readonly id: string;
   readonly way: 'forward' | 'keep';

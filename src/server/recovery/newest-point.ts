@@ -1,4 +1,7 @@
-/** Finds the point that a database is compared with at the gate. */
+/**
+ * Finds the newest recovery point in the backup repository. Before nodes use a database that may have been
+ * rolled back, reconciler.ts compares the database with this recovery point.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from '../../base/clock.ts';
 import { CodedError, messageOf } from '../../base/errors.ts';
@@ -18,7 +21,10 @@ import type { StoredState } from './stored-state.ts';
 
 export interface ReconcilerParts {
   readonly postgres: PostgresStore;
-  /** Its statements MUST NOT wait for this check. */
+  /**
+   * A connection whose statements MUST NOT wait at the gate, because they are used to decide whether it
+   * opens.
+   */
   readonly database: Database;
   readonly engine: Engine;
   readonly tables: Tables;
@@ -58,8 +64,8 @@ export async function findNewest(
 }
 
 /**
- * Returns what is needed to roll forward. Returns undefined if the server is a drill, or if the point is not
- * its own. The continuous backup reports such a point later.
+ * Returns the inputs for a roll forward. Returns undefined if the server is a restore drill, or if the
+ * recovery point belongs to another server. The continuous backup reports such a recovery point later.
  */
 export async function rollPartsFor(
   { repository, tables }: ReconcilerParts,

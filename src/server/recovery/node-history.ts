@@ -1,10 +1,11 @@
 /**
- * Keeps the history of a running node up to date.
+ * Keeps a running node's history up to date. The history records what the node has seen in the database, so
+ * that a rollback can be detected: see history/history.ts.
  *
- * A change to a key or a right is committed first, then backed up, and only then acknowledged. Under load a
- * failover nearly always finds one that is in no point yet. Its caller gets an error, so it may be lost. A
- * change therefore counts as decided only once the wait for the repository has ended, and the database is
- * seen to have it still.
+ * A change to a key or a permission is committed first, then backed up, and only then acknowledged. Under
+ * load, a failover nearly always interrupts a change that is in no recovery point yet. Its caller gets an
+ * error, so losing that change is acceptable. A change therefore enters the history as *decided* only after
+ * the wait for the backup has ended, and the database is confirmed to still have the change.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Clock } from '../../base/clock.ts';
@@ -28,20 +29,24 @@ export interface NodeHistoryParts {
   readonly clock: Clock;
   /** Returns the names of the nodes that are running. */
   readonly liveNodes: () => readonly string[];
-  /** Resolves when the repository has every change to a key or a right, or is known to be unavailable. */
+  /**
+   * Resolves when the repository has every change to a key or a permission, or is known to be unavailable.
+   */
   readonly backedUp: () => Promise<unknown>;
 }
 
 const KEPT_NODES = 128;
 
+/** Tracks this node's history in memory, and saves it in the data folder. */
 export class NodeHistory {
   readonly #parts: NodeHistoryParts;
   #history: History;
   #decided: Decision | undefined;
   /**
-   * Whether the states of rows have been incomplete since the start. The last decision that the node has read
-   * may then be older than the one that it remembers. If it replaced that one, a database writer could hide a
-   * revocation in a damaged block, and roll it back after the node has forgotten it.
+   * Whether the audit log's row states have been incomplete since startup. If so, the last decision that the
+   * node has read may be older than the one in its history, and must not replace it. Otherwise an attacker
+   * with write access to the database could hide a revocation in a damaged block, and roll it back once the
+   * history no longer has it.
    */
   #isHeld: boolean;
 
@@ -50,7 +55,10 @@ export class NodeHistory {
     this.#isHeld = parts.rowLog.isIncomplete;
   }
 
-  /** Replaces the history of the last run. That MUST have been compared, and its gap recorded. */
+  /**
+   * Starts a history that replaces that of the previous run. The previous history MUST already have been
+   * compared with the database, and any gap recorded.
+   */
   static async begin(parts: NodeHistoryParts): Promise<NodeHistory> {
     const { file, postgres, journal, clock } = parts;
     const commit = assertDefined(postgres.gate.seen, 'commit');
@@ -76,7 +84,10 @@ export class NodeHistory {
     return this.#parts.rowLog.lastDecision !== this.#decided;
   }
 
-  /** MUST resolve before a change to a key or a right is acknowledged. Rejects with StoreError. */
+  /**
+   * Records the latest change to a key or a permission as decided. It MUST resolve before that change is
+   * acknowledged. Rejects with StoreError.
+   */
   readonly decide = coalesceRuns(async () => {
     const { rowLog, postgres, backedUp } = this.#parts;
     this.#isHeld &&= rowLog.isIncomplete;
@@ -89,10 +100,11 @@ export class NodeHistory {
     this.#decided = decided;
   });
 
-  /** Reads how far the server has come. Rejects with StoreError or JournalError. */
+  /** Updates the history from the database, and saves it. Rejects with StoreError or JournalError. */
   async advance(): Promise<void> {
     const { rows, rowLog, journal, clock } = this.#parts;
-    // The node that made a change may be lost together with the database's server.
+    // Read other nodes' changes too: the node that made a change may be lost together with the database
+    // server.
     if (rowLog.hasUnread) await rowLog.catchUp();
     const { log, earlier = [] } = (await getIdentity(rows)) ?? (await ensureIdentity(rows));
     const gaps = (await listGaps(rows)).at(-1)?.number ?? 0;
@@ -108,7 +120,9 @@ export class NodeHistory {
     await this.save();
   }
 
-  /** Never rejects, because a node must keep serving if its own disk fails. */
+  /**
+   * Writes the history to its file. It never rejects, because a node must keep serving if its own disk fails.
+   */
   async save(): Promise<void> {
     const { file, liveNodes } = this.#parts;
     const live = liveNodes();

@@ -1,6 +1,7 @@
 /**
- * Stores a gap in the database's head until a node has journalled it. The gap has a MAC. Otherwise an
- * attacker who can write to the database could change its times.
+ * Stores a gap (a period in which a rollback lost audit events) in the database's `head` row until a node has
+ * recorded it in the audit log. The gap has a MAC, so that an attacker with write access to the database
+ * cannot change its times.
  */
 
 import { entryTime } from '../../verify/log/entry.ts';
@@ -18,7 +19,8 @@ const factsOf = ({ number, from, to, isRolledForward, leaves }: Gap) =>
   macFacts('log/gap', 'pending', Buffer.from(JSON.stringify([number, from, to, isRolledForward, leaves])));
 
 /**
- * Returns null if there is no gap, or if it is forged. Any node that has seen the loss then stores it again.
+ * Returns the pending gap, or null if there is none or it is forged. In that case, any node that has detected
+ * the loss stores the gap again.
  */
 export async function readPendingGap(
   { head }: InsideGate,
@@ -31,7 +33,9 @@ export async function readPendingGap(
   return mac.length > 0 && (await authenticator.verify([{ ...factsOf(gap), mac }]))[0] ? gap : null;
 }
 
-/** Stores a gap up to `to`, or widens the one that is pending, and returns it. */
+/**
+ * Stores `found` as the pending gap, merging it with a gap that is already pending. Returns the stored gap.
+ */
 export async function noteGap(
   {
     inside,

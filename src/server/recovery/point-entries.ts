@@ -1,4 +1,4 @@
-/** Reads the journal's entries out of the records of one point. */
+/** Extracts audit log entries from the records of a backup's recovery point. */
 
 import { BackupError } from '../backup/errors.ts';
 import type { RecordHead } from '../backup/repository/point.ts';
@@ -10,7 +10,10 @@ interface Entries {
   readonly events: readonly EncodedEvent[];
 }
 
-/** Yields the entries of a record of any kind. Rejects with BackupError `damaged`. */
+/**
+ * Yields the entries in a record, or nothing if it is not an audit log block. Rejects with BackupError
+ * `damaged`.
+ */
 export async function* entriesOfRecord(head: RecordHead, body: Buffer): AsyncGenerator<Entries> {
   if (head[0] !== 'block') return;
   try {

@@ -1,13 +1,15 @@
 /**
- * Decides whether the gate of a database opens: docs/internals/decisions/one-history.md.
+ * Decides whether nodes may use a PostgreSQL database after a restart or a failover:
+ * docs/internals/decisions/one-history.md.
  *
- * After a failover, a database may have lost commits that were acknowledged, such as a revocation. The gate
- * keeps nodes from using the database until that has been checked.
+ * After a failover, a database may have lost acknowledged commits, such as a revocation. The *gate* blocks
+ * nodes from using the database until that has been checked.
  *
- * Each node leaves its history at the gate. If all that were running find everything that they have seen, the
- * gate opens at once. Otherwise the repository is asked, and the database is rolled forward if that is ahead.
- * What is still missing then decides: lost events become a gap, and a lost change to a key or a right holds
- * the server.
+ * Each node stores a report with its *history*, which records what the node has seen in the database. If all
+ * running nodes find everything that they have seen, the gate opens immediately. Otherwise the database is
+ * compared with the backup repository, and is rolled forward if the repository is ahead. The outcome depends
+ * on what is still missing. Lost events are recorded as a gap in the audit log. A lost change to a key or a
+ * permission puts the server in recovery mode.
  */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
@@ -51,45 +53,50 @@ import {
   writeReport,
 } from './stored-state.ts';
 
-/** A node reports this about itself when it comes to the gate. */
+/** What a node reports about itself at the gate. */
 export interface Testimony {
   readonly node: string;
   readonly history: History | undefined;
   /** Whether this node has served since its supervisor started. If not, its database could be a copy. */
   readonly wasServing: boolean;
-  /** The nodes that it has seen running. */
+  /** The nodes that this node has seen running. */
   readonly nodes: readonly string[];
   /**
-   * Present if the front has not restarted since. Returns whether a store has every block that it has read.
+   * Returns whether a store has every block that this API process has read. Absent if the process has just
+   * started.
    */
   readonly isContinuedBy?: (store: JournalStore) => Promise<boolean>;
 }
 
 /**
  * The result of one attempt to pass the gate.
- * - `open`: the node may serve. If `isIntact`, a running front can continue. `gap` must still be journalled.
+ * - `open`: the node may serve. If `isIntact`, a running API process can continue. `gap` has yet to be
+ *   written to the audit log.
  * - `waiting`: other nodes have yet to report, or to complete a restore.
- * - `held`: the node must not serve.
+ * - `held`: the node must stay in recovery mode.
  */
 export type Outcome =
   | { readonly is: 'open'; readonly head: GateHead; readonly gap: Gap | null; readonly isIntact: boolean }
   | { readonly is: 'waiting' }
   | { readonly is: 'held'; readonly hold: Hold };
 
-/** A running node reaches the gate within a second. One that comes later can still close it again. */
+/**
+ * How long to wait for the reports of other nodes. A running node reaches the gate within a second, and one
+ * that arrives later can still close the gate again.
+ */
 const REPORTS_MS = 2000;
 /**
- * A hold that the repository causes is stored as a report with this name. It then also holds the nodes that
- * have no repository.
+ * If the repository is the reason for recovery mode, a report with this name is stored. The report also keeps
+ * the nodes that have no repository in recovery mode.
  */
 const REPOSITORY_REPORT = 'repository';
 /**
- * The number that is reported for a point of another history. No real point reaches it, so only a recovery
- * ends that hold.
+ * The number that is reported for a recovery point that another server wrote. No real recovery point reaches
+ * this number, so only `lockholm recover` can then end recovery mode.
  */
 export const FOREIGN_POINT = Number.MAX_SAFE_INTEGER;
 
-/** One node's passage of the gate. Call `attempt` until the gate is open. */
+/** Takes one node through the gate. Call `attempt` until the outcome is `open`. */
 export class Reconciler {
   readonly #parts: ReconcilerParts;
   readonly #own: Testimony;
@@ -101,8 +108,8 @@ export class Reconciler {
   }
 
   /**
-   * Rejects if the database or an engine fails. Nothing in the database has changed then, except this node's
-   * report.
+   * Makes one attempt to pass the gate. Rejects if the database or an engine fails. Nothing in the database
+   * has changed then, except this node's report.
    */
   async attempt(): Promise<Outcome> {
     const { database } = this.#parts;
@@ -116,7 +123,8 @@ export class Reconciler {
     if (passed !== undefined && passed !== 'loss') return passed;
     const reported = await enterGate(database, async (inside): Promise<Outcome | undefined> => {
       // If another node has opened the gate meanwhile, it may be numbering batches. A batch that moves
-      // between two reads would look lost, so only the next inspection, which sees one state, may judge.
+      // between two reads would look lost, so leave the decision to the next inspection, which reads a
+      // consistent snapshot.
       if (inside.head.isOpen && passed === undefined) return { is: 'waiting' };
       return this.#report(inside);
     });
@@ -151,8 +159,8 @@ export class Reconciler {
   }
 
   /**
-   * Returns whether a running front can continue without a restart. Any loss rules that out, even an accepted
-   * one, because the front's caches may still have the lost rows.
+   * Returns whether a running API process can continue without a restart. Any loss rules that out, even an
+   * accepted one, because the API process's caches may still have the lost rows.
    */
   async #isIntact(state: StoredState): Promise<boolean> {
     const { inside, gaps, parts } = state;
@@ -168,7 +176,7 @@ export class Reconciler {
     );
   }
 
-  /** Leaves this node's report. Returns undefined if the repository must be asked. */
+  /** Stores this node's report. Returns undefined if the outcome depends on the backup repository. */
   async #report(inside: InsideGate): Promise<Outcome | undefined> {
     const state = await this.#read(inside);
     if (state === undefined) return this.#passEmpty(await countOpening(inside));
@@ -229,7 +237,7 @@ export class Reconciler {
         reason:
           'A node has found a recovery point of another server in its backup repository. If that server has replaced these nodes, stop them.',
       });
-    // An older copy of the repository must not end the hold.
+    // An older copy of the repository must not end recovery mode.
     if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
       return hold({
         reason:
@@ -265,16 +273,16 @@ export class Reconciler {
       ...(ahead?.leaves && { leaves: ahead.leaves }),
     };
     const gap = isGap ? await noteGap(state, facts) : state.pendingGap;
-    // Accept the loss only on the word of nodes that were serving. A copy that was started with a node's
-    // folder also lacks commits, and must not take over the original's hosts.
+    // Accept the loss only if it is reported by nodes that were serving. A copy that was started with a
+    // node's folder also lacks commits, and must not take over the original's hosts.
     if (ahead !== undefined || (await reportedLosses(state, true)).some((loss) => loss !== 'nothing'))
       await acceptLostCommits(inside);
     return this.#open(inside, gap, gap === null && (await this.#isIntact(state)));
   }
 
   /**
-   * Applies the points that the database lacks. Returns undefined if there are none, and a hold if they must
-   * not be applied.
+   * Applies the recovery points that the database lacks. Returns undefined if there are none, or the reason
+   * for recovery mode if they must not be applied.
    */
   async #catchUp(
     parts: RollParts,
@@ -291,8 +299,8 @@ export class Reconciler {
         return await applyPoints(parts, missed).then(
           (end) => ({ end }),
           async (error: unknown) => {
-            // The two have diverged, because the gate opened while the repository was unavailable. If the
-            // database lacks only events, keep it as it is.
+            // The database and the repository have diverged, because the gate opened while the repository was
+            // unavailable. If the database lacks only events, keep it as it is.
             if (!(error instanceof DivergedError && (await mayLeave(parts, missed)))) throw error;
             await parts.inside.query('ROLLBACK TO compared');
             return { end: missed.base.time, leaves: newest.hash };
@@ -313,7 +321,7 @@ export class Reconciler {
   }
 }
 
-/** Closes the gate of a database that lacks the point with this number. */
+/** Closes the gate of a database that lacks the recovery point with this number. */
 export async function holdForRepository(database: Queryable, point: number): Promise<void> {
   await writeReport(database, {
     node: REPOSITORY_REPORT,

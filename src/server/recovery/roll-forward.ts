@@ -1,10 +1,11 @@
 /**
- * Brings the database of several nodes up to the newest point of its repository, in the gate's transaction.
+ * Rolls a cluster's database forward to the newest recovery point in its backup repository, after a failover
+ * has lost commits. It runs in the transaction of the gate, which blocks other nodes: see reconciler.ts.
  *
- * The database's state lies somewhere between two points. The points that follow contain every row that
- * changed since the first of the two, and the rest of the journal. Applying them therefore gives exactly the
- * state of the newest point, unless the database has changes that they lack. That is checked while they are
- * applied. Every point is authenticated, and chained to the next by its hash.
+ * The database's state lies between two recovery points. The later recovery points contain every row that has
+ * changed since the first of the two, and the rest of the audit log. Applying them therefore gives exactly
+ * the state of the newest one, unless the database has changes that they lack. That is checked while they are
+ * applied. Every recovery point is authenticated, and is chained to the next by its hash.
  */
 import { hash } from 'node:crypto';
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -37,7 +38,7 @@ export interface RollParts {
   readonly inside: InsideGate;
   readonly repository: Repository;
   readonly path: string;
-  /** It MUST be authentic. */
+  /** The newest recovery point. The caller MUST have authenticated it. */
   readonly newest: Archive<Point>;
   readonly source: SealedSource;
   readonly tables: Tables;
@@ -46,7 +47,7 @@ export interface RollParts {
   readonly journal: LogSnapshot;
 }
 
-/** `base` is the last point that the database has. */
+/** The recovery points that the database lacks. `base` is the last one that it has. */
 export interface MissedPoints {
   readonly base: Point;
   readonly points: readonly Archive<Point>[];
@@ -54,8 +55,8 @@ export interface MissedPoints {
 
 const PAGE_ROWS = 500;
 /**
- * A claim advances the position by this much. A former primary never gets that far, so a leader that still
- * uses it detects that it is behind.
+ * `claimRepository` advances the position by this much. A former primary never gets that far, so a leader
+ * that still uses the former primary detects that it is behind.
  */
 export const POSITION_LEAP = 1_000_000_000n;
 
@@ -116,9 +117,9 @@ export async function applyPoints(parts: RollParts, { base, points }: MissedPoin
 }
 
 /**
- * Returns whether the database may continue without applying the points. It must already have all their
- * changes to keys and rights, and none of them may be another database's claim on the repository. Rejects
- * with BackupError.
+ * Returns whether the database may continue without applying the recovery points. It must already have all
+ * their changes to keys and permissions, and none of them may be another database's claim on the repository.
+ * Rejects with BackupError.
  */
 export async function mayLeave(
   { repository, journal }: RollParts,
@@ -195,7 +196,10 @@ class JournalTail {
     if (known < events.length) await this.#extend({ events: events.slice(known) });
   }
 
-  /** Appends the events that had no index yet, and removes the batches that they came in. */
+  /**
+   * Appends the events that had no index yet, and deletes their batches. Returns the time of the newest
+   * point's last entry.
+   */
   async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
     const { size, taken, writers } = this.#parts.journal;
     if (size > this.size) throw new DivergedError();
@@ -230,7 +234,7 @@ class JournalTail {
 export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
   const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
   const position = String(BigInt(last.position) + POSITION_LEAP);
-  // Keep the last point's `writer`. The nodes that trust that writer can then retry after a kill.
+  // Keep the last point's `writer`. The nodes that trust that writer can then retry after a crash.
   const point = {
     ...last,
     number: last.number + 1,

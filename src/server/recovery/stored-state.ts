@@ -1,4 +1,8 @@
-/** Reads what the reconciler needs from a database, inside the gate. It writes nothing. */
+/**
+ * Reads the state that reconciler.ts needs to decide whether a database has lost commits, and stores the
+ * nodes' reports. All of this runs inside the gate, which blocks ordinary use of the database until that
+ * decision.
+ */
 
 import { type Engine, EngineError } from '../../keys/engine/protocol/messages.ts';
 import { RESTORE_ROW, type RestoreRecord, restoreTable } from '../backup/restore/suspension.ts';
@@ -27,11 +31,11 @@ export interface StoredState extends StoredHistory {
   readonly restore: RestoreRecord | undefined;
 }
 
-/** A node's report at the gate. It has no MAC, because a forged one can do no more than hold the server. */
+/** A node's report at the gate. It has no MAC, because a forged report can at worst cause recovery mode. */
 export interface Report {
   readonly node: string;
   readonly history: History | null;
-  /** Whether it was made since PostgreSQL last started. */
+  /** Whether the report was made since PostgreSQL last started. */
   readonly isCurrent: boolean;
   /**
    * Whether the node was running before the gate closed, and the database still has everything that it saw.
@@ -39,13 +43,13 @@ export interface Report {
   readonly isConfirming: boolean;
   /** See `Testimony.wasServing`. */
   readonly wasServing: boolean;
-  /** The number of a point of the repository that the database lacks. */
+  /** The number of a recovery point that the database lacks. */
   readonly point: number | null;
 }
 
 /**
- * Returns undefined if no server has used the database yet. Rejects if the seal is wrong, or the journal is
- * damaged.
+ * Reads the database's state, without writing. Returns undefined if no server has used the database yet.
+ * Rejects if the seal is wrong, or the journal is damaged.
  */
 export async function readStoredState(
   inside: InsideGate,
@@ -56,7 +60,8 @@ export async function readStoredState(
   const [state] = await readRows(inside, domainRow.table, domainRow.id);
   if (state === undefined || (await store.readHead()) === undefined) return undefined;
   await engine.call('loadDomain', { blob: decodeState(state).blob }).catch((error: unknown) => {
-    // The engines of a running node may have a state that the database has lost. It has the same row key.
+    // A running node's engines may have a newer domain state, which the database has lost. Both states have
+    // the same key for row MACs, so those engines can still verify the rows.
     if (!(error instanceof EngineError)) throw error;
     if (error.code !== 'stale-domain') throw stateRefused(error);
   });

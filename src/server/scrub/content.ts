@@ -1,6 +1,7 @@
 /**
- * Checks the content of objects against the checksums in their rows, which needs no key. Content never
- * changes, so any bytes that match the checksum are the right ones.
+ * Checks the content of S3 objects against the checksums in their rows, and repairs damaged content from the
+ * backup. Neither needs a key. Stored content never changes, so any bytes that match the checksum are
+ * correct.
  */
 
 import { basename } from 'node:path';
@@ -36,7 +37,10 @@ import {
 } from './contract.ts';
 
 const PAGE = 100;
-/** A part that is completed during a pass becomes an object, and an overwritten object a version. */
+/**
+ * The tables whose rows own content, in the order in which they are checked. A row can move to a later table
+ * during a pass: a completed part becomes an object, and an overwritten object becomes a version.
+ */
 const TABLES: readonly Table<object>[] = [partTable, ...contentTables];
 
 export interface ContentParts {
@@ -44,7 +48,7 @@ export interface ContentParts {
   readonly content: Pick<ContentStore, 'locate' | 'rewrite' | 'list' | 'leaveToSweep'>;
   /** Returns the files of the parts of a multipart object. */
   readonly listedFiles: (table: Table<object>, row: Stored<object>) => Promise<readonly FileRef[]>;
-  /** Rejects if the disk has no space for so many bytes. */
+  /** Rejects if the disk does not have this many bytes free. */
   readonly requireSpace: (bytes: number) => Promise<void>;
   readonly copies: Pick<BackupCopies, 'readRanges' | 'readFile'> | undefined;
   readonly everyMs: () => number;
@@ -52,12 +56,14 @@ export interface ContentParts {
   readonly scratch: string;
 }
 
-/** The last row that a walk has begun, and how many of its files are done. */
+/**
+ * The cursor of the content check: the row that it has reached, and how many of that row's files are done.
+ */
 type Position = readonly [table: string, id: string, files: number];
 
 interface OwnedFile {
   readonly suspect: ContentSuspect;
-  /** It is undefined for the parts of an object whose list cannot be read. */
+  /** Undefined if this entry represents the parts of an object whose list of parts cannot be read. */
   readonly ref: FileRef | undefined;
   readonly position: Position;
 }
@@ -73,7 +79,10 @@ const sizesOf = ({ range, sizes }: FileRef) =>
 const ownFile = ({ files }: Table<object>, { value }: Stored<object>): FileRef | undefined =>
   files === 'none' ? undefined : files.of(value)[0];
 
-/** Reads every byte. In a bucket it is metered, and continues next month where the budget has ended. */
+/**
+ * Returns the check that reads every byte of every object. If the content is in a bucket, the reads count
+ * against the monthly budget, and a pass that exhausts the budget resumes in the next month.
+ */
 export const contentCheck = (parts: ContentParts): Check => ({
   name: 'objects',
   everyMs: parts.everyMs,
@@ -96,9 +105,12 @@ async function* readFiles(parts: ContentParts, start: Position | undefined): Asy
 }
 
 /**
- * Compares the names and sizes in a bucket's listing with the rows, which costs one request for 1,000
- * objects. The two have different orders, so the rows go through a temporary file, as in the sweep. After a
- * restart it reads the rows again, but lists only what is left.
+ * Returns the check that compares the names and sizes in a bucket's listing with the rows. It costs only one
+ * request per 1,000 objects.
+ *
+ * The listing and the rows are sorted differently, so the rows are first partitioned into a temporary file,
+ * as in the garbage collector's sweep. After a restart, the check reads all rows again, but lists only the
+ * remaining partitions.
  */
 export const listingCheck = (parts: ContentParts, list: NonNullable<ContentStore['list']>): Check => ({
   name: 'listing of objects',
@@ -132,6 +144,7 @@ export const listingCheck = (parts: ContentParts, list: NonNullable<ContentStore
   },
 });
 
+/** Confirms that an object's content is damaged, and rewrites it from the backup. */
 export class ContentRepairs {
   readonly #parts: ContentParts;
   /** A lookup reads the backup's archives of small objects, so the suspects of a batch share one. */
@@ -149,7 +162,8 @@ export class ContentRepairs {
     let step = await reading.next();
     while (!step.done) step = await reading.next();
     if (step.value) return undefined;
-    // Content is removed only after its row, so a row that still names its place proves the damage.
+    // Content is deleted only after its row. So if the row still refers to the same location, the content is
+    // damaged, and was not just deleted.
     const still = await findFile(parts, suspect);
     if (still === undefined) return undefined;
     if (!isDeepStrictEqual(still.ref, found.ref)) return this.examine(suspect, batch);
@@ -157,7 +171,7 @@ export class ContentRepairs {
       const isMended = await this.#rewrite(found.ref, batch);
       const now = await findFile(parts, suspect);
       if (isDeepStrictEqual(now?.ref, found.ref)) return isMended;
-      // The object was deleted or moved meanwhile, so what was written has no row.
+      // The object was deleted or moved during the repair, so no row refers to the rewritten content.
       if (isMended) parts.content.leaveToSweep();
       if (now !== undefined) throw new Error('it was moved to another pack during its repair');
       return isMended;
@@ -165,7 +179,10 @@ export class ContentRepairs {
     return { name: found.name, mend };
   }
 
-  /** Whether the suspect's row is gone, or names other content. This reads no object, only lists of parts. */
+  /**
+   * Returns whether the suspect's row is gone or refers to other content. It reads only rows and lists of
+   * parts.
+   */
   async isGone(suspect: ContentSuspect): Promise<boolean> {
     const isGone = findFile(this.#parts, suspect).then((found) => found === undefined);
     return (await isGone.catch(ignoreUnlessOutage)) === true;
@@ -203,7 +220,7 @@ export class ContentRepairs {
   }
 }
 
-/** Returns the suspect for a file that the backup could not copy, if it is an object's. */
+/** Converts a file that the backup could not copy into a suspect. Returns none if no object owns the file. */
 export async function suspectsOfCopy({ rows }: ContentParts, { path, row }: { path: string; row: string }) {
   const table = TABLES.find(({ name }) => row.startsWith(`${name} `));
   const [stored] = table ? await rows.getTogether([[table, row.slice(table.name.length + 1)]]) : [];
@@ -218,8 +235,8 @@ function ignoreUnlessOutage(error: unknown): undefined {
 }
 
 /**
- * Returns the suspect's file if its row still names it, or a recent version of the same object does. Rejects
- * if that is not known.
+ * Returns the suspect's file if its row, or a recent version of the same object, still refers to it. Rejects
+ * if that cannot be determined.
  */
 async function findFile(parts: ContentParts, suspect: ContentSuspect) {
   const { rows } = parts;
@@ -251,7 +268,9 @@ async function findInRow(
   return ref && { ref, name: describeContent(table, row) };
 }
 
-/** Yields each file that a row names, from a position on. Damaged rows are left to their own check. */
+/**
+ * Yields the files of all rows, beginning at `start`. Damaged rows are skipped: the row check reports them.
+ */
 async function* filesAfter(parts: ContentParts, start: Position | undefined): AsyncGenerator<OwnedFile> {
   const [first, startId = '', done = 0] = start ?? [];
   const tables = TABLES.slice(
@@ -273,7 +292,10 @@ async function* filesAfter(parts: ContentParts, start: Position | undefined): As
   }
 }
 
-/** The list of parts comes first, so that it is mended before it is read. */
+/**
+ * Yields the files of one row, except the first `done`. The list of parts comes first, so that it is repaired
+ * before it is needed to find the parts.
+ */
 async function* filesOf(
   { listedFiles }: ContentParts,
   table: Table<object>,

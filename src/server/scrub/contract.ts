@@ -1,9 +1,11 @@
 /**
- * The two halves of the scrub: docs/internals/scrub.md.
+ * The interfaces of the scrub, the background task that finds and repairs damaged data:
+ * docs/internals/scrub.md.
  *
- * A *check* walks over one kind of data, and names *suspects*. So does any read that fails. Neither proves
- * damage, because the item may have been overwritten or deleted meanwhile. An *examination* therefore looks
- * at a suspect again, and only what it confirms is mended or recorded.
+ * The scrub works in two stages. First, a *check* walks over one kind of data and reports *suspects*, which
+ * are items that appear damaged. Any failed read also reports a suspect. A suspect is not proof of damage,
+ * because the item may have been overwritten or deleted concurrently. Second, an *examination* reads each
+ * suspect again. Only damage that the examination confirms is repaired or recorded.
  */
 
 import { MIB } from '../../base/lru-cache.ts';
@@ -17,68 +19,85 @@ export interface RowSuspect extends RowRef {
   readonly kind: 'row';
 }
 
-/** A file of the object or part that has this row. */
+/** A content file of the S3 object or upload part that this row describes. */
 export interface ContentSuspect extends RowRef {
   readonly kind: 'content';
   readonly generation: string;
 }
 
+/** An item that appears damaged, and has not been examined yet. */
 export type Suspect =
   | RowSuspect
   | ContentSuspect
-  /** The segment of the journal that begins at this index. */
+  /** The segment of the audit log that begins at this index. */
   | { readonly kind: 'log'; readonly segment: number }
-  /** A bundle of the log's tree. */
+  /** A bundle (a file of hashes) of the audit log's Merkle tree. */
   | { readonly kind: 'tiles'; readonly bundle: number }
   /** A file of the backup repository. */
   | { readonly kind: 'backup'; readonly file: string };
 
 /** An item that an examination has found damaged. */
 export interface Damage {
-  /** It completes the sentence "... is damaged", and may contain text that a tenant chose. */
+  /** The item's name for messages, as in "... is damaged". It may contain text that a tenant chose. */
   readonly name: string;
-  /** Returns false if the other side has no good copy. Rejects if that is not known, or a write fails. */
+  /**
+   * Repairs the item.
+   * @returns false if no good copy exists.
+   * @throws If it cannot be determined whether a good copy exists, or if a write fails.
+   */
   mend(): Promise<boolean>;
 }
 
-/** Returns undefined if the item is intact or gone. `batch` has the suspects that are examined with it. */
+/**
+ * Reads a suspect again to confirm that it is damaged.
+ * @param batch All suspects that are examined together, so that they can share one lookup in the backup.
+ * @returns The damage, or undefined if the item is intact or no longer exists.
+ */
 export type Examine = (suspect: Suspect, batch: readonly Suspect[]) => Promise<Damage | undefined>;
 
-/** A few milliseconds of a check's work. */
+/** The result of a few milliseconds of a check's work. */
 export interface Step {
-  /** A walk that is given this cursor continues after the step. It is absent in the middle of an item. */
+  /** Passing this cursor to `walk` resumes after this step. It is absent in the middle of an item. */
   readonly cursor?: string;
   readonly items?: number;
   readonly bytes?: number;
   readonly suspects?: readonly Suspect[];
-  /** Set if the next steps need these suspects mended. */
+  /** Set if these suspects must be repaired before the next steps can succeed. */
   readonly isUrgent?: boolean;
 }
 
+/** A periodic scan of one kind of data. One complete scan is called a pass. */
 export interface Check {
   readonly name: string;
   /** Returns the time from the start of one pass to that of the next, in milliseconds. */
   everyMs(): number;
-  /** Set if it reads from a bucket, so that its bytes count against the monthly budget. */
+  /** Set if the check reads from a bucket, so that its bytes count against the monthly budget. */
   readonly isMetered?: boolean;
-  /** Set if its passes are not worth a record, because they are frequent and usually find nothing to do. */
+  /**
+   * Set if the check runs often and usually finds nothing to do. Its steps trigger a save only in a requested
+   * scrub.
+   */
   readonly isMinor?: true;
-  /** Does a pass, or the rest of one. Its memory MUST NOT grow with the data. */
+  /** Runs a pass, or resumes one at `cursor`. Its memory use MUST NOT grow with the amount of data. */
   walk(cursor: string | undefined): AsyncGenerator<Step>;
 }
 
-/** Whether an error says that a whole part of the server is unavailable, and so nothing about one item. */
+/** Returns whether an error means that a whole component is unavailable, not that one item is damaged. */
 export const isOutage = (error: unknown): boolean =>
   [BackupError, BucketError, EngineError, JournalError, StoreError].some((kind) => error instanceof kind);
 
-/** A suspect waits for at most this many further items. */
+/** `inBatches` delays a suspect until at most this many more items have been checked. */
 export const BATCH = 500;
-/** It waits for at most this many bytes, because a budget stops a check only where it has a cursor. */
+/**
+ * `inBatches` also ends a batch after this many bytes. A delayed step has no cursor, and the monthly budget
+ * can stop a check only at a cursor.
+ */
 const BATCH_BYTES = 256 * MIB;
 
 /**
- * Holds suspects back, because damage comes in clusters and each lookup in the backup is costly. The cursor
- * is held back with them, so that a restart finds them again.
+ * Groups the suspects of consecutive steps into batches, because damage tends to be clustered and each lookup
+ * in the backup is expensive. While suspects are delayed, the cursor does not advance, so a restart finds
+ * them again.
  */
 export async function* inBatches(steps: AsyncIterable<Step>): AsyncGenerator<Step> {
   const suspects: Suspect[] = [];

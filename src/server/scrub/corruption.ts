@@ -1,6 +1,6 @@
 /**
- * Checks the structure of the database, and tells the operator how to recover from corruption. The scrub
- * cannot repair pages and indexes, so the remedy is a restore: docs/operations/scrub-and-repair.md,
+ * Checks the structure of the database, and shows the operator how to recover from corruption. The scrub
+ * cannot repair pages and indexes, so the only fix is a restore: docs/operations/scrub-and-repair.md,
  * "Recover from database corruption".
  */
 
@@ -20,7 +20,10 @@ export interface CorruptionParts {
   readonly copies?: Pick<BackupCopies, 'lastGoodTime'> | undefined;
 }
 
-/** Corruption has its own alert, so it does not count as a failure of the check. */
+/**
+ * Returns the daily check of the database's pages and indexes. Corruption has its own alert, so it does not
+ * count as a failure of the check.
+ */
 export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check => ({
   name: 'structure of the database',
   everyMs: () => DAY_MS,
@@ -31,8 +34,8 @@ export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check
 });
 
 /**
- * Returns ` --config FILE`, or '' if the server has no settings file. In that case the supervisor passes the
- * default path, where a file is either missing or was ignored because it belongs to another user.
+ * Returns ` --config FILE`, or '' if the server has no configuration file. In that case the supervisor passes
+ * the default path, where a file is either missing or was ignored because it belongs to another user.
  */
 function configFlag(): string {
   const file = process.env.LOCKHOLM_CONFIG ?? '';
@@ -44,15 +47,18 @@ function configFlag(): string {
 }
 
 /**
- * Returns the command that restores a backup beside the data folder. It overwrites nothing. The command names
- * the settings file, because commands do not apply the installed settings to another data folder.
+ * Returns the command that restores a backup into a new folder next to the data folder, so that nothing is
+ * overwritten. The command names the configuration file explicitly, because the CLI does not apply the
+ * installed configuration to any other data folder.
  */
 export const restoreCommand = ({ data, backup }: CorruptionParts['settings'], at?: string): string =>
   `lockholm backup restore ${quoteForShell(backup ?? 'BACKUP')} --data ${quoteForShell(`${data}-restored`)}` +
   configFlag() +
   (at === undefined ? '' : ` --at ${at}`);
 
-/** Returns the cause of known corruption and the next step, or undefined. It reads only memory. */
+/**
+ * Returns the cause and the next step if corruption has been detected, or else undefined. It runs no check.
+ */
 export function describeCorruption({ store, settings, copies }: CorruptionParts): string | undefined {
   const cause = store.damage();
   if (cause === undefined) return undefined;
@@ -81,7 +87,7 @@ export async function requireIntactStructure(parts: CorruptionParts): Promise<vo
 export const blameCorruption =
   (parts: CorruptionParts) =>
   async (error: unknown): Promise<never> => {
-    // If the check cannot run, the original error says more.
+    // If the check itself fails, the original error is the more useful one.
     if (parts.store.damage() === undefined) await parts.store.verify().catch(() => undefined);
     requireNoCorruption(parts);
     throw error;

@@ -1,6 +1,7 @@
 /**
- * Mends rows for a start that has failed on one of them. Such a front has no services and no writer of the
- * backup, so without this a single wrong bit in a row of the server's own would need a restore.
+ * Repairs damaged rows after the API process has failed to start because of one. The regular scrub cannot do
+ * this, because it needs the services and the backup writer, which have not started. Without this repair, one
+ * flipped bit in a row that startup reads would require a restore.
  */
 
 import type { GoodCopies } from '../backup/copies/contract.ts';
@@ -16,7 +17,11 @@ type FailedStart = Pick<
   'store' | 'tables' | 'freshRows' | 'authenticator' | 'events' | 'clock' | 'log'
 >;
 
-/** Checks all rows except those of objects, which no start needs. Returns whether it has repaired any. */
+/**
+ * Checks and repairs all rows except those that own files, such as objects, which startup does not read.
+ * @param place The folder or database that holds the rows, for messages.
+ * @returns Whether any row was repaired.
+ */
 export async function mendRowsForStart(
   front: FailedStart,
   copies: GoodCopies,

@@ -1,4 +1,7 @@
-/** The scrub, which finds damage on the server and in its backup, and mends each from the other. */
+/**
+ * Registers the table, alerts and operator operations of the scrub. The scrub is the background task that
+ * finds damage on the server and in its backup, and repairs each from the other.
+ */
 
 import { acknowledgeRepairs } from '../log-tree/tampering.ts';
 import type { ApiOf } from '../platform/service/operator/api.ts';

@@ -1,8 +1,9 @@
 /**
- * The leader's job, which runs the checks that are due. They take turns step by step, so that a month of
- * reading content does not delay the daily check of rows. One throttle covers them all.
+ * The background job that runs the scrub's checks when they are due. It runs only on the leader.
  *
- * Its progress is a row, so another leader, or the next start, continues where it was.
+ * The checks take turns, one step at a time, so that reading object content for a month does not delay the
+ * daily check of rows. All checks share one throttle. Progress is stored in a row, so the job resumes after a
+ * restart or on another leader.
  */
 
 import { type Clock, DAY_MS } from '../../base/clock.ts';
@@ -17,9 +18,11 @@ const BUDGET_MS = 30 * DAY_MS;
 const IDLE_MS = 60_000;
 const RETRY_MS = 60_000;
 const SAVE_MS = { hurried: 500, background: 60_000 };
-/** A server that has just started has cold caches and much else to do. */
+/**
+ * The delay before the first background check. A server that has just started is busy and has cold caches.
+ */
 const WARM_UP_MS = 600_000;
-/** The rows must be checked daily, also after a repair that has waited for hours. */
+/** Limits the throttle's pause, so that rows are still checked daily after a step that took hours. */
 const MAX_PAUSE_MS = DAY_MS / 4;
 
 export interface JobParts {
@@ -33,14 +36,16 @@ export interface JobParts {
   readonly log: Pick<Log, 'warn'>;
 }
 
-/** One term of the job. */
+/** Runs the checks for one term of leadership. */
 export class ScrubJob {
   readonly #parts: JobParts;
   readonly #throttle = new Throttle(MAX_PAUSE_MS);
   readonly #walks = new Map<string, AsyncGenerator<Step>>();
-  /** The checks that are in the middle of an item, where the budget does not stop them. */
+  /** The checks that are in the middle of an item. The budget stops a check only between items. */
   readonly #withinItem = new Set<string>();
-  /** When each check that has failed is tried again. Times in memory are those of `performance.now`. */
+  /**
+   * When to retry each failed check. Like all times in this class's fields, it is a `performance.now` value.
+   */
   readonly #retryAt = new Map<string, number>();
   readonly #warmAt: number;
   #passes: Record<string, Pass> | undefined;
@@ -60,7 +65,7 @@ export class ScrubJob {
     this.#throttle.interrupt();
   };
 
-  /** Resolves when the signal has aborted, and the progress is stored. */
+  /** Runs checks until the signal aborts, and then saves the progress. */
   async run(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', this.#throttle.interrupt);
     while (!signal.aborted)
@@ -71,11 +76,14 @@ export class ScrubJob {
       });
     const hasUnsaved = this.#walks.size > 0;
     for (const name of this.#walks.keys()) await this.#closeWalk(name);
-    // If another node leads already, this fails, and that node repeats a minute of work.
+    // The save fails if another node is already the leader. That node then repeats up to a minute of work.
     if (hasUnsaved) await this.#save().catch(() => undefined);
   }
 
-  /** Does one step of the next check, or waits. A wake ends a wait, but only a new request ends a pause. */
+  /**
+   * Runs one step of the next due check, or waits. `wake` ends an idle wait, but only a new request ends a
+   * pause that the throttle imposes.
+   */
   async #turn(signal: AbortSignal): Promise<void> {
     const throttle = this.#throttle;
     if (this.#mayHaveRequest) await this.#takeRequest();
@@ -95,7 +103,10 @@ export class ScrubJob {
     });
   }
 
-  /** A request begins every pass again, except one that the budget has spread over several months. */
+  /**
+   * Loads the operator's latest request. A new request restarts every pass, except an unfinished pass that
+   * the budget has spread over several months.
+   */
   async #takeRequest(): Promise<void> {
     const { records, checks } = this.#parts;
     this.#mayHaveRequest = false;
@@ -180,7 +191,10 @@ export class ScrubJob {
     return true;
   }
 
-  /** The cursor moves only after the suspects are mended or recorded, so that a restart forgets none. */
+  /**
+   * Repairs a step's suspects, and returns the updated progress. The cursor advances only after the suspects
+   * are repaired or recorded, so that a restart loses none of them.
+   */
   async #finishStep(check: Check, pass: Pass, step: Step, signal: AbortSignal): Promise<Partial<Pass>> {
     const { cursor = pass.cursor, items = 0, bytes = 0, suspects = [] } = step;
     if (suspects.length > 0) await this.#parts.mender.mend(suspects, signal);

@@ -1,10 +1,15 @@
 /**
- * Checks the blocks of the journal, and writes a damaged one again as it was.
+ * Checks the blocks of the journal (the storage layer of the audit log), and rewrites a damaged block exactly
+ * as it was.
  *
- * The backup has the data of blocks, but neither their headers nor their MACs. If a header is still
- * authentic, its digest says which data is right. If it is not, the next block's header, or the head, has its
- * hash, and rebuild-block.ts looks for the header with that hash. Either way only the original block can
- * result. A placeholder has no MAC, so anybody could have written it, and it is never such a witness.
+ * The backup has each block's data, but not its header or MAC, so a repair needs separate evidence of what
+ * the original was. If the block's header is still authentic, its digest identifies the correct data.
+ * Otherwise the header's hash is taken from the next block's header or from the journal's head, and
+ * rebuild-block.ts searches for the header with that hash. In both cases the result can only be the original
+ * block.
+ *
+ * A placeholder for lost entries has no MAC, so an attacker could have written it. It is never used as
+ * evidence for another block.
  */
 
 import { hash } from 'node:crypto';
@@ -25,7 +30,7 @@ export interface LogScrubParts extends LogParts {
   readonly everyMs: () => number;
 }
 
-/** A block, or all entries between two authentic headers. */
+/** A range of entries: either one block, or all entries between two authentic headers. */
 interface Span extends BlockWitness {
   readonly segment: number;
   readonly isIntact: boolean;
@@ -33,6 +38,7 @@ interface Span extends BlockWitness {
 
 const headerOf = ({ header }: InspectedBlock): BlockHeader => JSON.parse(header.toString());
 
+/** Returns the check that verifies the MAC and the digest of every block of the audit log. */
 export const logCheck = (parts: LogScrubParts): Check => ({
   name: 'audit log',
   everyMs: parts.everyMs,
@@ -41,17 +47,18 @@ export const logCheck = (parts: LogScrubParts): Check => ({
     let reported: number | undefined;
     for await (const { segment, first, end, isIntact, remains } of readSpans(parts, head, Number(cursor))) {
       const step = { cursor: String(end), items: end - first, bytes: remains?.data.length ?? 0 };
-      // An examination covers the whole segment.
+      // Report each segment only once, because an examination covers the whole segment.
       yield isIntact || segment === reported ? step : { ...step, suspects: [{ kind: 'log', segment }] };
       if (!isIntact) reported = segment;
     }
   },
 });
 
-/** Returns the first index of the segment that has an entry. */
+/** Returns the first index of the segment that contains the entry `index`. */
 export const segmentOf = async ({ store }: Pick<LogParts, 'store'>, index: number): Promise<number> =>
   (await store.segments()).findLast((first) => first <= index) ?? index;
 
+/** Returns the damage in the segment that begins at this index, or undefined if the segment is intact. */
 export async function examineSegment(parts: LogScrubParts, segment: number): Promise<Damage | undefined> {
   const range = await findDamagedRange(parts, segment);
   if (range === undefined) return undefined;
@@ -79,7 +86,10 @@ async function findDamagedRange(parts: LogParts, segment: number) {
   return range && range.first >= (await readHead(parts)).head.first ? range : undefined;
 }
 
-/** It begins in the segment before, because a header contains the hash of the one before it. */
+/**
+ * Yields the damaged spans of a segment. Reading begins in the previous segment, because each header contains
+ * the hash of the header before it.
+ */
 async function* readDamaged(parts: LogParts, head: Head, segment: number): AsyncGenerator<Span> {
   if (segment < head.first) return;
   for await (const span of readSpans(parts, head, segment - 1)) {
@@ -102,7 +112,8 @@ async function* readSpans(parts: LogParts, head: Head, from: number): AsyncGener
     for (const [i, first] of starts.entries()) {
       const segment = segments.findLast((each) => each <= first) ?? first;
       const span = { segment, first, end: starts[i + 1] ?? end, isIntact: false, previous, remains };
-      // A header does not contain its index, so only the span that touches the successor may take it.
+      // A header does not contain its own index, so the successor is evidence only for the span directly
+      // before it.
       yield span.end === end ? { ...span, successor } : span;
     }
   }
@@ -135,7 +146,7 @@ async function* readSpans(parts: LogParts, head: Head, from: number): AsyncGener
   if (next < head.size) yield* gapUpTo(head.size, { link: head.last, time: head.lastTime });
 }
 
-/** Whether the block is an intact one that `lockholm audit repair` has put in the place of lost entries. */
+/** Returns whether the block is an intact placeholder that `lockholm audit repair` wrote for lost entries. */
 function isPlaceholder(row: InspectedBlock): boolean {
   if (!row.isLost || row.isFrameDamaged) return false;
   try {
@@ -146,7 +157,7 @@ function isPlaceholder(row: InspectedBlock): boolean {
   }
 }
 
-/** Reads the backup's blocks once, for spans that are asked for in order. */
+/** Reads the backup's blocks in a single pass. Spans must be requested in ascending order. */
 class BlockStream implements AsyncDisposable {
   readonly #blocks: AsyncGenerator<JournalBlock> | undefined;
   #current: JournalBlock | undefined;

@@ -1,7 +1,8 @@
 /**
- * Examines suspects, mends what is damaged, and records the outcome. Every node has a mender, which also
- * works while the server is held. That is safe because a repair only puts back bytes that the server once
- * wrote.
+ * Examines suspects (items that appear damaged), repairs confirmed damage, and records the outcome.
+ *
+ * This runs on every node, even in recovery mode. That is safe because a repair only restores bytes that the
+ * server itself once wrote.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -19,14 +20,17 @@ import { BACKGROUND_SHARE, Throttle } from './throttle.ts';
 export const DATA_REPAIRED = 'DataRepaired';
 export const DATA_DAMAGED = 'DataDamaged';
 
-/** An item without a good copy is tried again after this time, however often it is read. */
+/** An item without a good copy is retried only after this time, no matter how often reads report it. */
 export const RETRY_LOST_MS = 600_000;
 const RETRY_FAILED_MS = 30_000;
-/** Calls fail until their repair, so it waits for the throttle no longer than this. */
+/** Limits the throttle's pause, because calls that need a damaged item fail until it is repaired. */
 const MAX_PAUSE_MS = 600_000;
-/** One damaged item often hides another, so a few quick repairs follow each other without a pause. */
+/** The throttle's burst allowance. One repair often reveals more damage, so a few may run without a pause. */
 const CREDIT_MS = 120_000;
-/** The checks find whatever does not fit. */
+/**
+ * Limits the queue of reported suspects. Further reports are dropped, and the periodic checks find them
+ * later.
+ */
 const MAX_REPORTS = 1000;
 
 export type Side = 'server' | 'backup';
@@ -45,26 +49,30 @@ export interface MenderParts {
 type Outcome = { readonly state: 'intact' } | (Pick<Finding, 'name' | 'reason'> & { readonly state: State });
 type State = 'mended' | Finding['state'];
 
+/** Repairs the suspects that checks and failed reads report, one batch at a time. */
 export class Mender {
-  /** The repairs of this process. */
+  /** The number of repairs that this process has made. */
   readonly repaired: Record<Side, number> = { server: 0, backup: 0 };
   /**
-   * Is called after each batch that has repaired something, or has found that a damaged item is gone. It
-   * MUST NOT wait for the mender.
+   * Called after each batch that repaired an item, or that cleared an earlier finding. The callback MUST NOT
+   * wait for another repair, because that would deadlock.
    */
   afterRepairs: ((repaired: readonly Suspect[]) => Promise<void>) | undefined;
   readonly #parts: MenderParts;
   readonly #turns = new TaskQueue();
   readonly #reports = new Map<string, Suspect>();
-  /** The suspects whose repair has failed, until they are reported again. */
+  /** The suspects whose repair failed. A timer reports them again. */
   readonly #failed = new Map<string, Suspect>();
   /** When each item was last found to have no good copy, by `performance.now`. */
   readonly #lost = new LruCache<number>({ entries: MAX_REPORTS, bytes: MIB, sizeOf: smallValue });
   readonly #throttle = new Throttle(MAX_PAUSE_MS, CREDIT_MS);
   readonly #idle = new Throttle(0);
-  /** The key of the suspect that is being examined, which the examination's own reads may report again. */
+  /**
+   * The key of the suspect that is being examined. Reports of it are ignored, because the examination's own
+   * reads cause them.
+   */
   #current: string | undefined;
-  /** The number of reports that are being mended. */
+  /** The number of reports that are being repaired. */
   #taken = 0;
 
   constructor(parts: MenderParts) {
@@ -76,7 +84,7 @@ export class Mender {
     return this.#reports.size + this.#taken;
   }
 
-  /** Has a suspect examined soon. A read that has failed calls this, so it does no work itself. */
+  /** Queues a suspect for examination, and returns immediately. Failed reads call this. */
   readonly report = (suspect: Suspect): void => {
     const key = keyOf(suspect);
     const isKnown = performance.now() - (this.#lost.get(key) ?? -RETRY_LOST_MS) < RETRY_LOST_MS;
@@ -86,8 +94,9 @@ export class Mender {
   };
 
   /**
-   * Mends what is reported, until the signal aborts. The first reports are taken at once. Later ones wait for
-   * the throttle, because a lookup can read a whole snapshot, and a database writer can damage rows at will.
+   * Repairs reported suspects until the signal aborts. The first reports are handled immediately. Later ones
+   * are throttled, because a lookup can read a whole snapshot, and an attacker with write access to the
+   * database can damage any number of rows.
    */
   async run(signal: AbortSignal): Promise<void> {
     for (const { interrupt } of [this.#throttle, this.#idle]) signal.addEventListener('abort', interrupt);
@@ -106,12 +115,14 @@ export class Mender {
     stopRetrying();
   }
 
-  /** Examines and mends suspects. Rejects if one cannot be examined because of an outage. */
+  /** Examines and repairs suspects. Rejects if one cannot be examined because of an outage. */
   async mend(suspects: readonly Suspect[], signal?: AbortSignal): Promise<void> {
     await this.#mendAll(suspects, signal);
   }
 
-  /** Mends what has been reported so far, and returns what it has repaired. It never rejects. */
+  /**
+   * Repairs the suspects that have been reported so far, and returns those that were repaired. Never rejects.
+   */
   async mendReported(signal?: AbortSignal): Promise<readonly Suspect[]> {
     const suspects = [...this.#reports.values()];
     this.#reports.clear();
@@ -132,7 +143,7 @@ export class Mender {
     return this.#record(suspect, { state: 'mended', name });
   }
 
-  /** Records damage that another part of the server has examined. */
+  /** Repairs and records damage that another part of the server has already confirmed. */
   async note(suspect: Suspect, { name, mend }: Damage): Promise<void> {
     await this.#record(suspect, { state: (await mend()) ? 'mended' : 'lost', name });
   }
@@ -145,7 +156,7 @@ export class Mender {
       for (const suspect of suspects) {
         signal?.throwIfAborted();
         const outcome = await this.#attempt(suspect, suspects);
-        // A stop closes the repository, which says nothing about the item.
+        // Shutdown closes the repository, so a failure during shutdown is not recorded as a finding.
         if (outcome.state === 'mended') repaired.push(suspect);
         else signal?.throwIfAborted();
         if (outcome.state === 'pending') failed.push(suspect);
@@ -162,7 +173,10 @@ export class Mender {
     });
   }
 
-  /** Only the leader can mend the backup, so its job retries those files. */
+  /**
+   * Schedules a retry for suspects on the server. Files of the backup are left to the scrub job, because only
+   * the leader can repair them.
+   */
   #retry(suspects: readonly Suspect[]): void {
     for (const suspect of suspects)
       if (sideOf(suspect) === 'server' && this.#failed.size < MAX_REPORTS)
@@ -205,7 +219,7 @@ export class Mender {
     await journal(DATA_REPAIRED, factsOf(item));
   }
 
-  /** Each finding is logged once, and again only if it changes. */
+  /** Stores and logs a finding, unless the same finding is already stored. */
   async #recordFinding(finding: Finding): Promise<void> {
     const { records, journal, log } = this.#parts;
     const { suspect, name, state, reason } = finding;

@@ -1,4 +1,7 @@
-/** The operations behind `lockholm admin scrub`. Any node answers them, and the leader does the work. */
+/**
+ * The operations behind `lockholm admin scrub`, which start a scrub (a check of all stored data) and report
+ * its results. Any node can answer them, but the leader runs the checks.
+ */
 
 import {
   count,
@@ -35,7 +38,7 @@ const item = {
 
 const description = structure(
   {
-    /** Whether a request has checks left to do. */
+    /** Whether a requested scrub is still running. */
     IsRunning: flag,
     /** The time of the last request. */
     Requested: text,
@@ -59,9 +62,9 @@ const description = structure(
       structure({ ...item, State: oneOf('lost', 'pending', 'unreadable'), Reason: text }, ['Reason']),
     ),
     Unlisted: count,
-    /** The items in which reads on this node have met damage, and which have not been examined yet. */
+    /** The number of items that failed reads on this node have reported, and that await examination. */
     Waiting: count,
-    /** The last 100. */
+    /** The last 100 repairs. */
     Repairs: listOf(structure(item)),
     /** Why garbage collection has stopped on this node, with the next step. */
     Inconsistency: text,
@@ -77,14 +80,14 @@ export interface ScrubApiParts extends CorruptionParts {
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   readonly mender: Pick<Mender, 'waiting'>;
   readonly hasBackup: boolean;
-  /** Tells the job of a new request, if it runs in this process. */
+  /** Notifies the scrub job of a new request, if the job runs in this process. */
   readonly wake: () => void;
 }
 
 const isRunning = (request: ScrubRequest | undefined, progress: Progress): boolean =>
   request?.id !== progress.request || Object.values(progress.passes).some(({ isRequested }) => isRequested);
 
-/** Has all checks run now. If a request of the same kind is still running, it joins that one. */
+/** Requests that all checks run now. If a request with the same options is still running, none is added. */
 export const startScrub = ({ records, wake, ...parts }: ScrubApiParts) =>
   operatorOperation({
     name: 'StartScrub',
@@ -93,7 +96,8 @@ export const startScrub = ({ records, wake, ...parts }: ScrubApiParts) =>
     readOnly: false,
     audit: ['InBackground', 'IgnoreBudget'],
     async run({ InBackground = false, IgnoreBudget = false }, { time }) {
-      // The fault may have been in a cable or in memory, and a check that passes ends the alert.
+      // Check a corrupt database again. The fault may have been in a cable or in memory, and a successful
+      // check clears the alert.
       if (parts.store.damage() !== undefined) await requireIntactStructure(parts);
       const [last, progress] = await Promise.all([records.request(), records.progress()]).catch(
         blameCorruption(parts),
@@ -121,9 +125,11 @@ export const describeScrub = ({ records, deletionGuard, mender, hasBackup, ...pa
     readOnly: true,
     audit: [],
     async run() {
-      // The findings of a corrupt database would suggest giving up items that a restore brings back.
+      // Do not list the findings of a corrupt database. The operator might mark items as lost that a restore
+      // would recover.
       requireNoCorruption(parts);
-      // The findings are read last, so that they are complete if the count and the progress say so.
+      // Read the findings last, so that they are complete whenever `Waiting` and `IsRunning` show no
+      // remaining work.
       const { waiting } = mender;
       const [request, progress] = [await records.request(), await records.progress()];
       const { listed, unlisted } = await records.firstFindings(MAX_LISTED);

@@ -1,4 +1,4 @@
-/** The alerts for damage that the scrub could not repair. */
+/** The alerts for a corrupt database, and for damaged data that the scrub could not repair. */
 
 import type { DeletionGuard } from '../platform/database/deletion-guard.ts';
 import type { Problems } from '../platform/service/problems.ts';
@@ -12,7 +12,7 @@ const COUNTED = 100;
 export interface WatchedScrub extends CorruptionParts {
   readonly records: ScrubRecords;
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
-  /** Returns why the backup removes nothing, if damage has stopped its pruning. */
+  /** Returns why the backup is not being pruned, if damage is the cause. */
   readonly pruningStopped: () => string | undefined;
 }
 
@@ -50,7 +50,7 @@ export const failingChecks = ({ progress, unreadable }: ScrubState): readonly st
   ...(unreadable > 0 ? [`scrub of ${unreadable} unreadable items`] : []),
 ];
 
-/** The status names no object, so this only counts them. */
+/** Summarizes the damage as counts by kind and place. The server's status must not contain object names. */
 function describe({ damaged, unlisted, inconsistency }: ScrubState): readonly string[] {
   const where = ({ suspect, place }: Finding) =>
     `${NOUNS[suspect.kind]} of the ${sideOf(suspect)} in ${place}`;
@@ -86,7 +86,7 @@ export const scrubProblems: Problems<WatchedScrub, ScrubState> = {
       advice:
         '`lockholm admin scrub --report` names it, with the next steps. Check the disk that it names, and find out who can write there.',
       detect({ pruningStopped, store }, state) {
-        // DatabaseCorrupt already says that pruning has stopped.
+        // The alert DatabaseCorrupt already reports that pruning has stopped.
         const stopped = store.damage() === undefined ? pruningStopped() : undefined;
         const kept = stopped && `deleted keys and objects stay in the backup meanwhile, because ${stopped}`;
         return [...(state ? describe(state) : []), ...(kept ? [kept] : [])].join('; ') || undefined;

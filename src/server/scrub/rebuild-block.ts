@@ -1,4 +1,7 @@
-/** Makes a damaged block of the journal again, from what is left of it and from the backup's entries. */
+/**
+ * Rebuilds a damaged block of the audit log, byte for byte, from its remains and from the backup's entries.
+ * log.ts explains why the result can be trusted.
+ */
 
 import { hash } from 'node:crypto';
 import { yieldIfDue } from '../../base/scheduling/time-slice.ts';
@@ -8,18 +11,24 @@ import { BLOCK_MAX, type BlockHeader, encodeBlock, recordSize } from '../platfor
 import { buildBlock } from '../platform/audit/journal/head.ts';
 import type { BlockRow, NewBlock } from '../platform/audit/journal/store.ts';
 
-/** A block is numbered within this time after its last event, or else just before the next block. */
+/**
+ * How far to search for a header's time. A block is assumed to be numbered at most this long after its last
+ * event, or at most this long before the next block.
+ */
 const SEARCH_MS = 60_000;
 
-/** Says what a block must be. Without `header` or `successor`, it cannot be rebuilt. */
+/** The evidence that identifies the original block. A rebuild needs `header` or `successor`. */
 export interface BlockWitness {
   readonly first: number;
   readonly end: number;
   /** The header, if it is authentic. */
   readonly header?: Buffer;
-  /** The hash of the header according to the next block or the head, and the time of that. */
+  /**
+   * The hash of this block's header as recorded by the next block or the journal's head, and that record's
+   * time.
+   */
   readonly successor?: { readonly link: string; readonly time: number } | undefined;
-  /** The hash of the header before it, if that is known. */
+  /** The hash of the previous block's header, if known. */
   readonly previous?: string | undefined;
   /** The block as it is stored. None of it is trusted. */
   readonly remains: Pick<BlockRow, 'header' | 'data'> | undefined;
@@ -27,7 +36,10 @@ export interface BlockWitness {
 
 type Block = Omit<NewBlock, 'mac'>;
 
-/** Returns undefined unless it finds the original. The backup is read only if the stored data is wrong. */
+/**
+ * Returns the original block, or undefined if it cannot be rebuilt. The backup is read only if the stored
+ * data is wrong.
+ */
 export async function rebuildBlock(
   witness: BlockWitness,
   backup: () => AsyncIterable<JournalBlock>,
@@ -38,7 +50,10 @@ export async function rebuildBlock(
   return data && blockWith(data, witness);
 }
 
-/** A restore packs the same entries into other blocks, so the backup's may begin and end elsewhere. */
+/**
+ * Returns the block's data according to the backup. A restore regroups the same entries into different
+ * blocks, so the backup's block boundaries may differ from the server's.
+ */
 async function dataOf(blocks: AsyncIterable<JournalBlock>, { first, end }: BlockWitness) {
   const entries: JournalEntry[] = [];
   let bytes = 0;
@@ -68,7 +83,10 @@ async function blockWith(data: Buffer, witness: BlockWitness): Promise<Block | u
   return header && JSON.parse(String(header)).digest === digest ? { ...built, header, data } : undefined;
 }
 
-/** The events determine all of a header except its time, which is that of numbering. So this tries times. */
+/**
+ * Searches for the header whose hash the successor recorded. The events determine the whole header except the
+ * time at which the block was numbered, so the search tries one candidate time after another.
+ */
 async function findHeader(known: BlockHeader, { successor, previous, remains }: BlockWitness) {
   if (successor === undefined) return undefined;
   const text = String(remains?.header ?? '');

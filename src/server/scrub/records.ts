@@ -1,4 +1,6 @@
-/** The rows in which the scrub keeps its progress and its results: docs/internals/scrub.md, "Records". */
+/**
+ * Stores the scrub's requests, progress, findings and repairs as rows: docs/internals/scrub.md, "Records".
+ */
 
 import { hash } from 'node:crypto';
 import { canonicalJson } from '../../base/text/canonical-json.ts';
@@ -10,7 +12,10 @@ import { scanSkippingDamage } from '../platform/database/scan-all.ts';
 import { defineTable, untypedTable } from '../platform/database/table.ts';
 import type { Suspect } from './contract.ts';
 
-/** They describe this copy of the data, so a restored server begins without them. */
+/**
+ * The table is not backed up: its rows describe this copy of the data, so a restored server starts without
+ * them.
+ */
 export const scrubTable = defineTable<object>({ ...untypedTable('scrub'), sinceSchema: 15, backup: 'never' });
 
 /** An operator's request to run all checks now. */
@@ -26,14 +31,14 @@ export interface ScrubRequest {
 export interface Pass {
   readonly started: number;
   readonly ended?: number | undefined;
-  /** When a pass last ended. */
+  /** When the last complete pass ended. */
   readonly completed?: number | undefined;
   readonly cursor?: string | undefined;
   readonly items: number;
   readonly bytes: number;
-  /** Set while the request waits for it. */
+  /** Set while an operator's request is waiting for this pass. */
   readonly isRequested?: boolean | undefined;
-  /** Why its last step failed. */
+  /** The error message, if the last step failed. */
   readonly failure?: string | undefined;
   /** The bytes that a metered check has read in the month that began at `since`. */
   readonly spent?: { readonly since: number; readonly bytes: number } | undefined;
@@ -42,24 +47,28 @@ export interface Pass {
 }
 
 export interface Progress {
-  /** The id of the last request that the leader has taken. */
+  /** The id of the last request that the leader has started. */
   readonly request?: string | undefined;
   readonly passes: Readonly<Record<string, Pass>>;
 }
 
+/** An item that was found damaged or was repaired. */
 export interface Item {
   readonly suspect: Suspect;
   readonly name: string;
-  /** The folder, database or bucket that has it. */
+  /** The folder, database or bucket that holds the item. */
   readonly place: string;
   readonly time: number;
 }
 
+/** An item that the scrub could not repair or could not check. */
 export interface Finding extends Item {
   /**
-   * `lost`: the other side has no good copy. `pending`: the repair has failed, for example in an outage.
-   * `unreadable`: the item could not be examined, so it is not known to be damaged. `given-up`: the loss was
-   * accepted.
+   * Why the item is not repaired:
+   * - `lost`: no good copy exists.
+   * - `pending`: the repair failed, for example during an outage.
+   * - `unreadable`: the item could not be examined, so it may or may not be damaged.
+   * - `given-up`: the operator has accepted the loss.
    */
   readonly state: 'lost' | 'pending' | 'unreadable' | 'given-up';
   readonly reason?: string | undefined;
@@ -67,12 +76,16 @@ export interface Finding extends Item {
 
 export const REQUEST_ROW = 'request';
 const FINDING = 'finding/';
-/** The journal has all repairs. */
+/** The number of recent repairs that are stored for the report. The audit log has all of them. */
 const REPAIRS_KEPT = 100;
 
-/** Identifies a suspect. It is a hash, because the id of a row can be too long for a part of another. */
+/**
+ * Returns a key that identifies a suspect. It is a hash, because a row's id can be too long to embed in
+ * another id.
+ */
 export const keyOf = (suspect: Suspect): string => hash('sha256', canonicalJson(suspect), 'base64url');
 
+/** Reads and writes the rows of the scrub's table. Updates are retried on conflict. */
 export class ScrubRecords {
   readonly #rows: Rows;
   readonly #store: Pick<Store, 'get' | 'commit'>;
@@ -113,7 +126,7 @@ export class ScrubRecords {
     return (await this.#read<Finding>(FINDING + keyOf(suspect)))?.value;
   }
 
-  /** With undefined, it removes the suspect's finding. */
+  /** Stores the suspect's finding, or removes it if `finding` is undefined. */
   setFinding(suspect: Suspect, finding: Finding | undefined): Promise<void> {
     return this.#update(FINDING + keyOf(suspect), () => finding);
   }
@@ -123,7 +136,10 @@ export class ScrubRecords {
       yield value;
   }
 
-  /** Returns the first findings that were not given up, and how many others follow them. */
+  /**
+   * Returns the first `limit` findings, without those whose loss was accepted, and the number of further
+   * findings.
+   */
   async firstFindings(limit: number): Promise<{ listed: readonly Finding[]; unlisted: number }> {
     const page = await this.#rows.scanPastDamage(scrubTable.as<Finding>(), FINDING, { limit });
     const all = page.length < limit ? page.length : await this.#rows.count(scrubTable, FINDING);
@@ -133,7 +149,10 @@ export class ScrubRecords {
     return { listed, unlisted: Math.max(0, all - page.length) };
   }
 
-  /** A damaged record is removed, because the checks find all of it again. */
+  /**
+   * Reads a record. A damaged record is deleted and treated as absent, because the checks will repeat its
+   * findings.
+   */
   async #read<T extends object>(id: string): Promise<Stored<T> | undefined> {
     try {
       return await this.#rows.get(scrubTable.as<T>(), id);

@@ -1,14 +1,16 @@
 /**
- * The operations behind `lockholm recover --rows`, for what the scrub may not decide alone:
- * docs/operations/rollback-recovery.md, "Refused rows".
+ * The operations behind `lockholm recover --rows`, which handle the rows that the scrub must not repair
+ * without the operator: docs/operations/rollback-recovery.md, "Refused rows".
  *
- * A row that is authentic or absent, but contradicts the journal, is not repaired automatically, because the
- * journal may be the side that lost its end. The operator can have the backup's copy put back. That needs no
- * approval, since it only restores the state that the journal has. Accepting a row as it is, or giving up a
- * damaged one, can undo a revocation, and needs the custodians.
+ * The server refuses a row whose state contradicts the audit log, for example an old version or a missing
+ * row. Such a row is not repaired automatically, because it may be the audit log that lost its last entries.
+ * The operator has two options:
+ * - Restore the backup's copy. This needs no approval, because it only restores the state in the audit log.
+ * - Accept the row as it is, or mark a damaged row as lost. This can undo a revocation, so the custodians
+ *   must approve.
  *
- * If the database is corrupt, a row may only be hidden, and a restore brings it back. Rows can then be put
- * back, but never accepted or given up.
+ * If the database is corrupt, a row that seems missing may only be unreachable, and a restore would recover
+ * it. In that case rows can be restored from the backup, but never accepted or marked as lost.
  */
 
 import { hash } from 'node:crypto';
@@ -54,7 +56,7 @@ const digestInput = structure({ Digest: { type: 'string', max: 64 } });
 const checked = structure(
   {
     Count: count,
-    /** The first 1,000. A `damaged` row had no good copy when the scrub last looked. */
+    /** The first 1,000 rows. `damaged` means that the scrub found no good copy on its last attempt. */
     Rows: listOf(
       structure({
         Table: text,
@@ -67,15 +69,20 @@ const checked = structure(
     IsBackupUnavailable: flag,
     /** Names the damaged entries of the audit log that have no good copy. */
     LostEntries: listOf(text),
-    /** Whether the states of some rows are lost, so that not all such rows can be listed. */
+    /**
+     * Whether the audit log has lost the expected states of some rows, so that the list may be incomplete.
+     */
     Incomplete: flag,
-    /** Whether the server serves only its operator until it is restarted. */
+    /** Whether the server is in recovery mode, in which it serves only the operator until it is restarted. */
     Held: flag,
     /** Identifies exactly these rows, in the states in which they were found. */
     Digest: text,
     /** The cause and the next step, if the database is corrupt. */
     Corruption: text,
-    /** The command that restores an earlier TIME, if this is a single server with a repository. */
+    /**
+     * The command that restores to an earlier TIME. Present only for a single server with a backup
+     * repository.
+     */
     RestoreCommand: text,
   },
   ['Corruption', 'RestoreCommand'],
@@ -154,7 +161,7 @@ const acceptRows = (parts: RecoveryParts) =>
     output: structure({ Count: count }),
     readOnly: false,
     approval: {
-      // Every tenant gets these sentences, so they name no row.
+      // Every tenant receives this description, so it must not name any row.
       async describe({ Digest }) {
         const { refused, damaged, blocks, isIncomplete } = await requireSame(parts, Digest);
         const effects = [
@@ -173,7 +180,8 @@ const acceptRows = (parts: RecoveryParts) =>
       await requireIntactStructure(parts);
       const { refused, damaged, blocks, isIncomplete } = await requireSame(parts, Digest);
       await copyEventTo('all', call, rows);
-      // The record of an earlier acceptance cannot be read or replaced while it is unusable itself.
+      // If the row that records acceptances is itself refused or damaged, it can be written only after this
+      // acceptance.
       const isRecordUnusable = [...refused, ...damaged].some(
         ({ table, id }) => table === acceptedTable.name && id === ACCEPTED_ROW,
       );
@@ -201,7 +209,8 @@ async function findUnusable({ freshRows, records, repairs }: RecoveryParts) {
     const { suspect, state } = finding;
     if (state !== 'lost' || damaged.length >= MAX_LISTED) continue;
     if (suspect.kind === 'log') blocks.push(finding);
-    // Without complete states, a deciding row is not repaired although it may have a good copy.
+    // If the audit log's state for a row is unknown, the scrub cannot repair the row even if a good copy
+    // exists. So do not offer to delete it.
     if (suspect.kind !== 'row' || (await freshRows.stateInJournal(suspect)) === 'unknown') continue;
     const row = await repairs.readDamaged(suspect);
     if (row !== undefined) damaged.push(row);
@@ -218,6 +227,10 @@ async function findUnusable({ freshRows, records, repairs }: RecoveryParts) {
   };
 }
 
+/**
+ * Returns the unusable rows. Throws RowsChangedException unless they are exactly those that `digest`
+ * identifies.
+ */
 async function requireSame(parts: RecoveryParts, digest: string) {
   const found = await findUnusable(parts);
   if (found.digest === digest && found.hasAny) return found;
@@ -228,11 +241,11 @@ async function requireSame(parts: RecoveryParts, digest: string) {
 }
 
 /**
- * Returns the backup's copies that have the journal's state, by key. A stored row that is newer than its copy
- * is left out, because it may be a change that only the database still has.
+ * Returns the backup's copies whose state matches the audit log, by key. A copy is omitted if the stored row
+ * is at least as new, because the stored row may be a change that only the database still has.
  *
- * Damaged rows are looked up again, and need the same witness as in the scrub. Their findings may be old, for
- * example from a time when the states were incomplete.
+ * Damaged rows are looked up again, and their copies need the same corroborating evidence as in the scrub.
+ * Their findings may be outdated, for example if the audit log's row states were incomplete at the time.
  */
 async function findCopies(
   { freshRows, repairs }: RecoveryParts,
@@ -250,8 +263,9 @@ async function findCopies(
 }
 
 /**
- * Removes the damaged rows, and writes the stand-ins of damaged and missing ones. Returns the states that the
- * journal must accept. Until it has, those rows are refused, so an interruption gives no access.
+ * Marks rows as lost: deletes the damaged rows, and writes placeholders for damaged and missing rows if their
+ * table defines one. Returns the states that the audit log must accept. Until it has accepted them, those
+ * rows are refused, so an interruption grants no access.
  */
 async function giveUp(
   { freshRows, repairs }: RecoveryParts,

@@ -1,4 +1,7 @@
-/** Checks the files of the backup repository. Its writer knows how to read them, and how to replace them. */
+/**
+ * Adapts the backup's own verification and repair to the scrub. The backup writer does the actual reading and
+ * replacing of the repository's files.
+ */
 
 import type { BackupCopies, MendedFile } from '../backup/copies/contract.ts';
 import { type Check, type Damage, inBatches, type Step, type Suspect } from './contract.ts';
@@ -12,6 +15,9 @@ export interface RepositoryParts {
 
 const suspectOf = (file: string): Suspect => ({ kind: 'backup', file });
 
+/**
+ * Returns two checks of the backup repository: one looks for missing files, and the other reads every file.
+ */
 export const repositoryChecks = ({ copies, isBucket, everyMs }: RepositoryParts): readonly Check[] => [
   {
     name: 'listing of the backup',
@@ -38,7 +44,10 @@ export const repositoryChecks = ({ copies, isBucket, everyMs }: RepositoryParts)
   },
 ];
 
-/** Turns work that reports its steps into a generator. Each report resolves when the next step is wanted. */
+/**
+ * Converts a function that reports steps through a callback into a generator. The callback's promise resolves
+ * when the consumer requests the next step.
+ */
 async function* stepsOf(
   work: (report: (step: Step) => Promise<void>) => Promise<void>,
 ): AsyncGenerator<Step> {
@@ -67,7 +76,10 @@ async function* stepsOf(
   }
 }
 
-/** Mends files of the repository. The writer examines and mends in one call, which takes a snapshot. */
+/**
+ * Repairs files of the backup repository. The backup writer examines and repairs a whole batch in one call,
+ * which takes a snapshot.
+ */
 export class RepositoryRepairs {
   readonly #copies: Pick<BackupCopies, 'mend'> | undefined;
   readonly #records: Pick<ScrubRecords, 'repairs'>;
@@ -90,7 +102,10 @@ export class RepositoryRepairs {
     return result && this.#damageOf(result);
   }
 
-  /** Returns the damage that the writer has met and dealt with, unless it is known already. */
+  /**
+   * Converts a result that the backup writer has reported into damage. Returns undefined if this class
+   * requested that repair, or if it is already recorded.
+   */
   async reportedBy(result: MendedFile): Promise<Damage | undefined> {
     return this.#asked.includes(result.name) ? undefined : this.#damageOf(result);
   }
@@ -104,7 +119,10 @@ export class RepositoryRepairs {
     }
   }
 
-  /** A superseded file stays damaged until it is pruned, and counts only once. */
+  /**
+   * Converts a result into damage. A file that a new snapshot has superseded stays damaged until it is
+   * pruned, so it is reported only the first time.
+   */
   async #damageOf({ name: file, outcome }: MendedFile): Promise<Damage | undefined> {
     const name = `file ${file}${outcome === 'superseded' ? ', by a new snapshot' : ''}`;
     const isKnown =

@@ -1,9 +1,10 @@
 /**
- * Checks the MACs of all rows, and puts the backup's copy in the place of a damaged one.
+ * Checks the MACs of all database rows, and replaces a damaged row with its copy from the backup.
  *
- * That copy is authentic, but the backup may lag, or an intruder may have removed its newest points. A
- * database writer could then damage a revoked right in order to get its earlier state back. So a copy needs a
- * second witness that it is the row which was damaged. See `isWitnessed`.
+ * An authentic copy is not necessarily current: the backup may lag, or an attacker may have removed its
+ * newest recovery points. An attacker with write access to the database could then damage the row of a
+ * revoked permission, so that the repair brings back its earlier state. A copy is therefore used only with
+ * corroborating evidence that it equals the row that was damaged. See `isWitnessed`.
  */
 
 import { type Clock, DAY_MS } from '../../base/clock.ts';
@@ -26,9 +27,10 @@ import type { Check, Damage, RowSuspect, Step, Suspect } from './contract.ts';
 const PAGE = 200;
 
 /**
- * Whether a row is in no backup, and the server can do without it or writes it again. None of these is
- * deciding, so a database writer could as well delete it. Without its row, a leader's commits fail, and the
- * nodes elect another.
+ * Returns whether a damaged row can simply be deleted. Such a row is in no backup, and the server either does
+ * not need it or writes it again. Authorization depends on none of these rows, so an attacker who can damage
+ * one could just as well delete it. If the leader's row is deleted, its commits fail and the nodes elect a
+ * leader again.
  */
 const isDisposable = ({ table, id }: RowRef, tables: RowParts['tables']): boolean =>
   table === leaderTable.name ||
@@ -44,7 +46,10 @@ export interface RowParts {
   readonly copies: Pick<BackupCopies, 'findRows'> | undefined;
 }
 
-/** The store also compares each page of deciding rows with the journal, and raises its own alarm. */
+/**
+ * Returns the daily check of every row's MAC. For the rows that authorization depends on, the store also
+ * compares each scanned page with the audit log, and raises its own alert.
+ */
 export const rowsCheck = ({
   store,
   authenticator,
@@ -71,6 +76,7 @@ export const rowsCheck = ({
   },
 });
 
+/** Confirms that a row is damaged, and replaces it with a corroborated copy from the backup. */
 export class RowRepairs {
   readonly #parts: RowParts;
   /** A lookup can read a whole snapshot, so the suspects of a batch share one. */
@@ -101,7 +107,7 @@ export class RowRepairs {
       await recordTampering(rows, ref, clock.now());
   }
 
-  /** Returns the row as it is stored, if its MAC is wrong. */
+  /** Returns the stored row if its MAC is wrong, or undefined if the row is intact or absent. */
   async readDamaged(ref: RowRef): Promise<Row | undefined> {
     const { freshRows, authenticator } = this.#parts;
     if (!hasRowMacs(ref.table)) return undefined;
@@ -110,8 +116,8 @@ export class RowRepairs {
   }
 
   /**
-   * Returns the backup's authentic copies of the rows, by key: the copy with the journal's state if the
-   * journal knows the row, and otherwise the newest.
+   * Returns the backup's authentic copies of the rows, by key. If the audit log has a state for a row, this
+   * looks for the copy with that state, and otherwise for the newest copy.
    */
   async lookUp(refs: readonly RowRef[]): Promise<ReadonlyMap<string, Row>> {
     const { copies, authenticator, freshRows } = this.#parts;
@@ -128,9 +134,12 @@ export class RowRepairs {
   }
 
   /**
-   * For a deciding row, the witness is the journal, which knows its current state. For any other, it is the
-   * damaged row. A flipped bit spares either its MAC, or its version and content, and each of those
-   * identifies one state. A database writer who supplies an old one could as well put back the whole old row.
+   * Returns whether there is corroborating evidence that the backup's `copy` is the row's current state.
+   *
+   * For a row that authorization depends on, the evidence is the audit log, which records the current state.
+   * For any other row, it is the damaged row `found`. A flipped bit leaves either the MAC intact, or the
+   * version and content, and either identifies one state. An attacker could plant an old MAC or old content,
+   * but could just as well write back the whole old row.
    */
   async isWitnessed(copy: Row, found: Row | undefined): Promise<boolean> {
     const current = await this.#parts.freshRows.stateInJournal(copy);
@@ -140,7 +149,7 @@ export class RowRepairs {
     );
   }
 
-  /** Returns the row that takes the place of a lost one, if its table has such rows. */
+  /** Returns the placeholder for a lost row, or undefined if its table defines none. */
   async standInFor({ table, id }: RowRef, now: number): Promise<Row | undefined> {
     const { tables, authenticator } = this.#parts;
     const value = tables.allTables.find(({ name }) => name === table)?.standIn?.(id, now);

@@ -1,4 +1,8 @@
-/** Connects the scrub with the parts of a front. */
+/**
+ * Assembles the scrub, the background task that finds and repairs damaged data, inside the API process. This
+ * file lists the checks, routes each kind of suspect to its repair code, and subscribes to the failed reads
+ * of other components.
+ */
 
 import { join } from 'node:path';
 import { DAY_MS } from '../../base/clock.ts';
@@ -47,9 +51,9 @@ export interface ScrubStart extends StartContext {
   readonly copies: BackupCopies | undefined;
   /** The name of the database, if it is not in the data folder. */
   readonly database: string | undefined;
-  /** Whether the repository is in use. That of a held or a restored server is not. */
+  /** Returns whether the backup repository is in use. It is not in recovery mode, or on a restored server. */
   readonly isBackupActive: () => boolean;
-  /** Whether the server is being handed over, and so must not change. */
+  /** Returns whether the server is being handed over, during which its data must not change. */
   readonly isPaused: () => boolean;
 }
 
@@ -57,9 +61,15 @@ export interface Scrub extends StartedScrub {
   readonly mender: Mender;
   /** Returns the checks that cannot finish. */
   failingChecks(): Promise<readonly string[]>;
-  /** Mends the blocks that hold the server. Returns whether a restart would now end the hold. */
+  /**
+   * Repairs the audit log blocks whose damage caused recovery mode. Returns whether a restart would now end
+   * recovery mode.
+   */
   mendHold(): Promise<boolean>;
-  /** Starts the mender and the job. `restart` is called if a repair has ended the cause of a hold. */
+  /**
+   * Starts the background checks and repairs. `restart` is called if a repair removes the cause of recovery
+   * mode.
+   */
   run(restart: () => void): void;
 }
 
@@ -68,6 +78,9 @@ export const journalTo =
   (name, facts) =>
     events.journal.append(encodeServerEvent(events, name, facts));
 
+/**
+ * Creates the scrub, and begins to collect reports of failed reads. Call `run` to start the background work.
+ */
 export async function openScrub(front: ScrubStart): Promise<Scrub> {
   const { clock, log, rows, freshRows, copies, events } = front;
   const records = new ScrubRecords(rows, front.store);
@@ -95,7 +108,8 @@ export async function openScrub(front: ScrubStart): Promise<Scrub> {
     mender,
     wake: () => leading.job?.wake(),
     hasBackup: copies !== undefined,
-    // A row or an object that stays damaged has a finding, which raises the alert without this wait.
+    // While the backup awaits a retry, report nothing here. A row or an object that stays damaged has a
+    // finding, which raises the alert anyway.
     pruningStopped: () => (copies?.awaitsRetry ? undefined : copies?.pruningStopped),
     failingChecks: async () => failingChecks(await readScrubState(records)),
     async mendHold() {
@@ -115,7 +129,7 @@ export async function openScrub(front: ScrubStart): Promise<Scrub> {
 
 type Parts = Awaited<ReturnType<typeof partsOf>>;
 
-/** The job runs only while this node leads. */
+/** Holds the scrub job, which exists once this node has become the leader. */
 interface Leading {
   job: ScrubJob | undefined;
 }
@@ -129,7 +143,7 @@ async function partsOf(front: ScrubStart, records: ScrubRecords) {
     rows,
     content: s3.content,
     listedFiles: (table, row) => s3Content.listedFiles(table, row, started),
-    // A repair is not charged to the owner, who pays for the object already.
+    // A repair is not charged to the object's owner, whose usage already includes the object.
     requireSpace: async (bytes) =>
       (await s3.disk.reserve(bytes, { grow: () => undefined, [Symbol.dispose]() {} }))[Symbol.dispose](),
     copies,
@@ -180,7 +194,7 @@ function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobPa
   const { copies, settings } = front;
   const { list } = parts.content.content;
   const isBucket = isBucketUrl(settings.backup ?? '');
-  // An examination of content reads all of it on both sides, which a bucket charges for.
+  // Examining content reads all of it from both the server and the backup, and buckets charge for reads.
   const isCostly = ({ suspect, state }: Recorded): boolean =>
     suspect.kind === 'content' && state !== 'pending' && (isBucket || list !== undefined);
   const isCheap: IsWanted = (finding) =>
@@ -214,7 +228,10 @@ function checksOf(front: ScrubStart, parts: Parts, records: ScrubRecords): JobPa
 
 type IsWanted = (finding: Recorded) => MaybePromise<boolean>;
 
-/** Examines some findings again, because the item may be gone, or its copy may be back. */
+/**
+ * Returns a check that examines earlier findings again, because the damaged item may have been deleted, or a
+ * good copy may have become available.
+ */
 const findingsCheck = (
   place: string,
   everyMs: () => number,
@@ -232,7 +249,7 @@ async function* stepsOfFindings(records: ScrubRecords, isWanted: IsWanted): Asyn
     yield (await isWanted(finding)) ? { items: 1, suspects: [finding.suspect] } : {};
 }
 
-/** Passes the damage that other parts of the front meet to the mender. */
+/** Subscribes to the damage that other components detect, and queues it for repair. */
 async function reportFailedReads(front: ScrubStart, parts: Parts, mender: Mender): Promise<void> {
   const { rows, events, tiles, copies, log, closing } = front;
   const failed = (error: unknown) => log.warn('damage that a read has met was not recorded', { error });
@@ -246,7 +263,8 @@ async function reportFailedReads(front: ScrubStart, parts: Parts, mender: Mender
   };
   const lookups: Promise<void>[] = [];
   closing.defer(rows.damage.subscribe((row) => mender.report({ kind: 'row', ...row })));
-  // The blocks that the start has met are reported at once, and `mendHold` needs them.
+  // A new subscriber immediately receives the damaged blocks that were found during startup. Wait until those
+  // are queued, because `mendHold` needs them.
   const stopReplay = events.journal.damage.subscribe((index) => lookups.push(reportEntry(index)));
   stopReplay();
   closing.defer(events.journal.damage.subscribe((index) => void reportEntry(index).catch(failed)));
@@ -283,7 +301,10 @@ function runInBackground(
   );
 }
 
-/** Whether the server is held for lack of entries, and these repairs have made its audit log whole. */
+/**
+ * Returns whether the server is in recovery mode, and these repairs have fixed the last damage in its audit
+ * log.
+ */
 async function endsHold({ freshRows }: ScrubStart, records: ScrubRecords, repaired: readonly Suspect[]) {
   if (freshRows.mode !== 'held' || !repaired.some(({ kind }) => kind === 'log')) return false;
   for await (const { suspect, state } of records.findings())
@@ -291,7 +312,10 @@ async function endsHold({ freshRows }: ScrubStart, records: ScrubRecords, repair
   return true;
 }
 
-/** A snapshot that lacks a row or an object stops pruning. After the last repair, a new one ends that. */
+/**
+ * Takes a new backup snapshot once all damage on the server is repaired. A snapshot that lacks a row or an
+ * object stops pruning, and only a complete snapshot lets pruning resume.
+ */
 async function resumePruning({ copies, leader, isBackupActive }: ScrubStart, records: ScrubRecords) {
   if (copies?.pruningStopped === undefined || !leader.isLeading || !isBackupActive()) return;
   const { listed } = await records.firstFindings(100);

@@ -1,27 +1,32 @@
+/** Limits the scrub to a fraction of the elapsed time, so that it does not slow down requests. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** In the background the scrub works for this part of the time. */
+/** The fraction of the time that the scrub may work in the background. */
 export const BACKGROUND_SHARE = 1 / 25;
-/** It works for this part while an operator waits for it. */
+/** The fraction of the time that the scrub may work while an operator is waiting for it. */
 export const HURRIED_SHARE = 1 / 2;
 /** Timers are not precise enough for pauses after less work than this. */
 const WORK_MS = 5;
 
 /**
- * Pauses in proportion to the time that work has taken. That time includes the waits for disk, database,
- * engine and event loop, and for the processes that read the repository, from their start on. So it
- * overstates what the work costs, and a busy server slows the work down.
+ * Pauses in proportion to the time that work has taken. It measures elapsed time, which includes waiting for
+ * the disk, the database, the engine and the event loop, and starting and running the processes that read the
+ * repository. It therefore overestimates the cost of the work, and the work slows down on a busy server.
  */
 export class Throttle {
   readonly #maxPauseMs: number;
   readonly #creditMs: number;
-  /** The work since the last whole pause. */
+  /** The time worked since the last completed pause. */
   #workedMs = 0;
-  /** When all work so far has taken only its share of the time, by `performance.now`. */
+  /** The `performance.now` time at which the work so far will be within its share. */
   #resumeAt = 0;
   #sleeping = new AbortController();
 
-  /** Work needs no pause while it is less than `creditMs` ahead of its share. */
+  /**
+   * @param maxPauseMs The longest pause.
+   * @param creditMs The burst allowance: how far the work may run ahead of its share without a pause.
+   */
   constructor(maxPauseMs: number, creditMs = 0) {
     this.#maxPauseMs = maxPauseMs;
     this.#creditMs = creditMs;
@@ -32,7 +37,7 @@ export class Throttle {
     return this.#workedMs >= WORK_MS && performance.now() < this.#resumeAt - this.#creditMs;
   }
 
-  /** Does work that may take `share` of the time. */
+  /** Runs `work`, and extends the next pause so that the work takes only the fraction `share` of the time. */
   async measure<T>(share: number, work: () => Promise<T>): Promise<T> {
     const began = performance.now();
     try {
@@ -52,7 +57,7 @@ export class Throttle {
     if (!this.mustPause) this.#workedMs = 0;
   }
 
-  /** Forgets the work so far. */
+  /** Cancels the pause that earlier work requires. */
   reset(): void {
     this.#resumeAt = 0;
   }

@@ -1,4 +1,8 @@
-/** Checks the bundles of the log's tree. One is rebuilt from the journal, or else taken from the backup. */
+/**
+ * Checks and repairs the stored hashes of the audit log's Merkle tree. The hashes are grouped into tiles, and
+ * full tiles into bundles. A damaged bundle is recomputed from the audit log if possible, and is otherwise
+ * copied from the backup.
+ */
 
 import type { BackupCopies } from '../backup/copies/contract.ts';
 import { BUNDLE_BYTES, BUNDLE_LEAVES } from '../log-tree/tree/bundle.ts';
@@ -44,8 +48,8 @@ export const tilesCheck = ({ rows, tiles, everyMs }: TileParts): Check => ({
 });
 
 /**
- * If the row that `read` needs is damaged, this has it mended, and reads again. Returns undefined if it stays
- * damaged, which is then a finding of its own.
+ * Calls `read`. If a row that it needs is damaged, this yields the row for repair and then retries once.
+ * Returns undefined if the row stays damaged, in which case the row has its own finding.
  */
 async function* readMended<T>(
   table: string,
@@ -63,12 +67,15 @@ async function* readMended<T>(
   return (await attempt())?.value;
 }
 
+/**
+ * Examines a bundle, and recomputes it if it is damaged. Returns damage only if the backup's copy is needed.
+ */
 export async function examineTiles(parts: TileParts, number: number): Promise<Damage | undefined> {
   const { rows, tiles } = parts;
   const record = (await readRecord(rows))?.value;
   if (record === undefined || !hasBundle(record, number)) return undefined;
   const { bundle, isIntact } = await tiles.inspect(record, number);
-  // The tiles report a rebuild themselves, because their reads do that too.
+  // `Tiles` reports a rebuild itself, because ordinary reads also trigger rebuilds.
   if (isIntact || (await tiles.rebuildIfDamaged(record, number))) return undefined;
   return {
     name: nameOfBundle(number),

@@ -1,3 +1,5 @@
+/** The operation ReadJournal, through which CLI commands read an audit log that is stored in PostgreSQL. */
+
 import { hash, timingSafeEqual } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { count, flag, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
@@ -14,14 +16,17 @@ const OWN_EVENT = '"name":"ReadJournal"';
 
 const input = structure(
   {
-    /** The content of a file in the data folder. Staff can use the socket, but may not read the journal. */
+    /**
+     * The content of the token file in the data folder. Access to the socket is not enough, because staff
+     * have that too, and must not read the audit log.
+     */
     Token: { type: 'string', sensitive: true },
-    /** Indexes; `To` is exclusive. */
+    /** The range of entry indexes. `To` is exclusive. */
     From: count,
     To: count,
     /** Events before this time may be left out, ms since the epoch. */
     Since: count,
-    /** Waits a while for an event other than a call of this operation. */
+    /** If set, the call waits up to 20 seconds for an event other than a call of this operation. */
     Wait: flag,
   },
   ['To', 'Since', 'Wait'],

@@ -1,5 +1,6 @@
 /**
- * The consequences of rows that contradict the journal: docs/operations/rollback-recovery.md, "Refused rows".
+ * Handles the consequences of refused rows, which are database rows that contradict the audit log: the limits
+ * of recovery mode, and the warnings for tenants. See docs/operations/rollback-recovery.md, "Refused rows".
  */
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import type { PipelineCall } from '../../platform/api/call.ts';
@@ -20,10 +21,13 @@ import { recipientTable } from '../../platform/service/custodians/recipients.ts'
 import { services } from '../../services/index.ts';
 import { bucketsByAccount, bucketTable } from '../../services/s3/index.ts';
 
-/** The row that says when rows were last accepted. */
+/** Holds the row that records when refused rows were last accepted. */
 export const acceptedTable = settingTable.as<{ readonly time: number }>();
 export const ACCEPTED_ROW = 'rows-accepted';
-/** An acceptance may need cosignatures, and so a new log first. */
+/**
+ * The writes that recovery mode allows. `BeginNewLog` is included because accepting rows may need
+ * cosignatures from witnesses, which may need a new log first.
+ */
 const ALLOWED_WHILE_HELD = ['StartScrub', 'PutBackRows', 'AcceptRows', 'BeginNewLog'];
 
 interface HeldCall {
@@ -32,8 +36,8 @@ interface HeldCall {
 }
 
 /**
- * A server that started on refused rows may have them in memory, so it only lets the operator read,
- * repair and accept.
+ * Throws RefusedRowError unless recovery mode allows the call. A server that started with refused rows may
+ * have them in memory, so it only lets the operator read, repair and accept.
  */
 export function requireAllowedWhileHeld({ caller, bound: { operation } }: HeldCall): void {
   if (caller.type === 'Operator' && (operation.readOnly || ALLOWED_WHILE_HELD.includes(operation.name)))
@@ -41,7 +45,10 @@ export function requireAllowedWhileHeld({ caller, bound: { operation } }: HeldCa
   throw new RefusedRowError('the server is in recovery mode because of refused rows: run lockholm recover');
 }
 
-/** Orders name accounts too, but their notice may be delayed. So tenants learn of these tables only. */
+/**
+ * The tables whose refused rows are reported to tenants. Legal orders also name accounts, but are excluded
+ * because their notice may be delayed.
+ */
 const TENANT_TABLES = new Set(
   [
     accountTable,
@@ -63,7 +70,7 @@ export async function hasRefusedRows(
   const isOwn = ({ table, id, owner }: RefusedRow) =>
     (owner ?? (table === bucketTable.name ? '' : id.split('/', 1)[0])) === account;
   if (refused.length === 0 || refused.some(isOwn)) return refused.length > 0;
-  // Only an index shows whose a removed bucket or IAM entity was.
+  // The owner of a removed bucket or IAM entity can be found only through an index.
   const isRefused = (table: string, id: string) => freshRows.refused.has(keyOf({ table, id }));
   for await (const { id } of scanAll(rows, bucketsByAccount, `${account}/`))
     if (isRefused(bucketTable.name, id.slice(account.length + 1))) return true;

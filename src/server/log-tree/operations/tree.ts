@@ -1,4 +1,7 @@
-/** The operator's calls for the tree and its checkpoints. */
+/**
+ * The operator's operations on the audit log's Merkle tree: sign a checkpoint, read the tree for
+ * verification, and begin a new log.
+ */
 
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
@@ -32,7 +35,7 @@ export const checkpointShape = structure(
     Witnesses: listOf(
       structure({ Key: text, Size: count, Cosigned: text, Problem: text }, ['Cosigned', 'Problem']),
     ),
-    /** Why the cosignatures say nothing about the log as it is now. */
+    /** Why the cosignatures may not apply to the current log, if there is a reason. */
     Doubt: text,
   },
   ['Doubt'],
@@ -103,7 +106,7 @@ export const treeOperations = (
     async run({ Prefix, Level, Index }) {
       const Tiles: Record<string, string> = {};
       for (let index = Index; index < Index + PAGE_TILES; index += 1) {
-        // The command names a damaged tile as missing, and the server's log names its bundle.
+        // Omit a damaged tile. The command reports it as missing, and the server log names its bundle.
         const hashes = await tree.tiles.read(Prefix, Level, index).catch((error: unknown) => {
           if (!(error instanceof TlogError)) throw error;
         });

@@ -1,5 +1,6 @@
 /**
- * Keeps the bytes of bundles: in the data folder of a single server, or in a table of the nodes' database.
+ * Stores bundles, the files that hold the older hashes of the audit log's Merkle tree: in the data folder of
+ * a single server, or in the database of a high-availability cluster.
  */
 import { mkdir, open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,11 +11,14 @@ import type { Queryable } from '../../platform/database/postgres/database.ts';
 
 /** A bundle's name is the hex SHA-256 of its bytes. The store does not check that. */
 export interface BundleStore {
-  /** Says where a bundle is, for messages. */
+  /** Returns a bundle's location, for messages. */
   place(name: string): string;
   /** Creates or replaces a bundle atomically, and resolves when it is durable. */
   write(name: string, bytes: Buffer): Promise<void>;
-  /** Returns fewer bytes if the bundle ends earlier, and none if it is missing or the disk cannot read it. */
+  /**
+   * Reads `size` bytes at offset `at`. Returns fewer if the bundle ends earlier, and none if it is missing or
+   * the disk cannot read it.
+   */
   read(name: string, at: number, size: number): Promise<Buffer>;
 }
 

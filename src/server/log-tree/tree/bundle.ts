@@ -1,4 +1,8 @@
-/** The bytes of a bundle, and how a tile is found: docs/internals/formats/log-tree.md, "Bundles". */
+/**
+ * Encodes bundles, and reads tiles from them. A tile holds up to 256 hashes of the audit log's Merkle tree.
+ * Tiles start as rows, and full ones are later packed into a bundle, each with a CRC-32:
+ * docs/internals/formats/log-tree.md, "Bundles".
+ */
 import { crc32 } from 'node:zlib';
 import { TlogError } from '../../../base/tlog/error.ts';
 import { TILE_BYTES, TILE_WIDTH } from '../../../base/tlog/tiles.ts';
@@ -16,7 +20,7 @@ export const tilesOfBundle = (number: number): readonly (readonly [level: number
   [1, number],
 ];
 
-/** Each of `tiles` MUST be full. */
+/** Returns the bytes of a bundle. `tiles` MUST be full, and in the order of `tilesOfBundle`. */
 export function encodeBundle(tiles: readonly Buffer[]): Buffer {
   const bytes = Buffer.alloc(BUNDLE_BYTES);
   for (const [slot, hashes] of tiles.entries()) {
@@ -34,17 +38,17 @@ export interface TileSource {
 }
 
 /**
- * Returns the hashes of a tile, or undefined if there is none. The checksum finds only accidents, so the
- * caller MUST compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's bundle is
- * damaged for good.
+ * Returns the hashes of a tile, or undefined if there is none. The checksum detects only accidental damage,
+ * so the caller MUST compare them with a root, as `TileTree` does. Rejects with TlogError if the tile's
+ * bundle is damaged and cannot be rebuilt.
  */
 export async function readTile(source: TileSource, prefix: string, level: number, index: number) {
   const [number, slot] =
     level === 0 ? [Math.floor(index / TILE_WIDTH), index % TILE_WIDTH] : [index, TILE_WIDTH];
   const findBundle = async () =>
     level > 1 ? undefined : (await source.get(bundleTable, bundleId(prefix, number)))?.value;
-  // A bundle comes first, because a forged row of a tile stays beside it. It may also replace the row
-  // meanwhile.
+  // Prefer the bundle, because a forged tile row is not deleted when its bundle is written. If the row is
+  // missing, look for the bundle again, because it may have just replaced the row.
   let bundle = await findBundle();
   const row = bundle === undefined ? await source.get(tileTable, tileId(prefix, level, index)) : undefined;
   if (row !== undefined) return Buffer.from(String(row.value.hashes), 'base64');

@@ -1,4 +1,7 @@
-/** Signs the head of the tree, has it cosigned, and stores the result. */
+/**
+ * Creates a checkpoint of the audit log: signs the size and root of its Merkle tree, collects cosignatures
+ * from the external witnesses, and stores the result.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { checkpointText, parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import {
@@ -31,9 +34,10 @@ export const publishedOf = (
 });
 
 /**
- * A witness that fails is recorded in the result. If nothing has changed, nothing is written, and a witness
- * that has cosigned is asked again only with `isFirst`: the stored cosignatures may have been put back with
- * the log.
+ * Signs and stores a checkpoint of the current tree. A witness's failure is recorded in the result, and is
+ * not thrown. If nothing has changed, nothing is written.
+ * @param isFirst Whether to contact even the witnesses that have already cosigned this checkpoint. The stored
+ *   cosignatures may have been rolled back together with the log.
  */
 export async function signCheckpoint(
   parts: TreeParts,
@@ -94,7 +98,7 @@ async function askWitness(
   } catch (error) {
     if (!(error instanceof WitnessError)) throw error;
     const { conflictingSize: other, message: problem } = error;
-    // Another node may just have sent it a longer tree of this log.
+    // Another node may have just sent the witness a larger tree of this log.
     const isOurs =
       other !== undefined && other > tree.size && other <= ((await readRecord(treeRows))?.value.size ?? 0);
     return {

@@ -1,4 +1,7 @@
-/** Builds the next digest of each account: docs/internals/formats/log-tree.md, "Digests". */
+/**
+ * Builds account digests. A digest is an audit event with a hash of one account's events since its previous
+ * digest, so that a tenant can verify its own part of the log: docs/internals/formats/log-tree.md, "Digests".
+ */
 import { hash } from 'node:crypto';
 import { parseAccountId } from '../../../base/ids.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
@@ -44,8 +47,8 @@ export function collectLeaves(
 const chainsHash = (chains: DigestChains): string => hash('sha256', canonicalJson(chains), 'base64');
 
 /**
- * Stores that retention is about to remove the entries before `first`. Every later digest repeats that to its
- * account.
+ * Records that retention is about to remove the entries before `first`. Every later digest includes this
+ * record.
  */
 export async function recordExpiry(
   { treeRows, clock }: Pick<TreeParts, 'treeRows' | 'clock'>,

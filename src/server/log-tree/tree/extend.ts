@@ -1,4 +1,7 @@
-/** The commits that change the tree. Each replaces the head that it read, so any node may make them. */
+/**
+ * The commits that create and extend the audit log's Merkle tree. Each commit succeeds only if the tree's
+ * head row is unchanged since it was read, so any node may make them.
+ */
 import { setImmediate as turn } from 'node:timers/promises';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
@@ -23,13 +26,13 @@ import type { LeafRun } from './leaves.ts';
 import type { TreeParts } from './parts.ts';
 import { type CurrentTree, currentOrigin, readRecord } from './stored-tree.ts';
 
-/** One commit covers at most so many entries, and about so many accounts. */
+/** The most entries that one commit covers. `STEP_ACCOUNTS` is the approximate limit on its accounts. */
 export const STEP_ENTRIES = 16_384;
 const STEP_ACCOUNTS = 2000;
 
 /**
- * Gives the current log its tree. After a restore that is the tree of the log before, if the journal still
- * fits it.
+ * Creates the tree of the current log, unless it exists. After a restore, the previous log's tree is
+ * continued if it still matches the journal.
  */
 export async function beginTree(parts: TreeParts): Promise<void> {
   const stored = await readRecord(parts.treeRows);
@@ -80,9 +83,9 @@ async function canContinue(parts: TreeParts, record: TreeRecord): Promise<boolea
 }
 
 /**
- * Adds one step of the entries before `end`, and returns the index that it has reached. Tiles, digests and
- * their chains are one commit, so a kill neither loses nor repeats a digest. Rejects with TlogError if the
- * journal contradicts the tree.
+ * Extends the tree by one step towards the index `end`, and returns the index that it has reached. Tiles,
+ * digests and digest chains are written in one commit, so a crash neither loses nor repeats a digest. Rejects
+ * with TlogError if the journal contradicts the tree.
  */
 export async function extendTree(parts: TreeParts, current: CurrentTree, end: number, hasDigests: boolean) {
   const { stored, tree } = current;
@@ -115,7 +118,9 @@ export async function extendTree(parts: TreeParts, current: CurrentTree, end: nu
   return next;
 }
 
-/** Another node may have written newer chains since the head was read. */
+/**
+ * Throws a conflict if the head has changed. Another node may have written newer chains since it was read.
+ */
 async function requireUnchanged({ treeRows }: TreeParts, stored: Stored<TreeRecord>): Promise<void> {
   if ((await readRecord(treeRows))?.mac !== stored.mac)
     throw new StoreError('conflict', 'the tree has grown');

@@ -1,11 +1,11 @@
-/** Supplies the leaf hashes of the journal to the tree. */
+/** Computes the leaf hashes of the audit log's Merkle tree, one for each entry. */
 import { HASH_SIZE } from '../../../base/tlog/merkle.ts';
 import { isDigested } from '../../../verify/log/account-digest.ts';
 import { entryAccount, leafText } from '../../../verify/log/entry.ts';
 import type { EncodedEvent, Journal, JournalEntry } from '../../platform/audit/contract.ts';
 import type { EntryFacts } from '../../platform/audit/entry-facts.ts';
 
-/** Consecutive entries. */
+/** The leaf hashes of consecutive entries, beginning at the index `first`. */
 export interface LeafRun {
   readonly first: number;
   readonly hashes: Buffer;
@@ -35,7 +35,10 @@ function addLeaf(run: LeafRun, entry: JournalEntry, facts?: EntryFacts): void {
   run.accounts.push(digestAccount(entry, facts));
 }
 
-/** Hashing each entry while the follower has it in memory costs far less than reading the entries back. */
+/**
+ * Caches the leaf hashes of recent entries, and reads older ones from the journal. Hashing an entry while the
+ * follower has it in memory costs far less than reading it again.
+ */
 export class Leaves {
   readonly #journal: Pick<Journal, 'read'>;
   readonly #recent: LeafRun[] = [];
@@ -57,7 +60,7 @@ export class Leaves {
     addLeaf(run, entry, facts);
   };
 
-  /** Yields the entries before `to`. It ends early if the journal lacks one. */
+  /** Yields the leaves from `from` up to but excluding `to`. It ends early if the journal lacks an entry. */
   async *read(from: number, to: number): AsyncGenerator<LeafRun> {
     for (let next = from; next < to; ) {
       const recent = this.#recent.find((run) => run.first <= next && next < endOf(run));

@@ -1,4 +1,4 @@
-/** Connects the tree over the journal with a node's store, engine and retention. */
+/** Assembles the audit log's Merkle tree from a node's store and engine, and connects it to log retention. */
 
 import { proxiesIn } from '../../../base/net/proxy.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
@@ -31,7 +31,7 @@ export interface OpenTree {
   readonly announceExpiry: RetentionRules['announce'];
 }
 
-/** The caller starts `lead`. Until then, checkpoints are signed only on demand. */
+/** Opens the tree. Checkpoints are signed only on demand until the caller starts `lead`. */
 export async function openServerTree(front: TreeStart): Promise<OpenTree> {
   const { live, log, closing, store, events } = front;
   const { rows, engine, authenticator, bundles } = front;

@@ -8,21 +8,24 @@ import type { HistoryFile } from '../../recovery/history/history-file.ts';
 import type { Leaves } from './leaves.ts';
 import type { Tiles } from './tiles.ts';
 
+/** The components that the audit log's Merkle tree uses to extend itself and to sign checkpoints. */
 export interface TreeParts extends EventParts {
   readonly journal: ServerJournal;
   readonly leaves: Leaves;
   readonly tiles: Tiles;
   readonly rows: Rows;
-  /** The same rows with next to no cache. Tiles would fill it, and are seldom read twice. */
+  /**
+   * The same rows as `rows`, but with a minimal cache. Tiles would fill the cache, and are seldom read twice.
+   */
   readonly treeRows: Rows;
   readonly engine: Engine;
   readonly historyFile: HistoryFile;
   /**
-   * Resolves when the repository has the tree, or is known to be unavailable. A failover then keeps a
-   * checkpoint true.
+   * Resolves when the backup repository has the tree, or is known to be unavailable. Waiting for this keeps a
+   * checkpoint valid after a failover.
    */
   readonly backedUp?: () => Promise<unknown>;
-  /** Returns the witnesses of the settings. */
+  /** Returns the configured witnesses. */
   readonly witnesses: () => readonly Witness[];
   /** The proxies through which witnesses are reached. */
   readonly proxies: Proxies;

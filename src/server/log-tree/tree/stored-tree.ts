@@ -1,8 +1,10 @@
 /**
- * Loads the tree from its rows. A MAC does not show that a row is the newest, so each node also keeps the
- * last head that it saw in memory, and that of the last checkpoint in its data folder. A tree that does not
- * extend them is refused, and so is never signed. A failover may take back a head that was not signed, and
- * then the front restarts.
+ * Loads the audit log's Merkle tree from its rows, and detects a rollback of those rows.
+ *
+ * A MAC does not prove that a row is the newest version. So each node keeps the last tree head that it saw in
+ * memory, and the head of the last checkpoint in its data folder. A tree that does not extend both is
+ * refused, and is therefore never signed. A failover may lose a head that was not signed yet, in which case
+ * the API process restarts.
  */
 import { parseCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
@@ -28,10 +30,11 @@ export async function currentOrigin(rows: Rows): Promise<string> {
   return `lockholm/${server}/${log}`;
 }
 
+/** Loads the current tree, and verifies that it extends every head that this node has seen. */
 export class StoredTree {
   /** The first entry that the tree still needs from the journal. */
   needed = 0;
-  /** The head that this start found, or null if there was none. */
+  /** The head that was found at startup, null if there was none, or undefined before the first load. */
   atStart: TreeRecord | null | undefined;
   readonly #parts: TreeParts;
   readonly #seen: Map<string, SignedHead>;
@@ -51,7 +54,8 @@ export class StoredTree {
         `${historyFile.path} is damaged: run lockholm audit verify, then remove that file and restart`,
       );
     const heads = this.#seen;
-    // The row is read after these, so a concurrent extension cannot make it look older.
+    // Copy the known heads before reading the row, so that a concurrent extension cannot make the row look
+    // rolled back.
     const before = new Map(heads);
     const stored = await readRecord(treeRows);
     if (this.atStart === undefined) this.atStart = stored?.value ?? null;
@@ -75,7 +79,10 @@ export class StoredTree {
     return { stored, tree };
   }
 
-  /** MUST resolve before a checkpoint of this tree leaves the server. */
+  /**
+   * Saves a signed head in the history file. It MUST resolve before a checkpoint of this tree leaves the
+   * server.
+   */
   async rememberSigned(origin: string, { size, root }: TreeHead): Promise<void> {
     const { historyFile } = this.#parts;
     const { [origin]: known, ...others } = historyFile.content.signed ?? {};

@@ -1,11 +1,13 @@
 /**
- * Keeps the tiles of the tree. If all stayed in rows, every call would enlarge the database for ever, and
- * with it each erasure and each snapshot. So only the newest tiles are rows, which commit together with the
- * head. When 65,536 leaves are complete, their tiles move into a bundle, which never changes and is named by
- * one small row.
+ * Stores the tiles of the audit log's Merkle tree. A tile holds up to 256 hashes.
  *
- * A bundle is durable before the commit that names it and deletes its tiles, so a kill only causes it to be
- * written again.
+ * If all tiles stayed in rows, every API call would permanently enlarge the database, and slow down each
+ * erasure and each snapshot. So only the newest tiles are rows, which are committed together with the tree's
+ * head. When 65,536 leaves are complete, their tiles move into a *bundle*: an immutable file that one small
+ * row refers to.
+ *
+ * A bundle is durable before the commit that refers to it and deletes its tiles, so after a crash it is
+ * simply written again.
  */
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../base/ids.ts';
@@ -44,9 +46,10 @@ export interface TilesParts {
 }
 
 const ROWS_AT_ONCE = 32;
-/** A backlog is reported after each so many bundles. */
+/** The progress through a backlog is logged once per this many bundles. */
 const REPORT_EVERY = 100;
 
+/** Reads tiles, moves them into bundles, and rebuilds damaged bundles from the journal. */
 export class Tiles {
   /**
    * Called with the number of a bundle that is damaged or missing, once its rebuild has succeeded or failed.
@@ -75,17 +78,15 @@ export class Tiles {
     return TileTree.open(head, record.first, (level, index) => this.read(record.prefix, level, index));
   }
 
-  /**
-   * Returns a whole bundle, which it rebuilds if that is needed. If it is lost, this returns undefined.
-   */
+  /** Returns a whole bundle, and rebuilds it if necessary. Returns undefined if it cannot be rebuilt. */
   async readBundle(bundle: Bundle): Promise<Buffer | undefined> {
     const bytes = await this.#parts.store.read(bundle.sha256, 0, BUNDLE_BYTES);
     return hash('sha256', bytes) === bundle.sha256 ? bytes : this.#rebuildOnce(bundle);
   }
 
   /**
-   * Checks one bundle, and another for each `turn`, so that damage is found while the journal can still mend
-   * it.
+   * Checks one bundle, chosen in rotation by `turn`, so that damage is found while the journal still has the
+   * entries for a rebuild.
    */
   async check(record: TreeRecord, turn: number): Promise<void> {
     const first = firstBundle(record);
@@ -93,14 +94,16 @@ export class Tiles {
     if (count > 0) await this.rebuildIfDamaged(record, first + (turn % count));
   }
 
-  /** Returns the row of a bundle, and whether that and the bytes are intact. */
+  /** Returns a bundle's row, and whether the row exists and the stored bytes match its hash. */
   async inspect(record: TreeRecord, number: number) {
     const bundle = (await this.#source.get(bundleTable, bundleId(record.prefix, number)))?.value;
     const bytes = bundle && (await this.#parts.store.read(bundle.sha256, 0, BUNDLE_BYTES));
     return { bundle, isIntact: bytes !== undefined && hash('sha256', bytes) === bundle?.sha256 };
   }
 
-  /** Returns false if the bundle or its row is damaged or missing, and the journal cannot replace it. */
+  /**
+   * Rebuilds a bundle if it or its row is damaged or missing. Returns false if the journal cannot replace it.
+   */
   async rebuildIfDamaged(record: TreeRecord, number: number): Promise<boolean> {
     const stored = await this.#source.get(bundleTable, bundleId(record.prefix, number));
     if (stored !== undefined) return (await this.readBundle(stored.value)) !== undefined;
@@ -109,7 +112,9 @@ export class Tiles {
     return change.put !== undefined;
   }
 
-  /** Stores a copy of a bundle, unless it has another hash. */
+  /**
+   * Stores a bundle from a backup copy. Returns false, and stores nothing, if the bytes have the wrong hash.
+   */
   async putBack({ sha256 }: Bundle, bytes: Buffer): Promise<boolean> {
     const isRight = hash('sha256', bytes) === sha256;
     if (isRight) await this.#parts.store.write(sha256, bytes);
@@ -164,8 +169,8 @@ export class Tiles {
   }
 
   /**
-   * Returns the change that adds the bundle, or no change if the journal lacks its entries. The level above
-   * checks them.
+   * Recomputes a bundle from the journal, verifies it against the tree's next level, and returns the change
+   * that adds it. The change is empty if the journal lacks the entries, or if they do not match.
    */
   async #bundleFromJournal(record: TreeRecord, number: number): Promise<RowsChange> {
     const tiles = await this.#tilesFromJournal(firstLeaf(record, number));
@@ -186,7 +191,7 @@ export class Tiles {
   async #dropAbandoned<Row>(head: Stored<TreeRecord>, table: Table<Row>): Promise<boolean> {
     const { rows } = this.#parts;
     const own = `${head.value.prefix}/`;
-    // The ids of the current tree are one range, so other rows come first, or after a last possible id.
+    // The current tree's ids form one range, so other trees' rows sort either before it or after it.
     for (const after of [{}, { after: `${own}~` }]) {
       const [other] = await rows.scan(table, '', { ...after, limit: 1 });
       if (other === undefined || other.id.startsWith(own)) continue;
@@ -204,7 +209,10 @@ export class Tiles {
     );
   }
 
-  /** The hash in the row shows whether the journal still has the same entries. */
+  /**
+   * Rebuilds a bundle from the journal. The hash in its row shows whether the journal still has the same
+   * entries.
+   */
   async #rebuild({ first, sha256 }: Bundle): Promise<Buffer | undefined> {
     const { store } = this.#parts;
     const bytes = encodeBundle((await this.#tilesFromJournal(first)) ?? []);

@@ -1,4 +1,8 @@
-/** Keeps the tree over the journal, and publishes its checkpoints: docs/internals/decisions/log-tree.md. */
+/**
+ * Maintains the Merkle tree over the audit log, and publishes its checkpoints:
+ * docs/internals/decisions/log-tree.md. A checkpoint is the tree's signed size and root, which external
+ * witnesses can cosign. Later changes to the log's entries can be detected against it.
+ */
 import { hash } from 'node:crypto';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -24,21 +28,24 @@ import type { Tiles } from './tiles.ts';
 
 const INTERVAL_MS = 60_000;
 const TICKS = 60;
-/** A failure is forgotten after so many intervals, and an outage is a problem once it has lasted as long. */
+/**
+ * A failure expires after this many intervals. An outage is reported as a problem once it has lasted as long.
+ */
 const FAILURE_INTERVALS = 3;
 /** Callers of `confirmed` share an attempt for this long. */
 const SHARED_MS = 1000;
-/** How long a call waits for a checkpoint that it needs, and for one that it can do without. */
+/** How long a call waits for a checkpoint that it requires, and for an optional one. */
 const WAIT_MS = { needed: 25_000, optional: 2000 };
 
 export interface TreeStatus {
   readonly checkpoint: PublishedCheckpoint | undefined;
   /** Why no checkpoints are signed, unless the cause is an outage that has only just begun. */
   readonly problem: string | undefined;
-  /** Why the cosignatures of the checkpoint say nothing about the log as it is now. */
+  /** Why the checkpoint's cosignatures may not apply to the current log, if there is a reason. */
   readonly doubt?: string | undefined;
 }
 
+/** The tree of a running server. It serializes all extensions and checkpoints through one queue. */
 export class ServerTree implements LogTree {
   readonly tiles: Tiles;
   readonly #parts: TreeParts;
@@ -46,7 +53,7 @@ export class ServerTree implements LogTree {
   readonly #intervalMs: number;
   readonly #queue = new TaskQueue();
   readonly #stopping = new AbortController();
-  /** `at` is infinite until the work has its turn. */
+  /** The latest publication, and when it started. `at` is infinite while it is still queued. */
   #published: { at: number; readonly result: Promise<PublishedCheckpoint> } | undefined;
   /** The last error, and when the unbroken series of failures that it belongs to began. */
   #failure: { readonly since: number; readonly at: number; readonly error: unknown } | undefined;
@@ -76,7 +83,8 @@ export class ServerTree implements LogTree {
   }
 
   publish(maxAgeMs: number): Promise<PublishedCheckpoint> {
-    // Calls share a checkpoint that is still waiting, or a slow witness would let the queue grow without end.
+    // Calls share a checkpoint that is still queued. Otherwise a slow witness would let the queue grow
+    // without limit.
     if (this.#published === undefined || performance.now() - this.#published.at >= maxAgeMs) {
       const turn = this.#queue.run(async () => {
         next.at = performance.now();
@@ -100,7 +108,10 @@ export class ServerTree implements LogTree {
     return Buffer.from((await this.#parts.engine.call('signStatement', { purpose, digest })).signature);
   }
 
-  /** Never rejects. A node that does not lead also learns of a new head this way. */
+  /**
+   * Returns the newest checkpoint and any problem. Never rejects. Calling it also makes a node that is not
+   * the leader load and remember the newest head.
+   */
   async status(): Promise<TreeStatus> {
     const failure = this.#recentFailure();
     const hasLasted = failure && failure.at - failure.since >= FAILURE_INTERVALS * this.#intervalMs;
@@ -112,12 +123,12 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * Signs a checkpoint before an approved action. If the rules ask for cosignatures, it has an entry that
-   * names the request, and this rejects with WitnessesRequiredException unless enough of their witnesses
-   * cosign it.
+   * Signs a checkpoint before an approved action runs. If the custodians' rules require cosignatures, the
+   * checkpoint covers an entry that names the request.
+   * @throws WitnessesRequiredException if too few of the rules' witnesses cosign the checkpoint.
    */
   async beforeAction(request: string, { witnesses = [], cosignatures = 0 }: Rules): Promise<void> {
-    // Digests at this moment would reveal an order whose notice is delayed.
+    // Write no digests now: their timing would reveal a legal order whose notice is delayed.
     const publish = () => this.#publish(false, witnesses);
     if (cosignatures === 0) return void (await within(WAIT_MS.optional, publish()).catch(() => undefined));
     await this.#parts.journal.append(encodeServerEvent(this.#parts, 'ApprovalAccepted', { request }));
@@ -133,8 +144,8 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * The leader publishes each minute. In between it adds full steps, so that a busy server never has many
-   * waiting.
+   * The leader's background work, which publishes a checkpoint each minute. In between, it extends the tree
+   * whenever a full step of entries is pending, so that a busy server builds up no backlog.
    */
   readonly lead: LeaderWork = ({ signal }) => {
     const { journal, report } = this.#parts;
@@ -164,8 +175,8 @@ export class ServerTree implements LogTree {
   }
 
   /**
-   * Each bundle takes a turn of its own, so that checkpoints continue while a backlog of tiles leaves the
-   * rows.
+   * Moves tiles into bundles, and then checks one bundle. Each bundle is a separate task in the queue, so
+   * that checkpoints continue while a backlog is processed.
    */
   async #keepTiles(signal: AbortSignal): Promise<void> {
     const { treeRows, tiles, clock } = this.#parts;
@@ -178,11 +189,15 @@ export class ServerTree implements LogTree {
     if (head !== undefined) await tiles.check(head.value, Math.floor(clock.now() / this.#intervalMs));
   }
 
-  /** A term may be shorter than the interval, so that begins at the first entry without a checkpoint. */
+  /**
+   * Returns when the first checkpoint of a term is due. A term of leadership may be shorter than the
+   * interval, so the interval counts from the first entry that no checkpoint covers.
+   */
   async #findFirstDue(latest: number): Promise<number> {
     const { journal, clock } = this.#parts;
     const { checkpoint } = await this.status();
-    // Witnesses are asked at once, because only they can reveal that the whole data folder was put back.
+    // Contact the witnesses immediately, because only they can reveal that the whole data folder was rolled
+    // back.
     if (checkpoint?.witnesses.length) return 0;
     await journal.catchUp();
     for await (const entry of journal.read(checkpoint?.size ?? 0))
@@ -269,7 +284,9 @@ const notWitnessed = (needed: number, detail: string): ServiceError =>
       'Nothing was done, and the request can be run again. See docs/audit/verifying-the-audit-log.md.',
   );
 
-/** The work continues after the time is up. */
+/**
+ * Waits for `work`, but rejects with StoreError `unavailable` after `ms`. The work itself is not cancelled.
+ */
 async function within<T>(ms: number, work: Promise<T>): Promise<T> {
   const late = Promise.withResolvers<never>();
   const message = 'the tree is still being built over the audit log: try again later';

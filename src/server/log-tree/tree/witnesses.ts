@@ -1,4 +1,7 @@
-/** Asks witnesses to cosign a checkpoint: c2sp.org/tlog-witness. Every reply is hostile. */
+/**
+ * Asks a witness, an external service, to cosign a checkpoint of the audit log: c2sp.org/tlog-witness.
+ * Replies are treated as untrusted input.
+ */
 import { messageOf } from '../../../base/errors.ts';
 import { asConnectionError } from '../../../base/net/connection-error.ts';
 import { createFetch, type Fetch } from '../../../base/net/fetch.ts';
@@ -13,7 +16,7 @@ const TRIES = 3;
 /** A witness did not cosign. The message never repeats its reply. */
 export class WitnessError extends Error {
   override readonly name = 'WitnessError';
-  /** If it claims to have cosigned a log that this one does not extend, the size of that log. */
+  /** If the witness claims to have cosigned a log that this one does not extend, the size of that log. */
   readonly conflictingSize: number | undefined;
   constructor(message: string, conflictingSize?: number) {
     super(message);

@@ -9,7 +9,10 @@ import { orderTable, requireOrder, scheduleJob } from '../records.ts';
 
 const input = structure({ OrderId: orderId, NoticeDate: noticeDate });
 
-/** Extends the delay of a notice. The job for the earlier date then finds that nothing is due. */
+/**
+ * Postpones the date on which the tenant is notified of a legal order. The custodians must approve. The job
+ * for the earlier date still runs, but finds that nothing is due.
+ */
 export const delayOrderNotice = (parts: OrderParts) =>
   operatorOperation({
     name: 'DelayOrderNotice',

@@ -1,4 +1,4 @@
-/** The operations that read orders. */
+/** The operator's read-only operations on legal orders: DescribeOrder, ListAllOrders and ListOrderItems. */
 
 import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { count, flag, isoTime, listOf, oneOf, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -23,7 +23,7 @@ const order = structure(
     Recipient: text,
     Scope: listOf(text),
     Opened: text,
-    /** It is absent until the order is approved. */
+    /** The totals and the hash of the order's list of items. Absent until the order is approved. */
     List: structure(tally),
     /** The ids of the approved actions, for `lockholm custodians review`. */
     Actions: listOf(text),

@@ -3,7 +3,7 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { orderId, requireProduced } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 
-/** Deletes the server's copy of an archive. The records of the order remain. */
+/** Deletes the server's copy of a legal order's archive. The records of the order remain. */
 export const discardOrderArchive = (parts: OrderParts) =>
   operatorOperation({
     name: 'DiscardOrderArchive',

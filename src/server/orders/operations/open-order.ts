@@ -1,3 +1,8 @@
+/**
+ * The operation OpenOrder, the first step of a legal order. It records the order and lists the items that it
+ * covers. Nothing is disclosed until the custodians approve ProduceOrder.
+ */
+
 import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { accountId, displayName, listOf, oneOf, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
@@ -36,7 +41,7 @@ const input = structure(
     DocumentHash: { ...text, pattern: '[0-9a-f]{64}' },
     Recipient: { ...text, max: 2048 },
     Scope: { ...listOf({ ...displayName, max: 1100 }), max: 50 },
-    // The request for approval has a sentence for each.
+    // Limited because the approval request has one sentence for each ciphertext.
     Ciphertexts: { ...listOf(ciphertext), max: 50 },
     NoticeDate: noticeDate,
   },
@@ -48,7 +53,7 @@ const MAX_SCOPE_BYTES = 4096;
 const ITEMS_PER_COMMIT = 200;
 
 /**
- * Records an order and fixes its list of items. Nothing about that list is returned or journalled before
+ * Records an order and freezes its list of items. Nothing about that list is returned or logged before
  * approval.
  */
 export const openOrder = (parts: OrderParts) =>
@@ -108,7 +113,10 @@ async function* listItems(
   for (const [index, each] of given.entries()) yield listCiphertext(parts, account, each, index + 1);
 }
 
-/** The first commit schedules the job that removes the list if the order is never recorded. */
+/**
+ * Stores the items in batches. The first commit also schedules a job that removes them if the order is never
+ * recorded.
+ */
 async function storeList({ rows, clock }: OrderParts, terms: OrderTerms, items: AsyncIterable<ListedItem>) {
   const batch: RowsChange[] = [scheduleJob('clear-order', terms, clock.now() + DAY_MS)];
   let number = 0;

@@ -8,7 +8,10 @@ import { checkRules, orderId } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 import { itemRowId, itemTable, type Order, orderTable, requireOrder, scheduleJob } from '../records.ts';
 
-/** Spends the approval of an order, and schedules its production and its notice in the same commit. */
+/**
+ * Carries out a legal order once the custodians have approved it. One commit consumes the approval, and
+ * schedules the jobs that produce the archive and notify the tenant.
+ */
 export const produceOrder = (parts: OrderParts) =>
   operatorOperation({
     name: 'ProduceOrder',
@@ -52,7 +55,8 @@ async function requireOpen({ rows, clock }: OrderParts, id: string) {
 }
 
 /**
- * Approvers compare these hashes with the ciphertexts that were served. They are the last items of the list.
+ * Describes each ciphertext of the order by its hash, which approvers compare with the ciphertexts that the
+ * authority supplied. The ciphertexts are the last items of the list.
  */
 async function ciphertextEffects({ rows }: OrderParts, { terms, list }: Order): Promise<readonly string[]> {
   if (terms.ciphertexts === 0) return [];
@@ -66,8 +70,8 @@ async function ciphertextEffects({ rows }: OrderParts, { terms, list }: Order): 
 }
 
 /**
- * One operator can draft a request. So it has no count or hash of the list, which would confirm guessed
- * names.
+ * Returns the sentences that approvers read. They omit the count and the hash of the items: a single operator
+ * can draft a request, and could use those to confirm guessed object names.
  */
 const effectsOf = (
   { terms, opened, noticeDue }: Order,

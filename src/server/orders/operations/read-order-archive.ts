@@ -4,7 +4,10 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { orderId, requireProduced } from '../checks.ts';
 import type { OrderParts } from '../parts.ts';
 
-/** Returns up to 512 KiB of an archive, or nothing at its end. Confined staff cannot read the data folder. */
+/**
+ * Returns up to 512 KiB of a legal order's archive, or no bytes at its end. The archive is read through the
+ * API because confined staff cannot read the data folder.
+ */
 export const readOrderArchive = (parts: OrderParts) =>
   operatorOperation({
     name: 'ReadOrderArchive',

@@ -7,8 +7,8 @@ import type { OrderParts } from '../parts.ts';
 import { orderTable, requireOrder, scheduleJob } from '../records.ts';
 
 /**
- * Records why an order is not followed. It also stops a production, but never the notice of an approved
- * order.
+ * Rejects a legal order, and records the reason. This stops an archive that is being produced, but the tenant
+ * is still notified if the order was approved.
  */
 export const rejectOrder = ({ rows }: OrderParts) =>
   operatorOperation({

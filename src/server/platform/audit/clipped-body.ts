@@ -1,14 +1,25 @@
-/** Shortens the events of failed calls, whose size a caller without any permission chooses. */
+/**
+ * Shortens the audit events of failed calls. Without this limit, a caller who has no permissions at all could
+ * write large events to the audit log.
+ */
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Json, JsonObject } from '../../../base/text/json.ts';
 
-/** With its salt, envelope and frames, the event of a refused call then takes at most 8 KiB. */
+/**
+ * The maximum size of a clipped body. With its salt, envelope and frames, the event then takes at most 8 KiB.
+ */
 const CLIPPED_MAX = 7 * 1024;
-/** Each step keeps so many characters of a string, and a 64th as many items of a list. */
+/**
+ * The maximum string length at each step of shortening. A list keeps one item per 64 characters of this
+ * length.
+ */
 const STEPS = [2048, 512, 128, 32];
-/** No object that Lockholm defines has more members, so only a caller's maps lose some. */
+/**
+ * The most members that an object keeps. Lockholm's own objects never have more, so only a caller's maps lose
+ * any.
+ */
 const MEMBERS_MAX = 16;
-/** Their depth is not fixed, so they may have to be omitted. */
+/** These members can be nested to any depth, so they may have to be omitted entirely. */
 const FREE_FORM = ['requestParameters', 'responseElements', 'additionalEventData'];
 
 const sizeOf = (value: Json | undefined): number => Buffer.byteLength(JSON.stringify(value ?? null));
@@ -16,7 +27,7 @@ const sizeOf = (value: Json | undefined): number => Buffer.byteLength(JSON.strin
 /**
  * Returns the JSON of a body within CLIPPED_MAX. The largest member is always shortened first, so that a
  * caller cannot hide its identity or its target by padding something else. `uses` is kept whole, so that
- * every key's log has its use.
+ * every use of a key is logged.
  */
 export function clippedBody(text: string): string {
   const size = Buffer.byteLength(text);
@@ -50,7 +61,7 @@ function shorten(value: Json, length: number): Json {
   return Object.fromEntries(
     Object.entries(value)
       .slice(0, MEMBERS_MAX)
-      // Readers parse the text of a statement, so it is whole or absent.
+      // Readers parse the `text` of a policy statement, so keep it whole or drop it.
       .filter(([name, member]) => name !== 'text' || typeof member !== 'string' || member.length <= length)
       .map(([name, member]) => [truncate(name, length), shorten(member, length)]),
   );

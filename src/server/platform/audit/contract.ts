@@ -1,9 +1,11 @@
 /**
- * The interface of the journal. Formats: docs/internals/formats/journal.md.
+ * The interface of the *journal*, the append-only storage layer of the audit log. Formats:
+ * docs/internals/formats/journal.md.
  *
- * An event is two canonical JSON texts. The envelope (at most 4 KiB, no personal data, immutable) becomes a
- * Merkle leaf: SHA-256(0x00 || envelope). It refers to the body by SHA-256(salt || body). The body holds the
- * remaining CloudTrail fields (identity, address, parameters) and can be erased without changing the tree.
+ * An event consists of two canonical JSON texts. The *envelope* (at most 4 KiB, no personal data, immutable)
+ * becomes a Merkle leaf: SHA-256(0x00 || envelope). It refers to the *body* by SHA-256(salt || body). The
+ * body holds the remaining CloudTrail fields (identity, address, parameters) and can be erased without
+ * changing the tree. An *entry* is an event that has been given its index in the journal.
  */
 
 import type { Caller, KeyUse } from '../../../base/aws/call.ts';
@@ -19,7 +21,9 @@ export interface EncodedEvent extends EntryBytes {
   readonly copies?: readonly EncodedEvent[];
 }
 
-/** The facts of an event, from the pipeline or a background task. */
+/**
+ * The fields of an audit event before it is encoded. The request pipeline or a background task supplies them.
+ */
 export interface EventFacts {
   readonly id: string;
   readonly requestId: string;
@@ -58,11 +62,11 @@ export const isOwnerCopy = ({ id, shared }: Pick<EventFacts, 'id' | 'shared'>): 
   shared !== undefined && shared !== id;
 
 export interface JournalEntry extends Omit<EncodedEvent, 'copies'> {
-  /** Segment's first index + record number: gapless from 0. */
+  /** The entry's position in the journal. Indexes are consecutive from 0. */
   readonly index: number;
 }
 
-/** `own`: entries whose type is not LockholmEvent may be left out. */
+/** With `own`, a read may omit every entry except Lockholm's own events, whose type is LockholmEvent. */
 export type ReadFilter = 'own';
 
 export interface Journal {
@@ -81,9 +85,10 @@ export interface Journal {
   /** Time of the last durable entry, ms since the epoch; 0 when empty. */
   readonly lastTime: number;
   /**
-   * Returns the durable entries from `index` on, in order. A damaged block causes JournalError `corrupt`.
-   * With `onGap`, that is called in the block's place instead, and the reader MUST then assume the worst
-   * about the entries that it has missed.
+   * Yields the durable entries from `index` on, in order.
+   * @param onGap If given, it is called for a damaged block, and the read continues. The reader MUST then
+   *   assume the worst about the entries that it has missed.
+   * @throws JournalError `corrupt` at a damaged block, unless `onGap` is given.
    */
   read(index: number, filter?: ReadFilter, onGap?: () => void): AsyncIterable<JournalEntry>;
   /** Calls `listener` after each successful write of this process. Returns a function that unsubscribes. */
@@ -91,9 +96,10 @@ export interface Journal {
   close(): Promise<void>;
 }
 
+/** Selects one account's entries by index and by time. */
 export interface AccountRange {
   readonly account: string;
-  /** Indexes; `to` is exclusive. */
+  /** The range of entry indexes. `to` is exclusive. */
   readonly from: number;
   readonly to: number;
   /** Inclusive, in milliseconds since the epoch. Either may be infinite. */
@@ -133,7 +139,10 @@ export interface ServerJournal extends Journal, AccountLog {
   readonly failure: JournalError | undefined;
   /** Protects the entries from `index` on against retention. */
   keepFrom(index: number): void;
-  /** Yields verified blocks, from the one with the entry `index` on, unless that has expired. */
+  /**
+   * Yields verified blocks, beginning with the one that contains the entry `index`. Yields none if that entry
+   * has expired.
+   */
   readBlocks(index: number): AsyncIterable<JournalBlock>;
 }
 

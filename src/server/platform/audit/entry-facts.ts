@@ -1,4 +1,7 @@
-/** Reads back from an entry the facts from which event.ts encoded it. */
+/**
+ * Extracts the fields of an audit event from its journal entry. This is the reverse of the encoding in
+ * event.ts.
+ */
 import type { Caller, KeyUse } from '../../../base/aws/call.ts';
 import { callerIn, type EnvelopeUse, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
 import type { EncodedEvent, EventFacts, JournalEntry } from './contract.ts';

@@ -1,7 +1,9 @@
 /**
- * Buffers of encoded events until they are written. Many events share a slab, and random salts are generated
- * many at a time. A slab cannot be transferred to another thread, because it contains other events too, and a
- * structured clone of one event copies the whole slab: copy an event's bytes before posting them.
+ * Allocates the buffers that hold encoded audit events until they are written. To keep this cheap, many
+ * events share one slab of memory, and random salts are generated in bulk.
+ *
+ * Copy an event's bytes before posting them to another thread. A slab cannot be transferred, because it also
+ * contains other events, and a structured clone of one event would copy the whole slab.
  */
 
 import { randomFillSync } from 'node:crypto';
@@ -21,7 +23,8 @@ let nextSalt = salts.length;
 /** Makes sure that the current slab has `size` unused bytes, from `used` on. */
 function reserve(size: number): void {
   if (used + size <= slab.length) return;
-  // Not shared with other buffers, and read only where an event was written.
+  // Uninitialized memory is safe here: the slab is not shared with other buffers, and only its written parts
+  // are read.
   slab = Buffer.allocUnsafeSlow(Math.max(SLAB_SIZE, size));
   markAsUntransferable(slab.buffer);
   used = 0;

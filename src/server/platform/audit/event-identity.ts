@@ -1,4 +1,7 @@
-/** The caller in the body of an event (CloudTrail user guide, "CloudTrail userIdentity element"). */
+/**
+ * Encodes the caller's identity for the body of an audit event (CloudTrail user guide, "CloudTrail
+ * userIdentity element").
+ */
 import type { Caller } from '../../../base/aws/call.ts';
 import { personViaOf } from '../../../base/aws/person-via.ts';
 import { PARTITION } from '../../../base/ids.ts';

@@ -1,4 +1,4 @@
-/** The members of an event by which it is listed, filtered and counted. */
+/** Extracts from an audit event the fields by which events are listed, filtered and counted. */
 
 import type { SignedInPerson } from '../../../base/aws/call.ts';
 import type { LogEvent, PersonVia } from '../../../base/aws/shapes/lockholm.ts';
@@ -16,8 +16,9 @@ export function personIn(body: ParsedEvent['body']): SignedInPerson | undefined 
 }
 
 /**
- * Events of version 0.5.0 have no `personVia`, so it is inferred from the type of the caller. A role session
- * from `AssumeRole` looks the same whether a sign-in or an access key began its chain.
+ * Returns how the person obtained the credentials. Events of version 0.5.0 have no `personVia`, so it is
+ * inferred from the type of the caller. For a role session from `AssumeRole` it is unknown, because the event
+ * looks the same whether a sign-in or an access key began the chain.
  */
 function personViaIn({ personVia, type, sessionContext }: JsonObject): PersonVia {
   if (personVia === 'sign-in' || personVia === 'access-key') return personVia;

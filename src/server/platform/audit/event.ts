@@ -1,13 +1,14 @@
 /**
- * Encodes events: docs/internals/formats/journal.md, "Envelope" and "Body". The encoding is frozen, because
- * Merkle trees are built over it. A change needs a new value of `v`, and the test vectors for old values must
- * be kept.
+ * Encodes audit events: docs/internals/formats/journal.md, "Envelope" and "Body". The encoding is frozen,
+ * because Merkle trees are built over it. A change needs a new value of `v`, and the test vectors for old
+ * values must be kept.
  *
  * If a call uses resources of other accounts, each of them gets a copy of the event, so that an account's log
  * shows every use of its keys and buckets.
  *
- * An event is encoded for every request, so both texts are built by hand from cached parts. The envelope has
- * no personal data: only words from fixed sets, and ARNs that end in an id that Lockholm generated.
+ * An event is encoded for every request, so its envelope and its body are built by hand from cached parts.
+ * The envelope has no personal data: only words from fixed sets, and ARNs that end in an id that Lockholm
+ * generated.
  */
 
 import { hash } from 'node:crypto';
@@ -35,7 +36,8 @@ export interface FreshEvent extends EncodedEvent {
 }
 
 /**
- * An event stays in memory for seconds. All its facts would keep the request and the response alive as long.
+ * Copies only the facts that readers use. An event stays in memory for seconds, and keeping all its facts
+ * would keep the request and the response alive for that long.
  */
 const factsToKeep = (
   facts: EventFacts,
@@ -49,7 +51,7 @@ const factsToKeep = (
   account: facts.account,
   shared: facts.shared,
   errorCode: facts.errorCode,
-  // An array that was filled by `push` has space for 17 items.
+  // Copy the arrays to trim them: V8 reserves space for 17 items in an array that was filled by `push`.
   uses: facts.uses.slice(),
   resources: facts.resources.slice(),
   additionalEventData: facts.additionalEventData,

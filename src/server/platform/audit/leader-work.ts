@@ -1,4 +1,7 @@
-/** The leader's work for the journal: numbering, the views, and retention. */
+/**
+ * The leader's background work on the audit log. It assigns indexes to new events, updates the views (data
+ * derived from the events), and removes expired entries.
+ */
 import type { Clock } from '../../../base/clock.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import { repeatSerially } from '../../../base/scheduling/repeat.ts';
@@ -19,7 +22,7 @@ export interface LeaderWorkParts {
   readonly tickMs: number;
 }
 
-/** In ticks, which are seconds. */
+/** The ticks between two rounds of saving the views and applying retention. A tick is a second by default. */
 const STORE_EVERY = 60;
 
 export const journalWork =
@@ -30,14 +33,15 @@ export const journalWork =
     const store = async () => {
       await follower.save();
       const needed = Math.min(follower.savedIndex, parts.needed?.() ?? Infinity);
-      // `retentionDays` checks the clock, which says nothing about a later reading.
+      // Read the time first. `retentionDays` checks that the clock is trusted, and that check would not cover
+      // a later reading.
       const now = parts.clock.now();
       const days = await parts.retentionDays();
       if (days === undefined) return;
       await confirm();
       await journal.expire(days, needed, async (first) => parts.announceExpiry?.(first, days), now);
     };
-    // Numbering has a loop of its own, because rebuilding the rows can take long.
+    // Numbering has its own loop, because updating the views can take a long time.
     const numbering = repeatSerially(parts, signal, journal.catchUp);
     const deriving = repeatSerially(parts, signal, async (tick) => {
       await follower.follow(signal);

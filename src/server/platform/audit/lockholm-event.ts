@@ -1,4 +1,7 @@
-/** Events about Lockholm itself. They have type LockholmEvent, and their details in additionalEventData. */
+/**
+ * Builds the audit events that Lockholm records about itself. They have the type LockholmEvent, and their
+ * details are in `additionalEventData`.
+ */
 import type { Caller } from '../../../base/aws/call.ts';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { assertDefined, parseAccountId } from '../../../base/ids.ts';

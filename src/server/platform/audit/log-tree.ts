@@ -1,6 +1,7 @@
 /**
- * The Merkle tree over the journal, as services see it: docs/internals/formats/log-tree.md. Leaf n is entry
- * n.
+ * The interface that services use for the audit log's Merkle tree and its signed checkpoints:
+ * docs/internals/formats/log-tree.md. Leaf n is entry n. A *witness* is an external service that cosigns
+ * checkpoints.
  */
 
 import type { Checkpoint, StatementPurpose } from '../../../base/tlog/checkpoint.ts';
@@ -10,10 +11,13 @@ export const witnessName = (key: string): string => key.slice(0, key.indexOf('+'
 
 export interface WitnessState {
   readonly key: string;
-  /** The size of the last checkpoint that it cosigned, and its own time then (ms); 0 if there is none. */
+  /**
+   * The size of the last checkpoint that the witness cosigned, and the witness's time then, in milliseconds.
+   * Both are 0 if there is none.
+   */
   readonly size: number;
   readonly time: number;
-  /** Why it did not cosign the newest checkpoint. It is meant for the operator. */
+  /** Why the witness did not cosign the newest checkpoint, for the operator. */
   readonly problem?: string;
   /**
    * Set if the witness claims to have seen a log that this one does not extend. Only a cosignature clears it.
@@ -42,19 +46,21 @@ export interface PublishedCheckpoint extends Checkpoint {
  */
 export interface LogTree {
   /**
-   * Returns the stored checkpoint, or undefined before the first one of this log. It may be of any age, or
-   * put back.
+   * Returns the stored checkpoint, or undefined before the first one of this log. It may be arbitrarily old,
+   * or have been rolled back.
    */
   newest(): Promise<PublishedCheckpoint | undefined>;
   /**
-   * Returns the newest checkpoint if this node has signed one and asked the witnesses within the last minute.
-   * Otherwise it publishes one, and rejects if that fails. Statements about witnesses MUST use this.
+   * Returns the newest checkpoint if this node has signed one and contacted the witnesses within the last
+   * minute. Otherwise it publishes one, and rejects if that fails. Code that makes any claim about witnesses
+   * MUST use this method.
    */
   confirmed(): Promise<PublishedCheckpoint>;
   /**
    * Writes the digests that are due, signs a checkpoint that includes them, and waits a few seconds for the
-   * witnesses. If this node began doing so less than `maxAgeMs` ago, that result is returned. Calls of
-   * tenants MUST allow an age.
+   * witnesses.
+   * @param maxAgeMs If this node began a publication less than this long ago, that result is returned. For a
+   *   tenant's call, it MUST be greater than 0.
    */
   publish(maxAgeMs: number): Promise<PublishedCheckpoint>;
   /** Returns the tree of a checkpoint from this interface, which has the leaf hashes and proofs. */

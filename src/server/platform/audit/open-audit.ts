@@ -1,7 +1,7 @@
 /**
- * Opens and closes the journal and everything that is derived from it, in the right order. Once the domain
- * state is loaded, `begin` finishes the work of the last run. Only then may events be appended, and the views
- * be read.
+ * Opens and closes the audit log's journal and the views that are derived from it, in the right order. Once
+ * the domain state is loaded, `begin` finishes the work of the last run. Only then may events be appended and
+ * the views be read.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -36,18 +36,19 @@ export interface Audit extends Views {
    */
   begin(authenticator: LogAuthenticator): Promise<void>;
   /**
-   * Journals that a front starts. Its settings may differ from before, so the views count that as a change of
-   * permissions. A failure is only reported, because a server must start on a full disk.
+   * Records in the audit log that the API process has started. Its settings may have changed, so the views
+   * count that as a change of permissions. A failure is only reported, because a server must start even on a
+   * full disk.
    */
   recordStart(): Promise<void>;
   /**
-   * Does the leader's work whenever this node leads. MUST be called once, after `begin`. Returns how to stop
-   * it.
+   * Runs the audit log's background work whenever this node is the leader. MUST be called once, after
+   * `begin`. Returns a function that stops the work.
    */
   lead(): () => Promise<void>;
   /**
-   * Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns how to stop
-   * that.
+   * Calls `listener` with the entries that the views read: see `FollowerParts.onEntry`. Returns a function
+   * that removes it.
    */
   watchEntries(listener: EntryListener): () => void;
   /** Ends all work that needs the authenticator, and numbers the last events. */
@@ -75,7 +76,7 @@ export interface AuditOptions {
   readonly tickMs?: number;
 }
 
-/** Every node checks after this many ticks that its own batches have arrived. */
+/** The ticks between each node's checks that its own batches have reached the journal. */
 const CHECK_EVERY = 10;
 const REFUSAL_MS = 10_000;
 
@@ -105,7 +106,7 @@ export function openAudit(options: AuditOptions): Audit {
   });
   const found = { lastTime: 0, missingEntries: 0 };
   const stopping = new AsyncDisposableStack();
-  /** A full disk must not hold up the start or the stop. */
+  /** Saves the views. A failure is only reported, because a full disk must not block startup or shutdown. */
   const save = () => follower.save().catch(report);
   return {
     ...views,
@@ -120,18 +121,19 @@ export function openAudit(options: AuditOptions): Audit {
     },
     async begin(authenticator) {
       await journal.open(authenticator, options.node);
-      // The batches of the last run decide what the journal has, and when it ended.
+      // Number the batches that the last run left, because they determine the journal's size and its last
+      // time.
       await journal.catchUp();
       stopping.defer(() => journal.catchUp().catch(report));
       found.lastTime = journal.lastTime;
       begun = authenticator;
       await follower.advance();
       found.missingEntries = follower.missingEntries;
-      // A node that leads from its start is alone.
+      // A node that is already the leader at startup is the only node.
       if (options.leader.isLeading) {
         if (follower.missingEntries > 0) await save();
         stopping.defer(save);
-        // If the views' pages are gone, they are rebuilt now, and no call has to fail first.
+        // If the views' pages are missing, rebuild them now, so that no call has to fail first.
         await follower.readOrRepair(trackingStart, '').catch(report);
       }
       stopping.defer(retryWhileFull(options));

@@ -1,7 +1,7 @@
 /**
- * Decides which entries of the journal may expire. The journal opens first, but the parts that have a say
- * open later: the tree, the backup and the accounts. Nothing expires until `begin` has been given all of
- * them.
+ * Decides which entries of the audit log may expire. That depends on the Merkle tree, the backup and the
+ * accounts, which all open after the journal. So nothing expires until `begin` has been called with their
+ * rules.
  */
 
 import { assertDefined } from '../../../base/ids.ts';
@@ -15,6 +15,7 @@ export interface RetentionRules {
   announce(first: number, days: number): Promise<void>;
 }
 
+/** Forwards to the rules that `begin` receives, and allows no removal before that. */
 export class JournalRetention implements RetentionRules {
   #rules: RetentionRules | undefined;
 

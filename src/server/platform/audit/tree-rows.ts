@@ -1,4 +1,7 @@
-/** The rows that keep the tree: docs/internals/formats/log-tree.md, "Rows". */
+/**
+ * The tables that store the audit log's Merkle tree: its head, its tiles (groups of up to 256 hashes) and its
+ * bundles (files of full tiles). See docs/internals/formats/log-tree.md, "Rows".
+ */
 
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
 import type { TreeHead } from '../../../base/tlog/merkle.ts';
@@ -13,29 +16,30 @@ export interface SignedCheckpoint {
   readonly witnesses: readonly WitnessState[];
 }
 
+/** The head of the tree, which is stored in the row `TREE_ROW`. */
 export interface TreeRecord {
   readonly origin: string;
   /** The prefix of the ids of its tiles and chains. It changes when the tree is rebuilt. */
   readonly prefix: string;
-  /** The number of blank leaves. */
+  /** The number of blank leaves at the start, for entries that were already gone when the tree was built. */
   readonly first: number;
   readonly size: number;
-  /** Base64. */
+  /** The root hash, in base64. */
   readonly root: string;
   /** Digests cover the entries before this index. */
   readonly digested: number;
-  /** The hash of each row of chains, so that an older one cannot be put back. */
+  /** The hash of each row of digest chains, so that a rollback of such a row is detected. */
   readonly chains: Readonly<Record<string, string>>;
   /** The number of the next bundle to write. It is absent until there is one. */
   readonly bundled?: number;
   readonly earlier: readonly string[];
-  /** It may be for a smaller size. */
+  /** The newest checkpoint, which may cover fewer entries than `size`. */
   readonly checkpoint?: SignedCheckpoint;
   /** Set if the next log must not continue this tree. */
   readonly isAbandoned?: true;
 }
 
-/** For each account, `to` and the leaf hash of its last digest. */
+/** For each account, the end index and the leaf hash of its last digest. */
 export type DigestChains = Readonly<Record<string, readonly [to: number, leaf: string]>>;
 
 export interface Bundle {
@@ -82,8 +86,8 @@ export const headOf = ({ size, root }: Pick<TreeRecord, 'size' | 'root'>): TreeH
 });
 
 /**
- * Returns the first entry that the next extension reads. It begins with a leaf that the tree has, to compare
- * it.
+ * Returns the index of the first entry that the next extension of the tree reads. An extension rereads the
+ * tree's last leaf, to check that the journal still matches.
  */
 export const firstNeeded = ({ first, size, digested }: TreeRecord): number =>
   Math.max(first, Math.min(digested, size - 1));

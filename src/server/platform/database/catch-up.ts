@@ -1,4 +1,7 @@
-/** Makes whatever any node has acknowledged hold on this one, by reading the change feed before each call. */
+/**
+ * Keeps a node's row cache consistent with the other nodes of a cluster. Before each API call, the node reads
+ * the database's change feed, so the call sees every change that any node has acknowledged.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
@@ -12,7 +15,10 @@ const IDLE_MS = 1000;
 const RETRY_MS = 250;
 /** After this long without an answer, other nodes should get the calls if they can serve them. */
 const WAITING_MS = 2000;
-/** Callers of the same read share a deadline if they come within this time, which bounds the timers. */
+/**
+ * Callers of the same read share a deadline if they arrive within this time, which limits the number of
+ * timers.
+ */
 const SHARED_MS = 500;
 
 interface Wait {
@@ -21,6 +27,10 @@ interface Wait {
   readonly result: Promise<void>;
 }
 
+/**
+ * Runs the reads of the change feed, which concurrent calls share, and tracks whether the database is
+ * responding.
+ */
 export class CatchUp {
   readonly #read: () => Promise<void>;
   readonly #log: Pick<Log, 'error' | 'info'>;
@@ -39,7 +49,10 @@ export class CatchUp {
     this.#waitMs = waitMs;
   }
 
-  /** Why calls fail, or undefined. Any client may read it, so the cause is only logged. */
+  /**
+   * Why calls fail, or undefined. Any client can read this text, so the detailed cause goes only to the
+   * server log.
+   */
   get problem(): string | undefined {
     return this.#isFailing ? DATABASE_SILENT : undefined;
   }
@@ -84,7 +97,8 @@ export class CatchUp {
       this.#report(undefined);
       resolve();
     };
-    // The pool already retries an outage, so a read that fails has been refused, or has waited in full.
+    // The connection pool already retries during an outage, so a failed read was either refused or has timed
+    // out.
     const retry = async (error: unknown): Promise<void> => {
       cause = error;
       await delay(RETRY_MS);

@@ -1,7 +1,8 @@
 /**
- * Turns rows into entries of the ledger (docs/internals/decisions/ledger.md). A row's entry depends on that
- * row alone. A commit adds the entries of the rows that it writes and subtracts those of the rows that it
- * replaces, so the ledger always equals the sum over all rows.
+ * Computes each row's entry in the ledger, which counts the rows and bytes that each account uses
+ * (docs/internals/decisions/ledger.md). A row's entry depends on that row alone. A commit adds the entries of
+ * the rows that it writes and subtracts those of the rows that it replaces, so the ledger always equals the
+ * sum over all rows.
  */
 
 import { parseAccountId } from '../../../base/ids.ts';
@@ -9,8 +10,8 @@ import type { Amounts, LedgerEntry, TableName } from './contract.ts';
 import type { Charges, RowsChange } from './rows-contract.ts';
 
 /**
- * The bytes that a row takes beside its id and content: its MAC, its entries in indexes, and unused parts of
- * pages.
+ * The bytes that a row takes in addition to its id and content: its MAC, its entries in indexes, and unused
+ * parts of pages.
  */
 const ROW_OVERHEAD = 256;
 
@@ -79,8 +80,8 @@ export function entryOf(
 }
 
 /**
- * Like `entryOf`, for a row whose content is unknown. The id of a tallied row names its bucket, so the row
- * counts of those tables stay exact. The other amounts need a recount.
+ * Like `entryOf`, for a row whose content is unknown. It covers only tables with tallies: their row ids name
+ * the bucket, so their row counts stay exact. The other amounts need a recount.
  */
 export const entryOfDamaged = (
   table: TableName,

@@ -4,8 +4,8 @@ import { retry } from '../../../base/scheduling/retry.ts';
 import { StoreError } from './contract.ts';
 
 /**
- * A node with a queue of changes to one row commits them without a gap, and wins each time until the queue is
- * empty.
+ * The limit is high because another node with a queue of changes to one row commits them back to back, and
+ * wins every conflict until its queue is empty.
  */
 const MAX_ATTEMPTS = 64;
 /** The longest wait before an attempt grows by this much with each conflict. */
@@ -21,7 +21,10 @@ export function ignoreConflict(error: unknown): void {
   if (!isConflict(error)) throw error;
 }
 
-/** The first retry is immediate, because a call holds its rows by then and others wait for it. */
+/**
+ * Returns the backoff. The first retry is immediate, because by then the call has locked its rows and other
+ * calls are waiting for it.
+ */
 const pauseMs = (failures: number): number | undefined =>
   failures > 1 ? randomInt(Math.min(failures * BACKOFF_MS, MAX_BACKOFF_MS)) : undefined;
 

@@ -1,7 +1,8 @@
 /**
- * The interface of a store. It fits SQLite (one server for a data folder) and PostgreSQL (many nodes); each
- * implementation MUST pass the acceptance suite in test/server/platform/database/suite.ts. All writes go
- * through `commit`. There is no transaction callback, so callers compute MACs before they commit.
+ * The interface of the *store*, the low-level database in which the server keeps all its rows. It is
+ * implemented for SQLite (a single server) and PostgreSQL (a high-availability cluster); each implementation
+ * MUST pass the acceptance suite in test/server/platform/database/suite.ts. All writes go through `commit`.
+ * There is no transaction callback, so callers compute MACs before they commit.
  *
  * A row is identified by `(table, id)`. Its version begins at 1 and grows by one with each write. An id
  * begins with the prefix that it is listed by (`<account>/<region>/...`), so a listing is a scan by prefix in
@@ -11,7 +12,9 @@ import type { StoredTally, TallyEntry } from './tally-contract.ts';
 
 export * from './store-errors.ts';
 
-/** The number of commits that the change feed retains. */
+/**
+ * The number of commits that the change feed retains. The feed lists the rows that each commit has changed.
+ */
 export const KEEP_CHANGES = 100_000;
 
 /** Lower-case letters, digits and hyphens. Each table is defined beside its row type (table.ts). */
@@ -24,13 +27,16 @@ export interface RowRef {
 export interface Row extends RowRef {
   readonly version: number;
   readonly content: Uint8Array;
-  /** Engine MAC over table, id, version and content; empty where the table carries none. */
+  /** The engine's MAC over table, id, version and content. It is empty in a table without MACs. */
   readonly mac: Uint8Array;
-  /** Set only by a scan with `marksRefused`. The row then has no content and no MAC. */
+  /**
+   * Marks a row that contradicts the audit log. Set only by a scan with `marksRefused`. The row then has no
+   * content and no MAC.
+   */
   readonly isRefused?: true;
 }
 
-/** An event that is stored in the transaction of the rows that it describes. */
+/** An audit event that is stored in the same transaction as the rows that it describes. */
 export interface CommitEvent {
   readonly id: string;
   readonly envelope: Uint8Array;
@@ -40,10 +46,14 @@ export interface CommitEvent {
 }
 
 /**
- * Events in the form in which they wait for numbering: docs/internals/formats/journal-blocks.md, "Batches".
+ * Audit events that are durable, but have no index in the audit log yet:
+ * docs/internals/formats/journal-blocks.md, "Batches".
  */
 export interface LogBatch {
-  /** PostgreSQL chooses the id itself. SQLite is given one, because it shares the ids with the spool. */
+  /**
+   * PostgreSQL assigns the id itself. With SQLite the caller assigns it, because the journal's spool file
+   * uses the same sequence of ids.
+   */
   readonly id?: bigint;
   readonly data: Uint8Array;
   readonly mac: Uint8Array;
@@ -86,15 +96,17 @@ export interface AccountUsage extends Amounts {
 }
 
 /**
- * The amounts of some rows of one table. The rows inside a bucket do not name its owner, so their `account`
- * is empty. The entry of the bucket's own row has both names, and all others have an empty `bucket`.
+ * The usage of one table by one account or bucket. There are three kinds of entry:
+ * - For the rows inside a bucket, `account` is empty, because those rows do not name the bucket's owner.
+ * - For the bucket's own row, both `account` and `bucket` are set.
+ * - For all other rows, `bucket` is empty.
  */
 export interface LedgerEntry extends AccountUsage {
   readonly bucket: string;
   readonly table: TableName;
 }
 
-/** Puts back or removes a row that was changed outside the store. */
+/** Restores or removes a row that was damaged, or changed outside the server. */
 export interface RowRepair extends RowRef {
   /** The MAC that the row must still have, or undefined if it must be missing. Its version may be damaged. */
   readonly foundMac: Uint8Array | undefined;
@@ -102,12 +114,15 @@ export interface RowRepair extends RowRef {
   readonly row: Omit<Row, keyof RowRef> | undefined;
 }
 
+/** The conditions and writes of one atomic commit. */
 export interface StoreChange {
   /** Conditions on rows that the change does not write. */
   readonly expect?: readonly RowState[];
   /** Ranges that must have no rows before the change, except those that it deletes. */
   readonly expectEmpty?: readonly RowRange[];
-  /** A row of version n expects version n - 1, with the MAC `replaces`. */
+  /**
+   * Rows to write. Writing version n requires that the stored row has version n - 1 and the MAC `replaces`.
+   */
   readonly put?: readonly (Row & { readonly replaces?: string | undefined })[];
   readonly delete?: readonly RowState[];
   /**
@@ -116,23 +131,23 @@ export interface StoreChange {
    */
   readonly newMacs?: readonly (RowRef & Readonly<Record<'mac' | 'replaces', Uint8Array>>)[];
   /**
-   * Rows that were changed from outside. They stay as they are, but the change feed names them with version
-   * 0, so that caches and the next backup read them again.
+   * Rows that were changed outside the server. The commit does not write them, but lists them in the change
+   * feed with version 0, so that caches and the next backup read them again.
    */
   readonly announce?: readonly RowRef[];
   /**
-   * These are written as they are, and announced. No wrapper records a state for them, so a deciding row that
-   * is repaired to another state than the journal's is refused.
+   * Rows to write verbatim, and to announce. The audit log records no new state for them. So a row that
+   * authorization depends on is refused if it is repaired to any state but the one in the audit log.
    */
   readonly repairs?: readonly RowRepair[];
-  /** The store adds these to its ledger. That has no condition, so it causes no conflict. */
+  /** Amounts to add to the ledger. The addition is unconditional, so it causes no conflict. */
   readonly entries?: readonly LedgerEntry[];
   /** Like `entries`, for the tallies. */
   readonly tallies?: readonly TallyEntry[];
   /** The journal's wrapper of the store turns this event and `copies` into `batch`. */
   readonly event?: CommitEvent;
   readonly copies?: readonly CommitEvent[];
-  /** The store inserts it in the transaction of the rows. */
+  /** The store inserts this batch in the same transaction as the rows. */
   readonly batch?: LogBatch;
 }
 
@@ -178,7 +193,9 @@ export interface ScanOptions {
 }
 
 export interface StoreScanOptions extends ScanOptions {
-  /** The wrapper that compares rows with the journal then marks a refused row, instead of rejecting. */
+  /**
+   * If set, a row that contradicts the audit log is returned with `isRefused`, and the scan does not reject.
+   */
   readonly marksRefused?: true;
 }
 
@@ -189,6 +206,7 @@ export interface CutFacts {
   readonly schema: number;
 }
 
+/** A read snapshot: a consistent view of the whole store at one position. */
 export interface StoreCut extends CutFacts {
   /**
    * Returns the next page of all rows, or of those that changed after the position `since`, with version 0
@@ -200,10 +218,14 @@ export interface StoreCut extends CutFacts {
   nextOf(table: TableName): Promise<readonly Row[]>;
   ledger(): Promise<readonly LedgerEntry[]>;
   tallies(): Promise<readonly StoredTally[]>;
-  /** Erasures wait for this. */
+  /** Releases the snapshot. Erasures wait until all snapshots are closed. */
   close(): Promise<void>;
 }
 
+/**
+ * A database of versioned rows. Methods reject with StoreError if the database fails, and with RangeError if
+ * an argument is malformed (check.ts).
+ */
 export interface Store {
   get(table: TableName, id: string): Promise<Row | undefined>;
   /** Returns those of the rows that exist. All MUST be read from one snapshot. */
@@ -231,14 +253,15 @@ export interface Store {
   position(): Promise<string>;
   /**
    * Makes deleted secrets, except those of objects, unrecoverable from the store's files. Its cost MUST NOT
-   * grow with the store. Returns `pending` if it needs a rotation of the domain key as well.
+   * grow with the store. Returns `pending` if the erasure is complete only after a rotation of the domain
+   * key.
    */
   erase(): Promise<'erased' | 'pending'>;
   /** Like `erase`, for the deleted rows of all tables. It may rewrite the store, while commits wait. */
   eraseAll(): Promise<'erased' | 'pending'>;
   /**
-   * Returns a view of this instant while the store stays in use. It MUST see the writes that were called
-   * before it, and none that are called after it.
+   * Opens a read snapshot, while the store stays in use. The snapshot MUST include the writes that were
+   * called before it, and none that are called after it. The caller closes it.
    */
   cut(): Promise<StoreCut>;
   /**

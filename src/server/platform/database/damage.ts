@@ -1,20 +1,23 @@
 /**
- * A damaged row is unknown, and never absent: docs/internals/decisions/damage-stays-small.md.
+ * How reads handle damaged rows. A damaged row counts as unknown, never as absent:
+ * docs/internals/decisions/damage-stays-small.md.
  *
- * `get` and `scan` reject if they meet one, so code that says nothing about damage fails closed. Code that
- * may continue says so with `scanPastDamage`. That returns a `DamagedRow` in the row's place, which has no
- * value, so the compiler makes the caller decide what to do with it.
+ * `get` and `scan` reject if they read a damaged row, so code that does not handle damage fails closed. Code
+ * that can continue opts in with `scanPastDamage`, which returns a `DamagedRow` in the row's place. That has
+ * no value, so the compiler forces the caller to handle it.
  */
 import type { RowRef } from './contract.ts';
 import { RowError } from './row-error.ts';
 
 /**
- * Stands for a row whose MAC is wrong, or which contradicts the journal. Only a database writer vouches for
- * it.
+ * Represents a row whose MAC is wrong, or which contradicts the audit log. None of its fields is
+ * authenticated, so an attacker with write access to the database could have chosen them.
  */
 export interface DamagedRow {
   readonly id: string;
-  /** `damaged`: the MAC is wrong. `refused`: the row is old, missing or revived. */
+  /**
+   * `damaged`: the MAC is wrong. `refused`: the row is outdated, missing, or present although it was deleted.
+   */
   readonly fault: 'damaged' | 'refused';
   /** The version and the MAC are as they were found. They serve only as the condition of a commit. */
   readonly version: number;
@@ -26,22 +29,22 @@ export const isDamaged = (row: { readonly value?: unknown } | undefined): row is
   row !== undefined && 'fault' in row;
 
 /**
- * Catches the error of a damaged or refused row, for work that treats each item alone. The read has reported
- * it.
+ * Rethrows any error but that of a damaged or refused row. Use it in work that handles each item
+ * independently. The read has already reported the damage.
  */
 export function ignoreDamage(error: unknown): undefined {
   if (!(error instanceof RowError)) throw error;
 }
 
-/** A database writer can damage any number of rows, so only this many reports wait for a listener. */
+/** The most reports that are queued while there is no listener. An attacker can damage any number of rows. */
 const MAX_WAITING = 1000;
 
-/** Passes on what reads have found to be damaged, every time that it is read. */
+/** Notifies listeners, such as the scrub, each time that a read finds a damaged item. */
 export class DamageReports<Item = RowRef> {
   readonly #listeners = new Set<(item: Item) => void>();
   readonly #waiting = new Map<string, Item>();
 
-  /** `item` MUST be a name, and have no content. */
+  /** Reports a damaged item. `item` MUST only identify it, and contain none of its content. */
   report(item: Item): void {
     for (const listener of this.#listeners) listener(item);
     if (this.#listeners.size === 0 && this.#waiting.size < MAX_WAITING)
@@ -49,8 +52,9 @@ export class DamageReports<Item = RowRef> {
   }
 
   /**
-   * Calls `listener` inside each such read, so it MUST be quick and MUST NOT throw. It first gets what was
-   * reported while nothing listened, such as during the start. Returns a function that removes it.
+   * Adds a listener, which first receives the reports that were queued while there was none, such as during
+   * startup. The listener runs inside the failing read, so it MUST be quick and MUST NOT throw. Returns a
+   * function that removes it.
    */
   subscribe(listener: (item: Item) => void): () => void {
     this.#listeners.add(listener);

@@ -3,9 +3,9 @@
  * docs/internals/decisions/deletion-evidence.md.
  *
  * A MAC shows that a row is intact, but not that a scan has returned every row. One wrong bit in an index can
- * hide most of a table without any error. The ledger is independent evidence, because each commit updates its
- * row counts in other pages. Rows and counts are read from one snapshot, so they match exactly even while the
- * server is busy.
+ * hide most of a table without any error. The ledger of usage is independent evidence, because each commit
+ * updates its row counts in other pages. Rows and counts are read from one snapshot, so they match exactly
+ * even while the server is busy.
  */
 
 import type { Log } from '../../../base/log.ts';
@@ -34,7 +34,7 @@ export interface Inconsistency {
 export interface CountedSnapshot {
   /**
    * Yields all rows of a table. The table MUST charge the ledger for each row, and can be scanned only once.
-   * Rejects with RowError at a damaged row, and with UnconfirmedError if the ledger has another count.
+   * Rejects with RowError at a damaged row, and with UnconfirmedError if the ledger's count differs.
    */
   scan<T>(table: Table<T>): AsyncIterable<Stored<T>>;
 }
@@ -42,11 +42,14 @@ export interface CountedSnapshot {
 export interface DeletionGuardParts {
   readonly store: Pick<Store, 'cut' | 'get' | 'verify' | 'damage'>;
   readonly rows: Pick<FrontRows, 'findDamaged'>;
-  /** The rows that contradict the journal. They show that the database may be older than the content. */
+  /** The rows that contradict the audit log. If there are any, the database may be older than the content. */
   readonly freshRows: { readonly refused: { readonly size: number } };
   readonly log: Pick<Log, 'error'>;
 }
 
+/**
+ * Provides verified scans to garbage collection, and blocks deletions while the database looks inconsistent.
+ */
 export class DeletionGuard {
   readonly #parts: DeletionGuardParts;
   /** The unresolved inconsistencies, keyed by their description. */
@@ -90,8 +93,10 @@ export class DeletionGuard {
   }
 
   /**
-   * Runs `work` on one snapshot. If this resolves, the tables that `work` has scanned to their end had no
-   * other rows. So `work` only collects references, and the caller deletes afterwards. Erasures wait for it.
+   * Runs `work` on one read snapshot. If this resolves, every table that `work` scanned to its end is
+   * confirmed to have no other rows. So `work` must only collect references, and the caller deletes
+   * afterwards. Erasures wait for the snapshot.
+   * @throws UnconfirmedError if the scans cannot be confirmed.
    */
   async read<Result>(work: (snapshot: CountedSnapshot) => Promise<Result>): Promise<Result> {
     const { store } = this.#parts;
@@ -107,7 +112,10 @@ export class DeletionGuard {
     return result;
   }
 
-  /** Returns the identity of the last recount. */
+  /**
+   * Throws UnconfirmedError unless the ledger's counts can be trusted. Returns the identity of the last
+   * recount.
+   */
   async #requireCounts(): Promise<string> {
     const { store, freshRows } = this.#parts;
     if (freshRows.refused.size > 0) throw new UnconfirmedError('rows contradict the audit log');

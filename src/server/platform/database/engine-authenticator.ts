@@ -1,4 +1,7 @@
-/** Computes and verifies row MACs in the engine, because only the engine has the key. */
+/**
+ * Computes and verifies row MACs in the engine (the process that holds the keys), because only the engine has
+ * the MAC key.
+ */
 import { createSecretKey } from 'node:crypto';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Row } from './contract.ts';
@@ -8,7 +11,10 @@ const ROWS = 500;
 /** Half the maximum frame size. A larger row is sent in a message of its own. */
 const BYTES = 512 * 1024;
 
-/** A row that cannot be encoded would fail its whole message, and with it the reads of other accounts. */
+/**
+ * Returns whether a row's version can be encoded. A row that cannot would fail its whole message, including
+ * the reads of other accounts.
+ */
 const canBeAuthentic = ({ version }: MacFacts): boolean => Number.isSafeInteger(version) && version >= 0;
 
 /**
@@ -39,6 +45,9 @@ interface PendingQuestion<Question, Answer> {
   readonly reject: (error: unknown) => void;
 }
 
+/**
+ * Collects the requests of one event loop turn, and sends them to the engine in as few messages as possible.
+ */
 class QuestionBatcher<Question extends { readonly content: Uint8Array }, Answer> {
   readonly #send: (questions: readonly Question[]) => Promise<readonly Answer[]>;
   #waiting: PendingQuestion<Question, Answer>[] = [];

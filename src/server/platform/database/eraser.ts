@@ -14,8 +14,8 @@ export interface Eraser {
 }
 
 /**
- * An empty file at `failedPath` keeps a failure visible across restarts, until the job that needs the erasure
- * is retried.
+ * Returns an eraser for the store. After a failure it creates an empty file at `failedPath`, which keeps the
+ * failure visible across restarts until an erasure succeeds.
  */
 export function createEraser(store: Pick<Store, 'erase'>, failedPath: string, log: Log): Eraser {
   let problem = existsSync(failedPath) ? 'it failed before the last restart; see the server log' : undefined;

@@ -1,10 +1,12 @@
+/** Dispatches the change feed, the list of rows that each commit has changed, to listeners by table. */
+
 import type { TableName } from './contract.ts';
 import { outsideTerm } from './leader.ts';
 import type { ChangeFeed, TableChanges } from './rows-contract.ts';
 
 type Listener = Parameters<ChangeFeed['watch']>[1];
 
-/** Passes entries of the change feed to the listeners of their tables. */
+/** The implementation of `ChangeFeed`: a set of listeners, each for one table. */
 export class FeedListeners implements ChangeFeed {
   readonly #listeners = new Set<{ readonly table: TableName; readonly listener: Listener }>();
 

@@ -1,10 +1,10 @@
 /**
- * One node, the leader, does the background work (docs/internals/decisions/several-nodes.md). Calls never
- * need it.
+ * Runs background work on one node, the leader, and fences a former leader's writes
+ * (docs/internals/decisions/several-nodes.md). API calls never depend on the leader.
  *
- * The term is carried by the asynchronous context. Every commit that the work causes therefore requires the
- * term, through whichever object it is made. A leader that was frozen and replaced changes nothing when it
- * thaws.
+ * A *term* is one node's period as the leader. It is carried in the asynchronous context, so every commit
+ * that the leader's work causes is conditional on the term, whichever object makes the commit. A leader that
+ * was frozen and replaced therefore cannot change anything when it resumes.
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks';
@@ -37,8 +37,8 @@ const currentTerm = new AsyncLocalStorage<RequiredRow | undefined>();
 const DEPOSED = 'this node is no longer the leader';
 
 /**
- * Runs `work` as if in a term, which lasts while the store has `row`. Timers that outlive the work are not
- * affected.
+ * Runs `work` so that each of its commits requires `row` to be unchanged, as in a term. Otherwise the commit
+ * rejects with the message `lost`. Timers that outlive the work are not affected.
  */
 export async function whileHolding(row: RowState, lost: string, work: () => Promise<void>): Promise<void> {
   const held: RequiredRow = { row, lost };
@@ -50,7 +50,8 @@ export async function whileHolding(row: RowState, lost: string, work: () => Prom
 }
 
 /**
- * Runs `work` without the caller's term. Use it for what the leader's work may start, but every node needs.
+ * Runs `work` outside the caller's term. Use it for work that the leader may trigger, but that every node
+ * needs.
  */
 export const outsideTerm = <T>(work: () => T): T => currentTerm.run(undefined, work);
 

@@ -1,6 +1,6 @@
 /**
- * The queries of the ledger and the tallies, which SQLite and PostgreSQL share. Each takes the name of the
- * table.
+ * The SQL queries that SQLite and PostgreSQL share for the ledger (usage by account) and the tallies (row
+ * counts by bucket). Each function takes the name of the SQL table.
  */
 
 export const allEntriesSql = (ledger: string): string => `

@@ -1,6 +1,6 @@
 /**
- * The rows by which the nodes of one database know each other and their leader:
- * docs/internals/formats/nodes.md.
+ * The tables in which the nodes of a high-availability cluster publish their heartbeats and name their
+ * leader: docs/internals/formats/nodes.md.
  */
 
 import type { Rows, Stored } from './rows-contract.ts';
@@ -15,13 +15,13 @@ export interface NodeFacts {
   readonly folder: string;
   /** Whether other machines can call it without TLS. */
   readonly isPlainHttp: boolean;
-  /** Present while it runs the jobs. */
+  /** Present while this node runs the background jobs. */
   readonly jobs?: JobStatus;
-  /** Present while it runs the jobs: the progress of legal orders, by id. */
+  /** The progress of legal orders, by id. Present while this node runs the background jobs. */
   readonly orders?: Readonly<Record<string, { readonly bytes: number; readonly failure?: string }>>;
 }
 
-/** Times are milliseconds since the epoch, on the database's clock. */
+/** A node's row. Times are milliseconds since the epoch, on the database's clock. */
 export interface NodeRecord extends NodeFacts {
   readonly started: number;
   /** The time of its last heartbeat. */
@@ -46,7 +46,10 @@ export const ofRunningNodes = {
 /** The id is the node's name. */
 export const nodeTable = defineTable<NodeRecord>({ name: 'node', ...ofRunningNodes });
 
-/** The row `LEADER_ROW` names the leader. Its version numbers the terms. Only damage gets it deleted. */
+/**
+ * The row `LEADER_ROW` names the leader, and its version numbers the terms. It is deleted only if it is
+ * damaged.
+ */
 export const leaderTable = defineTable<{ readonly node: string }>({ name: 'leader', ...ofRunningNodes });
 export const LEADER_ROW = 'leader';
 
@@ -59,8 +62,9 @@ export const LEASE_MS = 10_000;
 export const isAlive = ({ seen }: NodeRecord, now: number): boolean => now - seen < LEASE_MS;
 
 /**
- * Whether a node has started in the place of this one since its last heartbeat: in its data folder, which has
- * one node at a time, or anywhere if as many nodes are alive at `now` as before.
+ * Returns whether another node has replaced `node` since its last heartbeat. That is the case if a newer node
+ * uses the same data folder, which only one node can use at a time. It is also the case if a newer node has
+ * started anywhere, and as many nodes are alive at `now` as before.
  */
 export function isReplaced(node: NodeRecord, all: readonly Stored<NodeRecord>[], now: number): boolean {
   const { host, folder, seen, peers = Infinity } = node;
@@ -70,7 +74,10 @@ export function isReplaced(node: NodeRecord, all: readonly Stored<NodeRecord>[],
   );
 }
 
-/** A node whose row is damaged is left out, like one whose row was removed. The fences do not need it. */
+/**
+ * Returns all nodes. A node whose row is damaged is omitted, as if its row had been removed. That is safe,
+ * because fencing does not depend on this list.
+ */
 export const listNodes = (rows: Rows): Promise<readonly Stored<NodeRecord>[]> =>
   Array.fromAsync(scanSkippingDamage(rows, nodeTable, ''));
 

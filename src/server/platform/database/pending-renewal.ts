@@ -1,4 +1,7 @@
-/** The record of a renewal that is not complete. Only server/rotation/renewal.ts writes it. */
+/**
+ * The record of an unfinished renewal, which replaces the server's stored secrets after a rotation of the
+ * seal. Only server/rotation/renewal.ts writes it.
+ */
 
 import type { Rows } from './rows-contract.ts';
 import { type Renewal, settingTable } from './table.ts';
@@ -8,7 +11,7 @@ export interface PendingRenewal extends Renewal {
   readonly time: number;
   /** The tables whose rows are all renewed. */
   readonly done: readonly string[];
-  /** Why it is not complete. */
+  /** Why the renewal is not complete. */
   readonly obstacle: string;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Returns the smallest string that is greater than every string with this prefix, in the order of UTF-8
- * bytes, which is that of code points (Unicode 15, section 2.5). Returns undefined for an empty prefix and
- * one of U+10FFFF alone, which have none.
+ * Returns the exclusive upper bound of a prefix scan: the smallest string that is greater than every string
+ * with this prefix. The order is that of UTF-8 bytes, which equals that of code points (Unicode 15, section
+ * 2.5). Returns undefined if there is no such string, because the prefix is empty or consists only of
+ * U+10FFFF.
  */
 export function prefixEnd(prefix: string): string | undefined {
   const points = Array.from(prefix, (char) => char.codePointAt(0) ?? 0);

@@ -1,10 +1,12 @@
 /**
- * Makes the ledger and the tallies equal the sums over all rows, while other calls and nodes keep committing.
+ * Recomputes the ledger (usage by account) and the tallies (row counts by bucket) from all rows, while other
+ * calls and nodes keep committing.
  *
- * They are wrong after rows have changed without a commit: a migration, a restore, an edit from outside.
- * A recount reads rows and sums from one cut, and commits the difference. Commits after the cut add their
- * own entries, so the difference stays right. It must be added only once, so its commit also replaces the row
- * of `countTable` that the cut had. A roll forward deletes that row, so a running recount starts over.
+ * These sums become wrong when rows change without a commit: in a migration, a restore, or an edit from
+ * outside. A recount reads the rows and the sums from one read snapshot, and commits the difference. Later
+ * commits add their own entries, so the difference stays correct. It must be added only once, so the same
+ * commit replaces the snapshot's version of the row in `countTable`. A roll forward deletes that row, so a
+ * running recount starts over.
  *
  * The row counts are also the evidence that no row is missing (deletion-guard.ts). So a recount lowers no
  * count unless the database's structure is intact. Only `recount`, which the operator requests, lowers the
@@ -21,7 +23,7 @@ import { checkTallies, TallySums } from './tallies.ts';
 import { COMPLETE, type TallyEntry } from './tally-contract.ts';
 
 interface LastCount {
-  /** The position of its cut. */
+  /** The position of the recount's read snapshot. */
   readonly position: string;
   /** Absent if a version without tallies has counted, or if the first recount has not ended. */
   readonly hasTallies?: true;
@@ -35,7 +37,9 @@ export const countTable = defineTable<LastCount>({
 });
 const LAST = 'last';
 
-/** Whether a row is the record of a finished recount. The ledger of its cut then covers all rows. */
+/**
+ * Whether a row is the record of a finished recount. If so, the ledger in the same snapshot covers all rows.
+ */
 export function provesCompleteLedger(row: Row): boolean {
   if (row.table !== countTable.name || row.id !== LAST) return false;
   try {
@@ -49,7 +53,7 @@ export interface RecountParts {
   readonly store: Pick<Store, 'cut' | 'get' | 'position' | 'verify'>;
   readonly rows: Pick<FrontRows, 'commit' | 'findDamaged'>;
   readonly tables: Pick<Tables, 'allTables'>;
-  /** It gets the number of rows so far after each page, and can throw to end the recount. */
+  /** Called after each page with the number of rows so far. It can throw to abort the recount. */
   readonly progress?: (rows: number) => void;
 }
 
@@ -69,7 +73,7 @@ export async function lastRecount(store: Pick<Store, 'get'>): Promise<string | u
  */
 export const isInBucket = ({ account }: LedgerEntry): boolean => account === '';
 
-/** Like `recountKeepingObjects`, unless this store has counted since it was migrated or restored. */
+/** Runs `recountKeepingObjects` if there has been no recount since the store was migrated or restored. */
 export const countIfNew = (parts: RecountParts): Promise<void> =>
   retryConflicts(async () => {
     if ((await lastRecount(parts.store)) === undefined) await correct(parts, isInBucket);
@@ -90,15 +94,17 @@ export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | Ta
   retryConflicts(() => correct(parts, () => false));
 
 /**
- * If a table lacks rows and `staysCounted` selects it, its entries in the ledger are left unchanged. The
- * missing rows are tallied as unreadable, so that custody answers and DeleteBucket do not overlook them.
+ * Runs one recount, and returns the corrections that it has committed. If a table lacks rows and
+ * `staysCounted` selects it, its entries in the ledger are left unchanged. The missing rows are tallied as
+ * unreadable, so that custody answers and DeleteBucket do not overlook them.
  */
 async function correct(
   parts: RecountParts,
   staysCounted: (entry: LedgerEntry) => boolean,
 ): Promise<readonly (LedgerEntry | TallyEntry)[]> {
   const { store, rows, tables, progress } = parts;
-  // Without a row, the last commit could not tell that a roll forward has come after the cut.
+  // Make sure that the row exists. Otherwise the final commit could not detect a roll forward after the
+  // snapshot.
   if ((await store.get(countTable.name, LAST)) === undefined)
     await rows.commit(countTable.insert(LAST, { position: await store.position() }));
   await markDamagedAsIncomplete(parts);
@@ -140,8 +146,9 @@ async function correct(
 }
 
 /**
- * A count that is too low can reach zero during the recount. The store would then drop its peak, which may be
- * that of a row that the cut lacks. It drops nothing of a bucket that is not complete.
+ * Marks the buckets whose tallies are damaged as incomplete, because the store drops no tally of an
+ * incomplete bucket. Otherwise a count that is too low could reach zero during the recount. The store would
+ * then drop the tally with its peak, which may belong to a row that is newer than the snapshot.
  */
 async function markDamagedAsIncomplete({ store, rows }: RecountParts): Promise<void> {
   const cut = await store.cut();
@@ -157,8 +164,9 @@ const hasTallies = (table: Table<object> | undefined): boolean =>
   table !== undefined && table.charges !== 'none' && table.charges.tallies !== undefined;
 
 /**
- * Custody answers rest on the tallies, so those get a damaged row as one without members. The ledger decides
- * no access, and leaves out only a row that is forged so badly that it has no entry.
+ * Adds one row to the sums. The custody report relies on the tallies, so they count a damaged row as one with
+ * unknown content. The ledger does not affect access, so it omits a row only if no entry can be computed for
+ * it.
  */
 function addStored(
   { id, content }: Row,

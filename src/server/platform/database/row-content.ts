@@ -28,7 +28,7 @@ export function decodeRow<T>(row: Row): Stored<T> {
   return Object.freeze({ id, version, mac: macText(row), value: deepFreeze(value) as T });
 }
 
-/** Returns what may be known of a row that is refused, or whose MAC is wrong. */
+/** Returns the `DamagedRow` for a row that is refused, or whose MAC is wrong. */
 export const damagedRow = (row: Row): DamagedRow => ({
   id: row.id,
   fault: row.isRefused ? 'refused' : 'damaged',

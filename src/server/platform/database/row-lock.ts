@@ -1,4 +1,7 @@
-/** Lets nodes take turns at work that several of them would otherwise do twice. */
+/**
+ * A lock between the nodes of a cluster, stored as a row. It keeps several nodes from doing the same work at
+ * once.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreConflict } from './conflict.ts';
 import { whileHolding } from './leader.ts';
@@ -11,8 +14,9 @@ const lockTable = settingTable.as<{ readonly node: string }>();
 const POLL_MS = 100;
 
 /**
- * Runs `work` while this node has the row `id` of table `setting`. The node MUST be sending heartbeats. If
- * they stop, another node takes the row, and the commits of `work` reject with StoreError `unavailable`.
+ * Runs `work` while this node holds the lock, which is the row `id` of table `setting`. The node MUST be
+ * sending heartbeats. If they stop, another node takes the row, and the commits of `work` reject with
+ * StoreError `unavailable`.
  */
 export async function withRowLock(
   rows: FrontRows,

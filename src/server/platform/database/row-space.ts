@@ -11,12 +11,13 @@ export interface SpaceSource {
 }
 
 /**
- * Other processes fill the disk too, so a measurement is used only this long, and for this many admitted
- * bytes.
+ * Other processes also fill the disk, so a measurement expires after this time, or after this many bytes of
+ * commits.
  */
 const MEASURE_EVERY_MS = 100;
 const MEASURE_EVERY_BYTES = 256 * 1024;
 
+/** Estimates the remaining space from the last measurement and the commits since. */
 export class RowSpace {
   readonly #source: SpaceSource;
   #free: FreeSpace | undefined;
@@ -36,7 +37,7 @@ export class RowSpace {
     this.#source = source;
   }
 
-  /** Returns bytes, or infinity if the space is not known. */
+  /** Returns the bytes that are still available for rows, or infinity if that is not known. */
   room(): number {
     const now = performance.now();
     if (this.#free === undefined || now >= this.#measureAt || this.#written > MEASURE_EVERY_BYTES) {
@@ -49,7 +50,7 @@ export class RowSpace {
   }
 
   /**
-   * Subtracts bytes from the room until a measurement after `ended` includes them. `ended` MUST NOT reject.
+   * Reserves space for a commit, until the first measurement after `ended` resolves. `ended` MUST NOT reject.
    */
   take(bytes: number, ended: Promise<unknown>): void {
     this.#pending += bytes;

@@ -70,7 +70,8 @@ export class RowTable {
    */
   changed(id: string, version: number): void {
     const cached = this.peek(id);
-    // A commit whose answer is late would replace the cached row with its own, which may be older.
+    // If a commit of the row is in progress, evict anyway. Its late reply would cache its own version, which
+    // may be older.
     if (cached && version !== 0 && cached.version >= version && !this.#writing.has(id)) return;
     this.forget(id);
   }

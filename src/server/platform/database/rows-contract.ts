@@ -1,7 +1,8 @@
 /**
- * Authenticated, cached rows: the part of the store that services use. Every row that affects a decision
- * carries an engine MAC, which is checked when the row is loaded. A row whose MAC does not verify causes
- * RowError, except in a scan that has asked to continue past it (damage.ts).
+ * The interface through which services read and write the database: typed, authenticated and cached rows.
+ * Every row that affects a decision carries a MAC from the engine, which is checked when the row is loaded. A
+ * row whose MAC does not verify causes RowError, except in a scan that has asked to continue past it
+ * (damage.ts).
  */
 
 import type { KeyObject } from 'node:crypto';
@@ -20,6 +21,7 @@ import type {
 import type { DamagedRow, DamageReports } from './damage.ts';
 import type { Tally, TallyEntry } from './tally-contract.ts';
 
+/** A row as it was read, with its decoded value. */
 export interface Stored<T> {
   readonly id: string;
   readonly version: number;
@@ -32,20 +34,26 @@ export interface Stored<T> {
 /** Identifies a row as it was read. */
 export type ReadRow = Pick<Stored<unknown>, 'version' | 'mac'>;
 
-/** Says who pays for a row, and for what beside the row itself. */
+/** The account or bucket that a row is charged to, and any usage in addition to the row itself. */
 export type Charge = Partial<Pick<Amounts, 'contentBytes' | 'provisionedBytes' | 'processes'>> &
   (
     | { readonly account: string; readonly bucket?: string }
     | { readonly account?: never; readonly bucket: string }
   );
 
-/** Says that a row counts once in a tally. */
+/** A tally in which a row counts once. */
 export type RowTally = Omit<TallyEntry, 'count'>;
 
+/** How a table's rows count towards the ledger (usage by account) and the tallies (row counts by bucket). */
 export interface Charges<Row> {
-  /** The result MUST depend on the row alone. Undefined means that the row is the server's. */
+  /**
+   * Returns the row's charge, or undefined if the row is the server's own. It MUST depend on the row alone.
+   */
   of(row: Pick<Stored<Row>, 'id' | 'value'>): Charge | undefined;
-  /** The result MUST depend on the row alone. It MUST NOT throw, even for a row without members. */
+  /**
+   * Returns the row's tallies. The result MUST depend on the row alone. This MUST NOT throw, even if the
+   * row's value is an empty object.
+   */
   tallies?(row: Pick<Stored<Row>, 'id' | 'value'>): readonly RowTally[];
 }
 
@@ -54,8 +62,8 @@ interface WrittenRow extends RowRef {
 }
 
 /**
- * Built by the methods of a `Table`, and merged by `joinChanges`. `read` is undefined if the row must not
- * exist.
+ * The writes and conditions of one commit. The methods of a `Table` build them, and `joinChanges` merges
+ * them. `read` is the row as the caller read it, or undefined if the row must not exist.
  */
 export interface RowsChange {
   readonly expect?: readonly (RowRef & { readonly read: ReadRow | undefined })[];
@@ -80,13 +88,20 @@ export interface ReadTable<T> {
   expect(stored: Stored<T>): RowsChange;
 }
 
+/**
+ * Reads and commits rows. Reads reject with RowError if a row is damaged, or is *refused* because it
+ * contradicts the audit log. All asynchronous methods reject with StoreError if the database fails.
+ */
 export interface Rows {
   /** Returns the row if it is cached. This is for the hot path, which must not wait. */
   peek<T>(table: ReadTable<T>, id: string): Stored<T> | undefined;
   get<T>(table: ReadTable<T>, id: string): Promise<Stored<T> | undefined>;
   /** Reads rows from one snapshot of the store, bypassing the cache. Missing rows are left out. */
   getTogether<T>(refs: readonly (readonly [ReadTable<T>, id: string])[]): Promise<readonly Stored<T>[]>;
-  /** Rejects with RowError if a row of the page is damaged or refused. */
+  /**
+   * Returns one page of the rows whose ids begin with `prefix`, in byte order. Rejects with RowError if a row
+   * of the page is damaged or refused.
+   */
   scan<T>(table: ReadTable<T>, prefix: string, options: ScanOptions): Promise<readonly Stored<T>[]>;
   /**
    * Like `scan`, but a damaged or refused row takes its place in the page as a `DamagedRow`. Code that
@@ -100,7 +115,7 @@ export interface Rows {
   ): Promise<readonly (Stored<T> | DamagedRow)[]>;
   /** Counts rows without checking their MACs. Use it for quotas alone, never for decisions about access. */
   count(table: ReadTable<object>, prefix: string): Promise<number>;
-  /** Returns the tallies of a bucket. Undefined means unknown: they are incomplete or damaged. */
+  /** Returns the tallies of a bucket, or undefined if they are incomplete or damaged. */
   tallies(bucket: string): Promise<readonly Tally[] | undefined>;
   /**
    * Commits atomically. Rejects with StoreError `conflict` if a condition does not hold; reread before
@@ -137,15 +152,16 @@ export interface LogAuthenticator extends RowAuthenticator {
 export type TableChanges = readonly ChangeEntry[] | 'unknown';
 
 /**
- * Keeps state in memory correct while other nodes write. With one server, the feed is not read and nothing is
- * called.
+ * Notifies a node of changed rows, so that it can keep state in memory correct while other nodes write. A
+ * single server does not read the feed, and calls no listeners.
  */
 export interface ChangeFeed {
   /**
    * Calls `listener` when the feed names rows of a table, this node's own commits included. The row cache is
-   * up to date by then. Calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed. If
-   * it rejects, those calls fail and the entries are delivered again. A change of a deciding row comes a
-   * second time from the journal, with position 0. Returns a function that removes the listener.
+   * up to date by then. API calls wait for the listener, so it MUST be quick and MUST NOT wait for the feed.
+   * If it rejects, those calls fail and the entries are delivered again. A change to a row that authorization
+   * depends on is delivered a second time from the audit log, with position 0. Returns a function that
+   * removes the listener.
    */
   watch(
     table: { readonly name: TableName },
@@ -153,9 +169,9 @@ export interface ChangeFeed {
   ): () => void;
 }
 
-/** Rows of a front, whose cache stays correct while other fronts write to the same store. */
+/** The rows of an API process, whose cache stays correct while other nodes write to the same store. */
 export interface FrontRows extends Rows, ChangeFeed {
-  /** Gets each row whose MAC a read finds to be wrong. Refused rows have an alarm of their own. */
+  /** Receives each row whose MAC a read finds to be wrong. Refused rows have their own alert. */
   readonly damage: DamageReports;
   /** Checks rows that were read from the store itself. Reports and returns those whose MAC is wrong. */
   readonly findDamaged: (rows: readonly Row[]) => Promise<readonly Row[]>;

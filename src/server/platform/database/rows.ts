@@ -1,4 +1,7 @@
-/** Implements rows-contract.ts over a store. */
+/**
+ * Adds MAC verification and a cache to a store, so that services can read and write typed rows.
+ * rows-contract.ts documents the interface.
+ */
 
 import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
@@ -42,8 +45,9 @@ export interface RowsOptions {
 }
 
 /**
- * A small row takes far more memory than its content, because of its objects and what services derive from
- * it. So this is about the number of KMS keys that fit: the small rows of more keys would be of little use.
+ * The default number of cached rows per table. A small row takes far more memory than its content, because of
+ * its objects and what services derive from it. The limit is about the number of KMS keys that fit in
+ * `CACHE_BYTES`, because caching the small related rows of more keys would be of little use.
  */
 const CACHE_ROWS = 16_000;
 /** This holds about 14,000 KMS keys, which take four times as much in memory. */
@@ -51,8 +55,8 @@ const CACHE_BYTES = 16 * 1024 * 1024;
 /** Entries of the change feed read at once. */
 const FEED = 1000;
 /**
- * This leaves some of PostgreSQL's connections to commits and to reads of single rows, whatever the parties
- * list.
+ * Limits concurrent scans, so that some PostgreSQL connections remain for commits and reads of single rows,
+ * no matter how much tenants list.
  */
 const SCANS_AT_ONCE = 6;
 const ROWS_PER_STEP = 16;
@@ -76,13 +80,16 @@ class AuthenticatedRows implements FrontRows {
   readonly #authenticator: RowAuthenticator;
   readonly #tables = new Map<TableName, RowTable>();
   readonly #limits: CacheLimits;
-  /** The slots of the store. A scan does not hold one while it waits for the event loop. */
+  /**
+   * Limits the scans that are querying the store. A scan does not hold a slot while it waits for the event
+   * loop.
+   */
   readonly #reading = new FairQueue(SCANS_AT_ONCE, { slots: SCANS_AT_ONCE / 2 });
-  /** It bounds the rows of each account that are in memory and not decoded yet. */
+  /** Limits each account's concurrent scans, and thereby its rows that are in memory but not yet decoded. */
   readonly #scanning = new FairQueue(Number.POSITIVE_INFINITY, { slots: SCANS_AT_ONCE / 2 });
   readonly #listeners = new FeedListeners();
   readonly watch = this.#listeners.watch;
-  /** The arguments of `invalidate` that the listeners have yet to get. */
+  /** The arguments of `invalidate` that have not been delivered to the listeners yet. */
   readonly #undelivered: TableChanges[] = [];
   #position: string;
   #onUnknownTallies: ((bucket: string) => void) | undefined;
@@ -136,7 +143,10 @@ class AuthenticatedRows implements FrontRows {
     return this.#scan<T>(table, prefix, { ...options, marksRefused: true });
   }
 
-  /** Does not cache what it reads: a long listing would evict the rows in use. */
+  /**
+   * Reads and verifies one page. It does not fill the cache, because a long listing would evict the rows in
+   * use.
+   */
   #scan<T>(table: TableName, prefix: string, options: StoreScanOptions) {
     return inTurn(this.#scanning, async (): Promise<readonly (Stored<T> | DamagedRow)[]> => {
       const cache = this.#table(table);
@@ -240,7 +250,8 @@ class AuthenticatedRows implements FrontRows {
     if (reached === this.#position) return reached;
     try {
       for (let full = true; full; ) {
-        // The store would not notice the loss of a commit after `reached`, whose position is then used again.
+        // Ignore entries after `reached`. The store would not detect it if a failover lost such a commit and
+        // reused its position.
         const found = await this.#store.changes(this.#position, FEED);
         const entries = found.filter(({ position }) => BigInt(position) <= BigInt(reached));
         for (const { table, id, version } of entries) this.#tables.get(table)?.changed(id, version);
@@ -279,7 +290,10 @@ class AuthenticatedRows implements FrontRows {
   }
 }
 
-/** The server's own scans do not queue, because a scan that holds a slot may be waiting for them. */
+/**
+ * Runs a scan in the current tenant's queue. The server's own scans do not queue, because a scan that holds a
+ * slot may be waiting for them.
+ */
 function inTurn<T>(queue: FairQueue, scan: () => Promise<T>): Promise<T> {
   const party = currentParty();
   return party === SERVER ? scan() : queue.run(party, scan);

@@ -1,3 +1,8 @@
+/**
+ * Helpers that iterate over all rows with a prefix, page by page. They differ in how they handle a damaged
+ * row, or one that is refused because it contradicts the audit log.
+ */
+
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import type { ScanOptions } from './contract.ts';
 import { type DamagedRow, ignoreDamage, isDamaged } from './damage.ts';
@@ -25,9 +30,9 @@ export const scanAllPastDamage = <T>(
   scanPages((options) => rows.scanPastDamage(table, prefix, options));
 
 /**
- * Like `scanAll`, but leaves out damaged and refused rows, which the read has reported. This is only for work
- * that treats each row alone, and comes back to it later. It MUST NOT decide, revoke or conclude from
- * absence.
+ * Like `scanAll`, but skips damaged and refused rows, which the read has reported. Use it only for work that
+ * handles each row independently, and is repeated later. The caller MUST NOT use the result to decide access,
+ * to revoke access, or to conclude that a row is absent.
  */
 export async function* scanSkippingDamage<T>(
   rows: Pick<Rows, 'scanPastDamage'>,
@@ -38,8 +43,8 @@ export async function* scanSkippingDamage<T>(
 }
 
 /**
- * Like `scanAll`, but damage matters only in the rows for which `mayConcern` is true. It MUST decide from the
- * id and from intact rows alone.
+ * Like `scanAll`, but skips a damaged row unless `mayConcern` returns true for its id. `mayConcern` MUST rely
+ * only on the id and on intact rows.
  */
 export async function* scanConcerning<T>(
   rows: Pick<Rows, 'get' | 'scanPastDamage'>,
@@ -55,8 +60,9 @@ export async function* scanConcerning<T>(
 }
 
 /**
- * Yields all intact rows, and only then rejects with RowError if one was damaged or refused. So a search
- * finds what is there but never concludes absence, and work that is retried gets done for all other rows.
+ * Yields all intact rows, and only then rejects with RowError if a row was damaged or refused. A search can
+ * therefore find an intact row, but never wrongly concludes that there is none. Work that is retried
+ * completes for all other rows.
  */
 export async function* scanIntactFirst<T>(
   rows: Pick<Rows, 'get' | 'scanPastDamage'>,

@@ -1,14 +1,20 @@
 /** The errors of a store. They are part of contract.ts, but the supervisor loads only this file. */
 import { CodedError } from '../../../base/errors.ts';
 
-/** How long a command, a start or a stop waits for a database. A serving node waits for `store-wait`. */
+/**
+ * How long a command, a startup or a shutdown waits for the database. A serving node uses the setting
+ * `store-wait`.
+ */
 export const DATABASE_WAIT_MS = 5000;
 
 /**
- * `conflict`: a condition does not hold. `full`: the disk or quota is exhausted. `corrupt`: the files are
- * damaged. `earlier-schema`, `newer-schema`: a Lockholm whose schema this one does not read wrote the store.
- * `pruned`: see `changes`. `unavailable`: anything else; the change may or may not have been applied, so
- * reread the rows.
+ * The kind of a store failure:
+ * - `conflict`: a condition of the commit does not hold.
+ * - `full`: the disk or quota is exhausted.
+ * - `corrupt`: the files are damaged.
+ * - `earlier-schema`, `newer-schema`: the store has a schema that this version of Lockholm does not read.
+ * - `pruned`: the change feed does not reach the position. See `Store.changes`.
+ * - `unavailable`: anything else. The change may or may not have been applied, so reread the rows.
  */
 export type StoreErrorCode =
   | 'conflict'
@@ -27,7 +33,7 @@ export class StoreError extends CodedError<StoreErrorCode> {
 export const isCorruption = (error: unknown): error is StoreError =>
   error instanceof StoreError && error.code === 'corrupt';
 
-/** Catches the error of a corrupt database, whose cause `Store.damage` keeps. */
+/** Rethrows any error but that of a corrupt database. `Store.damage` keeps the cause of the corruption. */
 export function ignoreCorruption(error: unknown): undefined {
   if (!isCorruption(error)) throw error;
 }

@@ -44,7 +44,8 @@ export interface Index<Row> extends Table<Row>, IndexDefinition<Row> {
 
 interface IndexDefinition<Row> extends TableDefinition<Row> {
   /**
-   * After rows were accepted, the index is rebuilt from these. An entry that none of them yields is removed.
+   * The tables from which the index is rebuilt after the operator has accepted refused rows. An entry that
+   * none of them yields is removed.
    */
   readonly sources: readonly IndexSource<Row>[];
   /** If this is set, a removed entry keeps its row, with this value. */
@@ -52,8 +53,8 @@ interface IndexDefinition<Row> extends TableDefinition<Row> {
 }
 
 /**
- * An entry that is deleted unread cannot be refunded, so only an index whose entries stay can charge for
- * them.
+ * An entry that is deleted without being read cannot be subtracted from the ledger. So only an index that
+ * keeps its entries, as `vacant`, can charge for them.
  */
 type IndexCharges<Row> = { readonly vacant: Row } | { readonly charges: 'none' };
 
@@ -62,7 +63,7 @@ interface IndexSource<Row> {
   entries(owner: Stored<object>): readonly (readonly [id: string, value: Row])[];
 }
 
-/** Says which entries of an index a row of `table` has. */
+/** Declares which index entries belong to each row of `table`. */
 export const indexSource = <Owner extends object, Row>(
   table: Table<Owner>,
   entries: (owner: Stored<Owner>) => readonly (readonly [id: string, value: Row])[],
@@ -72,8 +73,9 @@ export const indexSource = <Owner extends object, Row>(
 export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key' | 'tls-authority';
 
 /**
- * A rotation of the seal rewraps a secret, but an earlier copy of seal and data still has the secret itself.
- * So each table says how its secret is replaced: docs/internals/decisions/renewal.md.
+ * Describes the secret in a table's rows, and how it is *renewed*. A rotation of the seal rewraps a secret,
+ * but an earlier copy of the seal and the data still reveals it. So each table declares how its secret is
+ * replaced: docs/internals/decisions/renewal.md.
  */
 export interface TableSecret {
   /** The entry of server/custody/records/inventory.ts. An encrypted value has a `data-key`. */
@@ -91,7 +93,7 @@ export interface TableSecret {
 export interface Renewal {
   /** The generation that the rotation began. A renewed row stores it, so that it is not renewed twice. */
   readonly sealGeneration: number;
-  /** Whether an earlier seal was stolen. Only then may a renewal cut off clients. */
+  /** Whether an earlier seal was stolen. Only then may a renewal revoke clients' access. */
   readonly isStolen: boolean;
 }
 
@@ -113,27 +115,29 @@ export interface ListedTable<Started> extends Table<object> {
 }
 
 /**
- * Only `standIn` is optional, so that a table cannot be left out of backups, resets, rotations or the ledger
- * by accident.
+ * The properties of a table. Only `standIn` is optional, so that a table cannot be left out of backups,
+ * resets, rotations or the ledger by accident.
  */
 export interface TableDefinition<Row> {
   readonly name: TableName;
   /**
-   * The first schema version that has the table. A Lockholm that knows only older ones refuses the database.
+   * The first schema version that has the table. A release that supports only older schemas refuses the
+   * database.
    */
   readonly sinceSchema: number;
   readonly secret: TableSecret | 'none';
   /** A backup must not lose a change of a `sync` table, and may lose the last seconds of an `async` one. */
   readonly backup: 'sync' | 'async' | 'never';
   /**
-   * Whether an old, missing or revived row could change who has access, or what a custody report says. The
-   * journal then records each state, and any other is refused: docs/internals/decisions/fresh-rows.md.
-   * `except` lists prefixes of ids.
+   * Whether authorization depends on these rows: that is, whether an outdated, missing or undeleted row could
+   * change who has access, or what a custody report says. The audit log then records each row's state, and a
+   * row in any other state is refused: docs/internals/decisions/fresh-rows.md. `except` lists the id prefixes
+   * that are exempt.
    */
   readonly isDeciding: boolean | { readonly except: readonly string[] };
   /**
-   * For a table in which a missing row would give access. Returns the row that takes the place of one that
-   * the operator gives up. `now` is in milliseconds since the epoch.
+   * Returns the placeholder for a row that the operator marks as lost. A table needs this if a missing row
+   * would grant access. `now` is in milliseconds since the epoch.
    */
   readonly standIn?: (id: string, now: number) => object;
   /** What the reset of a `--dev` server does with the rows. */
@@ -154,8 +158,8 @@ export interface TableDefinition<Row> {
 }
 
 /**
- * Content that is durable before a row names it, and never changes. Await `BackupView.mayRemove` before
- * removing it.
+ * Refers to immutable content outside the database, which is durable before a row refers to it. Await
+ * `BackupView.mayRemove` before removing the content.
  */
 export interface FileRef {
   /** Relative to the data folder. */
@@ -164,10 +168,13 @@ export interface FileRef {
   readonly range: { readonly at: number; readonly size: number } | 'whole';
   /** For a range of a pack, the name that the content has in a bucket, which has no packs. */
   readonly generation?: string;
-  /** The least and most bytes that the whole content can have. A backup takes no others from a bucket. */
+  /**
+   * The minimum and maximum size of the whole content. A backup refuses content of any other size from a
+   * bucket.
+   */
   readonly sizes?: { readonly min: number; readonly max: number };
   /**
-   * The content's `Gmac`, which a range MUST have. A backup takes no bytes that differ from it, or from
+   * The content's `Gmac` checksum, which a range MUST have. A backup refuses bytes that do not match it or
    * `sha256`.
    */
   readonly gmac?: string;
@@ -218,9 +225,9 @@ function tableOf<Row extends object>(definition: TableDefinition<Row>): Table<Ro
 }
 
 /**
- * Replaces a damaged row by `value`, or deletes it. Nothing of its content is kept, so its bytes stay in
- * the ledger until the next recount. Throws RowError for a deciding row, and for one whose version is
- * unusable.
+ * Replaces a damaged row by `value`, or deletes it. Nothing of its content is kept, so its bytes stay in the
+ * ledger until the next recount. Throws RowError for a row that authorization depends on, and for a row whose
+ * version is unusable.
  */
 export function discardDamaged<Row extends object>(
   table: Table<Row>,
@@ -274,7 +281,7 @@ export const settingTable = defineTable<object>({
       byOwner: 'A new one cuts off every client. The operator removes the folder tls, and restarts.',
     },
   },
-  // These change often, and an old one is harmless: it causes a wait.
+  // These rows change often, and an outdated one is harmless: it only causes a wait.
   isDeciding: { except: ['clock-guard', 'init-lock'] },
 });
 

@@ -1,11 +1,13 @@
 /**
- * Counts the rows of each bucket by names that their tables choose, so that a question about a bucket need
- * not read its objects (docs/internals/decisions/tallies.md). Like the ledger, the tallies change in the
- * transaction of their rows, and a recount corrects them.
+ * Maintains *tallies*: named counts of the rows in each S3 bucket, so that a question about a bucket can be
+ * answered without reading its objects (docs/internals/decisions/tallies.md). Each table chooses the names
+ * under which its rows count. Like the ledger, the tallies change in the same transaction as their rows, and
+ * a recount corrects them.
  *
- * Two tallies of each bucket show whether the others can be believed. `COMPLETE` counts the bucket's own row,
- * so it is 1 only if the bucket was created or recounted in this table. `CHECKSUM` is the sum of all other
- * counts, each multiplied by a hash of its name, so a count that was changed, renamed or removed shows.
+ * Two special tallies of each bucket show whether the others can be trusted. `COMPLETE` counts the bucket's
+ * own row, so it is 1 only if the bucket has been tallied since its creation, or was recounted. `CHECKSUM` is
+ * the sum of all other counts, each multiplied by a hash of its name, so it reveals a count that was changed,
+ * renamed or removed.
  */
 
 import { crc32 } from 'node:zlib';
@@ -27,7 +29,7 @@ interface Sum {
   storedPeak: number;
 }
 
-/** Sums what rows add to the tallies and take from them. */
+/** Accumulates the changes that written and deleted rows make to the tallies. */
 export class TallySums {
   readonly #sums = new Map<string, Sum>();
 
@@ -83,8 +85,8 @@ export function talliesOf({ put = [], delete: deleted = [] }: RowsChange): reado
 }
 
 /**
- * Returns entries that make the tallies of a damaged row's bucket unknown. They are for the commit that
- * discards the row, which cannot subtract what the row has added.
+ * Returns entries that invalidate the tallies of a damaged row's bucket. The commit that discards the row
+ * needs them, because it cannot subtract what the row once added.
  */
 export const spoilTallies = (charges: Charges<object> | 'none', id: string): readonly TallyEntry[] =>
   (charges === 'none' ? [] : (charges.tallies?.({ id, value: {} }) ?? [])).map(({ bucket }) => ({

@@ -1,4 +1,7 @@
-/** The types of the tallies, which tallies.ts computes and each store keeps. */
+/**
+ * The types of the tallies, which are named counts of the rows in each S3 bucket. tallies.ts computes them,
+ * and each store persists them.
+ */
 
 /** The number of a bucket's rows that count under one name: docs/internals/decisions/tallies.md. */
 export interface Tally {
@@ -14,14 +17,16 @@ export interface TallyEntry extends Tally {
 }
 
 export interface StoredTally extends TallyEntry {
-  /** It is `-1 - peak`, unless one of the two is damaged. */
+  /** Equals `-1 - peak`, unless one of the two is damaged. */
   readonly peakCheck: number;
 }
 
 /**
- * The name of the tally that is 1 while all rows of its bucket are counted. A store MUST drop the tallies
- * that are zero while this one is positive, and all of them if a commit changes this one and leaves all at
- * zero. It MUST NOT drop others: in a bucket that is not complete, zero does not mean that no row is left.
+ * The name of the tally that is 1 while all rows of its bucket are counted. A store MUST drop:
+ * - a tally that is zero, while this one is positive;
+ * - all tallies of the bucket, if a commit changes this one and leaves them all at zero.
+ *
+ * It MUST NOT drop any others: in a bucket that is not complete, zero does not mean that no row is left.
  */
 export const COMPLETE = 'complete';
 

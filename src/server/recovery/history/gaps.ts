@@ -1,6 +1,6 @@
 /**
- * Records the times from which the journal may lack events, for the operator and every account:
- * docs/internals/formats/history.md.
+ * Records gaps, which are periods in which a database rollback may have lost audit events. The operator and
+ * every account get an event about each gap: docs/internals/formats/history.md.
  */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -28,7 +28,8 @@ export const listGaps = async (rows: Pick<Rows, 'get'>): Promise<readonly Gap[]>
   (await rows.get(gapsTable, GAPS_ROW))?.value.gaps ?? [];
 
 /**
- * Journals a gap, unless another node has. It also ends all console sessions, because a sign-out may be lost.
+ * Writes a gap to the audit log, unless another node already has. It also ends all console sessions, because
+ * a sign-out may have been lost.
  */
 export async function recordGap(
   gap: Gap,
@@ -59,7 +60,10 @@ export async function recordGap(
   await database.query("UPDATE lockholm.head SET gap = NULL WHERE gap - 'mac' = $1", [JSON.stringify(gap)]);
 }
 
-/** Returns warnings for custody reports, which rely on the journal for what left the server. */
+/**
+ * Returns warnings about gaps for custody reports, which rely on the audit log to show what has left the
+ * server.
+ */
 export async function gapWarnings(rows: Rows): Promise<readonly string[]> {
   const last = (await listGaps(rows)).at(-1);
   if (last === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * Keeps what a node has seen in its data folder, where the database cannot take it back:
- * docs/internals/formats/history.md.
+ * Stores what a node has seen of the database in a file in its data folder, where a rollback of the database
+ * cannot undo it: docs/internals/formats/history.md.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { historyPath } from '../../../base/files/data-files.ts';
@@ -12,7 +12,7 @@ import type { History } from './history.ts';
 export type SignedHead = Pick<TreeRecord, 'size' | 'root'>;
 
 export interface Remembered {
-  /** A single server has none, because this file goes back in time together with its database. */
+  /** Absent on a single server, where this file would be rolled back together with the database. */
   readonly history?: History | undefined;
   /** The last nodes that this one has seen running. */
   readonly nodes?: readonly string[];
@@ -20,9 +20,13 @@ export interface Remembered {
   readonly signed?: Readonly<Record<string, SignedHead>>;
 }
 
+/** The history file of one data folder. The constructor reads it, and `update` rewrites it atomically. */
 export class HistoryFile {
   readonly path: string;
-  /** Whether the file could not be parsed. It is then left for the operator to see. */
+  /**
+   * Whether the file could not be parsed. A damaged file is never overwritten, so that the operator can
+   * inspect it.
+   */
   readonly isDamaged: boolean;
   #content: Remembered;
 

@@ -1,11 +1,11 @@
 /**
- * A `History` says how far a server had come when a node last saw it:
- * docs/internals/decisions/one-history.md.
+ * Detects what a database has lost in a rollback, by comparing it with a `History`: a node's record of how
+ * far the database had advanced. See docs/internals/decisions/one-history.md.
  *
- * A database can go back in time, through a failover, a snapshot or a copy, and it cannot notice that itself.
- * The lost commits cannot be inspected either, so a history has a position for each kind of loss. Indexes
- * alone would not do, because a database that went back gives them out again. A position therefore names an
- * event, whose id is random and whose entry is authenticated. Heartbeats move only `commit`.
+ * A failover, a snapshot or a copy can roll a database back, and the database cannot detect that itself. The
+ * lost commits cannot be inspected either, so a history has one position for each kind of loss. An index
+ * would not be enough as a position, because a database reuses indexes after a rollback. A position therefore
+ * names an event, whose id is random and whose entry is authenticated. Heartbeats advance only `commit`.
  */
 import { DAY_MS } from '../../../base/clock.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
@@ -27,7 +27,7 @@ export interface History {
   readonly logged: { readonly size: number; readonly event: string };
   /** How many batches of this node were acknowledged. They include the events that have no index yet. */
   readonly answered: { readonly writer: string; readonly batches: number };
-  /** The last change to a key or a right that a caller may rely on. */
+  /** The last change to a key or a permission that a caller may rely on. */
   readonly decided?: Decision | undefined;
 }
 
@@ -42,15 +42,18 @@ export interface StoredHistory {
   lacks(commit: SeenCommit): Promise<boolean | undefined>;
 }
 
-/** The worst that a database has lost. `bookkeeping` is commits without events, such as heartbeats. */
+/**
+ * The most serious kind of loss that was found. `bookkeeping` means commits without events, such as
+ * heartbeats. `decisions` means changes to keys or permissions.
+ */
 export type Loss = 'nothing' | 'bookkeeping' | 'events' | 'decisions';
 
 /** The clocks of nodes differ by less than this. */
 const SKEW_MS = 120_000;
 
 /**
- * Returns what the database lacks of a history, and has not recorded yet. Rejects with JournalError or
- * StoreError.
+ * Compares a history with the database, and returns the most serious loss that is not yet recorded as a gap.
+ * Rejects with JournalError or StoreError.
  */
 export async function findLoss(history: History, store: StoredHistory): Promise<Loss> {
   const { log = history.log, journal } = store;
@@ -59,7 +62,8 @@ export async function findLoss(history: History, store: StoredHistory): Promise<
   if (log !== history.log) return 'nothing';
   const decision = await findDecision(journal, history.decided, journal.unnumbered);
   if (decision === 'lost') return 'decisions';
-  // Damage counts as a loss of events here. The node then holds itself in a state that allows the repair.
+  // A damaged block counts as lost events here. The node then enters recovery mode, in which the block can be
+  // repaired.
   const hasEvents =
     decision === 'present' && hasBatches(journal, history) && (await hasEntry(journal, history.logged));
   if (!hasEvents && !isInGap(history, store)) return 'events';
@@ -78,14 +82,18 @@ async function hasEntry(journal: LogSnapshot, { size, event }: History['logged']
   return false;
 }
 
-/** The head may forget a writer after a day, but a failover loses far less than half a day. */
+/**
+ * Returns whether the journal has all batches that were acknowledged to the node. The journal's head may drop
+ * a writer after a day. A failover loses far less than half a day, so an unknown writer is not a loss if the
+ * journal has advanced by more than that.
+ */
 function hasBatches(journal: LogSnapshot, { answered, time }: History): boolean {
   const arrived = journal.writers.storedBy(answered.writer);
   if (arrived === undefined) return answered.batches === 0 || journal.lastTime > time + DAY_MS / 2;
   return arrived >= answered.batches;
 }
 
-/** Looks for a change to a key or a right. `unknown` means that it may be in a damaged block. */
+/** Looks for a change to a key or a permission. `unknown` means that it may be in a damaged block. */
 export async function findDecision(
   journal: Pick<ServerJournal, 'read' | 'first'>,
   decision: Decision | undefined,

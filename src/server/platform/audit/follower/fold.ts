@@ -1,4 +1,8 @@
-/** Reducers, and the values that they derive from a run of entries. */
+/**
+ * Defines *reducers*, which derive values such as a key's last use from audit log entries, and `Fold`, which
+ * accumulates those values in memory. A value is addressed by its reducer, a topic (such as a key's ARN) and
+ * a name.
+ */
 import type { Json } from '../../../../base/text/json.ts';
 import { ENTRY_LOST } from '../../../../verify/log/entry.ts';
 import { isOwnerCopy, type JournalEntry } from '../contract.ts';
@@ -6,8 +10,8 @@ import { type EntryFacts, entryFacts } from '../entry-facts.ts';
 import type { Edit, KeyRange } from './pages.ts';
 
 /**
- * Adds a value to those of a name. All names of a topic are read together. Null removes the name, but a value
- * that follows before the next snapshot is merged with the stored one.
+ * Merges a value into the current value of a name. All names of a topic are read together. Null removes the
+ * name. However, if another value follows before the next snapshot, that value is merged with the stored one.
  */
 export type Put<Value> = (topic: string, name: string, value: Value | null) => void;
 
@@ -15,7 +19,7 @@ export type Put<Value> = (topic: string, name: string, value: Value | null) => v
  * Derives one kind of value from the journal. It has no state, so that any node can begin at any snapshot.
  */
 export interface Reducer<Value extends Json = Json> {
-  /** It is part of the stored keys. */
+  /** The reducer's name, which is part of the stored keys. */
   readonly name: string;
   /** Called once for each event, in order, but not for its copies in other accounts. */
   apply(entry: JournalEntry, facts: EntryFacts, put: Put<Value>): void;
@@ -23,7 +27,7 @@ export interface Reducer<Value extends Json = Json> {
    * Called if entries from before `time`, in ms since the epoch, are gone, and their values may be missing.
    */
   gap?(time: number, put: Put<Value>): void;
-  /** It MUST be associative, and MUST NOT change its arguments. */
+  /** Combines two values of the same name. It MUST be associative, and MUST NOT change its arguments. */
   merge(earlier: Value, later: Value): Value;
 }
 
@@ -39,21 +43,27 @@ export function rangeOf(reducer: Reducer, topic: string): KeyRange {
 const merged = (reducer: Reducer, earlier: Json | undefined, later: Json): Json =>
   later === null || earlier === null || earlier === undefined ? later : reducer.merge(earlier, later);
 
-/** The values of consecutive entries, in memory. */
+/** The values that the reducers have derived from a range of consecutive entries, in memory. */
 export class Fold {
   /** The index of the next entry. */
   next: number;
   /** The number of names that have a value. */
   size = 0;
-  /** Whether the last entry stands for a lost one, whose gap the next entry will end. */
+  /**
+   * Whether the last entry is a placeholder for a lost one. The gap is recorded with the time of the next
+   * entry.
+   */
   isAfterLoss = false;
-  /** The first damaged block that was passed: where its read began, and when, in ms since the epoch. */
+  /**
+   * The first damaged block that was skipped: the index at which the read began, and the time in ms since the
+   * epoch.
+   */
   damage: { readonly index: number; readonly time: number } | undefined;
   /** The topics of each reducer, with the values of their names. */
   readonly #values = new Map<Reducer, Map<string, Map<string, Json>>>();
   readonly #puts: readonly (readonly [Reducer, Put<Json>])[];
 
-  /** With `isWanted`, entries give values only to the stored keys that pass it. */
+  /** If `isWanted` is given, only the values whose stored keys it accepts are kept. */
   constructor(reducers: readonly Reducer[], next: number, isWanted?: (key: string) => boolean) {
     this.next = next;
     this.#puts = reducers.map((reducer) => [

@@ -1,16 +1,17 @@
 /**
- * Feeds the journal to reducers, and answers questions about their values:
- * docs/internals/decisions/one-journal.md#derived-data.
+ * Maintains data that is derived from the audit log. It feeds each entry to reducers (fold.ts), and answers
+ * queries about their values: docs/internals/decisions/one-journal.md#derived-data.
  *
- * An answer is the stored snapshot, merged with the values of the entries after it. Any node can therefore
- * answer, and includes every acknowledged event. Saving moves those values into the snapshot together with
- * its index, so no entry counts twice. A node that finds another's snapshot forgets its own values, and
+ * A query merges the stored snapshot with the values of the entries after it. Any node can therefore answer,
+ * and the result includes every acknowledged event. A save moves those values into the snapshot together with
+ * its index, so no entry counts twice. A node that finds another node's snapshot discards its own values, and
  * continues from there.
  *
- * A question that needs a damaged page fails. The next save derives the keys of that page from the journal
- * again. If entries have expired or are damaged, the reducers record a gap, so that nothing reads as if it
- * had never happened. The gap of a damaged block stays in memory at first. If the block is repaired before
- * the gap is saved, the entries after the snapshot are applied again, and no gap remains.
+ * A query that needs a damaged page of the snapshot fails. The next save derives the keys of that page from
+ * the journal again. If entries have expired or are damaged, the reducers record a gap, so that a lost event
+ * is not mistaken for one that never happened. The gap of a damaged block is kept only in memory at first. If
+ * the block is repaired before the gap is saved, the entries after the snapshot are applied again, and no gap
+ * remains.
  */
 import type { Clock } from '../../../../base/clock.ts';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -25,7 +26,7 @@ import { Fold, type Reducer, rangeOf } from './fold.ts';
 import { DamagedPageError, isInRange, type Place } from './pages.ts';
 import { type Snapshot, Snapshots, type SnapshotsOptions } from './snapshots.ts';
 
-/** A node journals this to make the leader look for damaged pages. */
+/** The event that a node records to make the leader look for damaged pages. */
 export const DERIVED_ROW_REFUSED = 'DerivedRowRefused';
 
 export type EntryListener = (entry: JournalEntry, facts: EntryFacts) => void;
@@ -33,25 +34,29 @@ export type EntryListener = (entry: JournalEntry, facts: EntryFacts) => void;
 export interface FollowerParts extends SnapshotsOptions {
   readonly journal: Pick<ServerJournal, 'read' | 'catchUp' | 'size' | 'first'>;
   readonly reducers: readonly Reducer[];
-  /** It lets the journal skip entries. The reducers then MUST NOT have `gap`. */
+  /** Lets the journal skip entries. The reducers then MUST NOT have `gap`. */
   readonly filter?: ReadFilter;
   readonly clock: Clock;
   /** Called when the root or a page is found damaged. */
   readonly onDamage: (error: Error) => void;
-  /** Called before a save hides that the journal was shorter than the snapshot. */
+  /** Called if the journal is shorter than the snapshot, before a save overwrites the evidence of that. */
   readonly recordMissing?: (missingEntries: number) => Promise<void>;
   /** Called with each entry that is applied. Entries can be repeated or skipped when another node saves. */
   readonly onEntry?: EntryListener;
 }
 
-/** A save is due at these numbers. They bound the entries to read after a kill, and the memory. */
+/**
+ * A save is due at either limit. They bound the memory, and the entries that must be read again after a
+ * crash.
+ */
 const SAVE_AFTER = { entries: 50_000, values: 50_000 };
-/** Beyond these numbers, questions fail until the leader has saved. */
+/** Beyond these limits, queries fail until the leader has saved. */
 const MAX_UNSAVED = { entries: 500_000, values: 200_000 };
 const STEP_ENTRIES = 10_000;
 /** A save that is not due waits this long for the repair of a damaged block. Retention waits with it. */
 const REPAIR_WAIT_MS = 3_600_000;
 
+/** Reads the journal, and keeps the values of a set of reducers up to date. */
 export class Follower {
   /** How many entries the loaded snapshot covers that the journal does not have, until it is saved. */
   missingEntries = 0;
@@ -60,7 +65,7 @@ export class Follower {
   #base: Snapshot | undefined;
   /** The values after `#base` that a save in progress is storing. */
   #saving: Fold | undefined;
-  /** The values after those. */
+  /** The values of the latest entries, which follow `#base` and `#saving`. */
   #recent: Fold;
   #mayBeDamaged = false;
   /** The signal of the last `follow`, which also ends a repair. */
@@ -88,7 +93,8 @@ export class Follower {
     for (let failed: { base: Snapshot; error: Error } | undefined; ; ) {
       await this.#catchUp();
       const base = assertDefined(this.#base, 'snapshot');
-      // A page is also missing once a newer snapshot has replaced it, which the second attempt finds.
+      // A page may also be missing because a newer snapshot has replaced it. So report damage only if the
+      // snapshot is unchanged on the second attempt.
       if (base === failed?.base) throw this.#noteDamage(failed.error);
       try {
         return (await this.#readAt(base, reducer, topic)) as Map<string, Value>;
@@ -99,7 +105,7 @@ export class Follower {
     }
   }
 
-  /** Like `read`, but does not leave a damaged page to the leader. */
+  /** Like `read`, but repairs a damaged page itself instead of waiting for the leader. */
   readOrRepair<Value extends Json>(
     reducer: Reducer<Value>,
     topic: string,
@@ -133,7 +139,7 @@ export class Follower {
     } while (this.#recent.next < end && !signal?.aborted);
   }
 
-  /** Makes the next save read every page, so that damage is found while the journal can still mend it. */
+  /** Makes the next save read every page, so that damage is found while the journal can still repair it. */
   checkPages(): void {
     this.#mayBeDamaged = true;
   }
@@ -174,7 +180,10 @@ export class Follower {
     return damage !== undefined && !this.#isSaveDue && this.#parts.clock.now() < damage.time + REPAIR_WAIT_MS;
   }
 
-  /** Forgets the unsaved values if the damaged block that they lack can be read now. */
+  /**
+   * Discards the unsaved values if the damaged block that they skipped is readable now, so that they are
+   * derived again.
+   */
   async #restartIfRepaired(): Promise<void> {
     const { journal, filter, reducers } = this.#parts;
     const recent = this.#recent;
@@ -193,7 +202,10 @@ export class Follower {
         throw new JournalError('unavailable', 'The leader has not yet derived its rows from the audit log.');
   }
 
-  /** The values in memory are taken at once, so that they belong to `base` even if a save ends meanwhile. */
+  /**
+   * Reads a topic from `base`, and applies the unsaved values. Those are captured first, so that they match
+   * `base` even if a save ends meanwhile.
+   */
   async #readAt(base: Snapshot, reducer: Reducer, topic: string): Promise<Map<string, Json>> {
     const later = [this.#saving, this.#recent].map((fold) => fold?.changesOf(reducer, topic));
     const range = rangeOf(reducer, topic);
@@ -206,9 +218,11 @@ export class Follower {
   }
 
   /**
-   * Values may be all that is left of expired entries, so authentic ones are never dropped. If the root is
-   * forged or removed, the known snapshot stays, and is saved over it. If its last entry is not this
-   * journal's, it might skip entries, so all are applied again. Only counts then become too high.
+   * Switches to a snapshot that was just loaded. Authentic values are never dropped, because they may be all
+   * that remains of expired entries. If the stored root is forged or removed, the known snapshot is kept, and
+   * the next save overwrites that root. If the snapshot's last entry is not from this journal, continuing
+   * from its index might skip entries, so all entries are applied again. The only effect is that counts
+   * become too high.
    */
   async #adopt(found: Snapshot, known: Snapshot | undefined): Promise<void> {
     const { journal, reducers, name, onDamage } = this.#parts;
@@ -277,7 +291,7 @@ export class Follower {
     }
   }
 
-  /** Returns the values that the retained entries before `end` give to the keys of lost pages. */
+  /** Derives the values for the keys of lost pages again, from the retained entries before `end`. */
   async #deriveAgain(lost: readonly Place[], end: number): Promise<Fold> {
     const { journal, reducers, filter, clock } = this.#parts;
     const fold = new Fold(reducers, 0, (key) => lost.some((place) => isInRange(key, place)));
@@ -295,7 +309,7 @@ export class Follower {
     return fold;
   }
 
-  /** Returns undefined if the journal does not have the entry before `index`, or that is damaged. */
+  /** Returns the leaf hash of the entry before `index`, or undefined if that entry is missing or damaged. */
   async #leafBefore(index: number): Promise<string | undefined> {
     const { journal } = this.#parts;
     if (index <= journal.first || index > journal.size) return undefined;

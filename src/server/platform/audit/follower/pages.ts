@@ -1,14 +1,15 @@
 /**
- * A sorted map in pages that never change: docs/internals/formats/snapshots.md.
+ * A sorted map in immutable pages, which stores the data that is derived from the audit log:
+ * docs/internals/formats/snapshots.md.
  *
  * The pages form a B-tree, in which a page names each child by its hash. So the id of the top page
- * authenticates every value, and also shows that a key is absent. A change writes new pages for the path to
+ * authenticates every value, and also proves that a key is absent. A change writes new pages for the path to
  * each changed key, and shares all other pages with the tree before it.
  */
 import type { Json } from '../../../../base/text/json.ts';
 import { RowError } from '../../database/rows-contract.ts';
 
-/** In a leaf, a key and its value. In a page above, the first key of a child and that child's id. */
+/** In a leaf, a key and its value. In an inner page, the first key of a child and that child's id. */
 export type Item = readonly [key: string, value: Json];
 
 export interface Tree {
@@ -35,7 +36,7 @@ export class DamagedPageError extends RowError {}
 
 export const EMPTY_TREE: Tree = { top: '', height: 0 };
 const ALL: KeyRange = { from: '', to: undefined };
-/** Changed neighbours are written once they have so many items. */
+/** Adjacent changed pages are written once they have this many items in total. */
 const MAX_PENDING = 2000;
 /** A busy server takes many milliseconds for each read, so an edit reads this many pages at once. */
 const READ_TOGETHER = 32;
@@ -51,7 +52,10 @@ async function itemsAt(read: ReadPage, { top }: Tree): Promise<readonly Item[]> 
   return items;
 }
 
-/** The first child also gets the keys before its own. A page that is treated as empty has one empty child. */
+/**
+ * Returns the children of an inner page. The first child also covers the keys before its own first key. A
+ * page that is treated as empty has one empty child.
+ */
 const childrenOf = ({ height, from, to }: Place, items: readonly Item[]): readonly Place[] =>
   (items.length > 0 ? items : [[from, '']]).map(([key, top], at) => ({
     top: String(top),

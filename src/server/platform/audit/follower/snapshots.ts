@@ -1,14 +1,13 @@
 /**
- * Stores what was derived from the journal up to some index, so that a start reads only later entries and
- * retention can remove the earlier ones: docs/internals/formats/snapshots.md.
+ * Stores a snapshot of the data that was derived from the audit log up to some index. Startup then reads only
+ * the later entries, and retention can remove the earlier ones: docs/internals/formats/snapshots.md.
  *
- * One row, the root, has a MAC and names the top of a tree of pages. Replacing it changes all values at once.
- * A save has four steps, and can be killed after any of them:
- * 1. It rewrites the root unchanged. All its later commits expect that version, so an earlier writer can add
- *    nothing more.
+ * One row, the root, has a MAC and refers to the top of a tree of pages. Replacing the root changes all
+ * values atomically. A save has four steps, and is safe if the process crashes after any of them:
+ * 1. It rewrites the root unchanged. All its later commits expect that version, which fences earlier writers.
  * 2. It deletes what earlier saves have left, and writes the new pages under the next generation.
  * 3. It replaces the root, and lists the pages that are no longer used.
- * 4. `sweep` deletes those.
+ * 4. `sweep` deletes those pages.
  */
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -30,7 +29,7 @@ import {
   type Tree,
 } from './pages.ts';
 
-/** It is written without `Rows`, because only the roots have MACs. */
+/** The table of all snapshots. It is written without `Rows`, because only the roots have MACs. */
 export const derivedTable = defineTable<object>({
   ...untypedTable('derived'),
   sinceSchema: 10,
@@ -48,11 +47,11 @@ export interface Position {
 }
 
 interface Root extends Position, Tree {
-  /** It counts the saves, and is part of the ids of the pages that the last one wrote. */
+  /** Counts the saves. It is part of the ids of the pages that the last save wrote. */
   readonly generation: number;
 }
 
-/** A missing or forged root gives an empty snapshot at index 0. */
+/** A loaded root. A missing or forged root gives an empty snapshot at index 0. */
 export interface Snapshot extends Root {
   /** The content of the root's row, or the empty string if there is none. */
   readonly content: string;
@@ -82,7 +81,7 @@ const padded = (generation: number): string => String(generation).padStart(10, '
 /** Returns a snapshot without values, whose save replaces all pages. */
 export const emptied = (snapshot: Snapshot): Snapshot => ({ ...snapshot, ...EMPTY_TREE, index: 0 });
 
-/** Methods reject if the store or the engine fails. */
+/** Loads and saves the snapshot with one name. Methods reject if the store or the engine fails. */
 export class Snapshots {
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;
@@ -115,7 +114,10 @@ export class Snapshots {
     };
   }
 
-  /** A save writes a root before any page, so pages without a root show that it was removed. */
+  /**
+   * Returns whether any page exists. A save writes a root before any page, so pages without a root show that
+   * the root was removed.
+   */
   async hasPages(): Promise<boolean> {
     return (await this.#store.scan(table, this.#id('page/'), { limit: 1 })).length > 0;
   }
@@ -171,7 +173,8 @@ export class Snapshots {
     const prefix = this.#id('page/');
     const list = await store.get(table, this.#id('unused'));
     if (list === undefined) return;
-    // The list has no MAC, so it must not reach beyond the pages, which its writer could delete anyway.
+    // The list has no MAC, so accept only ids of pages. An attacker who can forge the list could delete those
+    // anyway.
     const ids = (textOf(list).match(/[\w/-]{54,99}/g) ?? []).filter((id) => id.startsWith(prefix));
     async function* rows() {
       for (let at = 0; at < ids.length; at += size)
@@ -199,7 +202,10 @@ export class Snapshots {
     return items;
   };
 
-  /** Returns the state of the root that the commits of this save must expect. */
+  /**
+   * Rewrites the root to fence earlier saves. Returns its new state, which the commits of this save must
+   * expect.
+   */
   async #claim(base: Snapshot): Promise<RowState> {
     const row = await this.#store.get(table, this.#id('root'));
     if (textOf(row) !== base.content) throw new StoreError('conflict', 'another node has stored a snapshot');

@@ -1,4 +1,8 @@
-/** The journal entries that say which state of a row is current: docs/internals/formats/fresh-rows.md. */
+/**
+ * Encodes and verifies `RowsChanged` entries. Each records in the audit log the new state of rows that
+ * authorization depends on, so that a rollback of those rows can be detected:
+ * docs/internals/formats/fresh-rows.md.
+ */
 import { hash } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
@@ -13,7 +17,7 @@ export type RowEntry = readonly [table: string, id: string, state: string];
 
 export interface RowsChanged {
   /**
-   * Only a single server of commit 3af76ff0 wrote this, and a converted log keeps it. It orders the changes.
+   * Orders the changes. Only a single server at commit 3af76ff0 wrote it, but a converted log still has it.
    */
   readonly sequence?: number;
   readonly rows: readonly RowEntry[];
@@ -25,7 +29,10 @@ const MAX_BYTES = 24 * 1024;
 /** A huge MAC would fail the whole message to the engine. */
 const MAX_MAC_BYTES = 64;
 
-/** No table has a slash in its name, so no row has the same input. */
+/**
+ * Returns the input of a change's MAC. It cannot collide with that of a row, because no table has a slash in
+ * its name.
+ */
 const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacFacts => ({
   table: 'log/rows',
   id: 'change',
@@ -37,7 +44,10 @@ const macFacts = ({ sequence, rows, after, anchor }: ClaimedChange): MacFacts =>
   ),
 });
 
-/** Returns the `additionalEventData` of as many events as the rows need. */
+/**
+ * Splits a change into as many events as its rows need, and returns the `additionalEventData` of each, with
+ * its MAC.
+ */
 export async function splitChange(
   authenticator: RowAuthenticator,
   { sequence, rows }: RowsChanged,
@@ -66,14 +76,22 @@ export async function splitChange(
 export const isRowsChanged = (entry: JournalEntry): boolean =>
   envelopeIncludes(entry, NAME_FIELD) && isOwnEvent(entry);
 
-/** Entries of commit 3af76ff0 also have `after` and `anchor`, which matter only for their MACs. */
+/**
+ * A change whose MAC has not been verified yet. Entries of commit 3af76ff0 also have `after` and `anchor`,
+ * which matter only for their MACs.
+ */
 export type ClaimedChange = RowsChanged & Partial<Readonly<Record<'mac' | 'after' | 'anchor', unknown>>>;
 
-/** Returns what a `RowsChanged` claims. An erased body claims nothing, and has no MAC. */
+/**
+ * Returns the unverified change in a `RowsChanged` entry. If the body was erased, it has no rows and no MAC.
+ */
 export const claimIn = (entry: JournalEntry): ClaimedChange =>
   (parseBody(entry)?.additionalEventData as ClaimedChange | undefined) ?? { rows: [] };
 
-/** Neither erasing a body nor appending an entry contradicts a checkpoint, so only the MAC shows it. */
+/**
+ * Returns the changes whose MACs are valid. Checkpoints do not reveal an erased body or an appended entry, so
+ * only the MAC detects those.
+ */
 export async function authenticChanges(
   authenticator: RowAuthenticator,
   claims: readonly ClaimedChange[],

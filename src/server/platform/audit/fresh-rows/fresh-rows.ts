@@ -2,10 +2,10 @@
  * Refuses rows that were rolled back or removed in the database: docs/internals/decisions/fresh-rows.md.
  *
  * A MAC proves that the server once wrote a row, but not that the row is current. An attacker who can write
- * to the database could put back a revoked access key, or delete a policy with a Deny. So each commit of a
- * deciding row, one that affects a decision, also records the row's new state in the journal. This wrapper of
- * the store compares every read of such rows with those states. A row that is old, missing or revived fails
- * the read, and raises an alarm.
+ * to the database could restore a revoked access key, or delete a policy with a Deny. So each commit of a
+ * *deciding row*, which is a row that authorization depends on, also records the row's new state (a hash) in
+ * the audit log. This wrapper of the store compares every read of such rows with those states. If a row is
+ * outdated, missing, or present although it was deleted, the read fails and raises an alert.
  */
 import { assertDefined } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
@@ -38,10 +38,13 @@ export interface RefusedRow extends RowRef {
   readonly owner: string | undefined;
 }
 
-/** Thrown for a row that is authentic or absent, but not in the state that the journal gives it. */
+/** Thrown for a row that is authentic or absent, but whose state differs from the one in the audit log. */
 export class RefusedRowError extends RowError {}
 
-/** A read of the store, and the keys that it would have returned if they had rows. */
+/**
+ * A read of the store. `covered` returns the keys that it must be checked for, including those of missing
+ * rows.
+ */
 interface Read {
   /** Whether the states may lack a change of these rows. */
   isBehind(): boolean;
@@ -53,6 +56,7 @@ const PAGE = 500;
 /** How many rows an alarm names. */
 const NAMED = 10;
 
+/** Wraps a store, checks its deciding rows against the audit log, and tracks the rows that are refused. */
 export class FreshRows {
   /**
    * All reads and commits of the server MUST go through this store. Deciding rows are unusable until `open`.
@@ -61,13 +65,13 @@ export class FreshRows {
   /** The rows that contradicted the journal when they were last read, by key. */
   readonly refused = new Map<string, RefusedRow>();
   /**
-   * While `starting` or `held`, refused rows can be read, so that the server can start and its operator can
-   * be asked. It MUST then serve no tenant and run no job.
+   * In the modes `starting` and `held` (recovery mode), refused rows can be read, so that the server can
+   * start and the operator can decide what to do. The server MUST then serve no tenant and run no job.
    */
   mode: 'starting' | 'held' | 'serving' = 'starting';
   /**
-   * Set if the server was held after its start. Its jobs and hosts are running, so refused rows stay
-   * unreadable.
+   * Set if the server entered recovery mode after it began serving. Its jobs and hosts are running, so
+   * refused rows stay unreadable.
    */
   #wasServing = false;
   readonly #parts: RowLogParts;
@@ -144,7 +148,7 @@ export class FreshRows {
     return this.log.isIncomplete ? 'unknown' : { state: this.log.states.get(keyOf(ref)) };
   }
 
-  /** Holds the server unless its states are complete. */
+  /** Enters recovery mode if the audit log may have lost the state of any row. */
   async holdIfIncomplete(): Promise<void> {
     await this.log.catchUp();
     if (!this.log.isIncomplete) return;
@@ -156,12 +160,15 @@ export class FreshRows {
     this.#alarm({ count: 0, rows: [], reason });
   }
 
-  /** Makes the rows of these tables current as they are, without an alarm. */
+  /** Accepts the rows of these tables as they are, without an alert. */
   async trust(tables: readonly Table<object>[]): Promise<void> {
     for await (const differing of this.#differences(tables)) await this.accept(differing);
   }
 
-  /** Makes rows current as they were found. Rejects with StoreError `conflict` if one has changed since. */
+  /**
+   * Records the states in which these rows were found as their current ones. Rejects with StoreError
+   * `conflict` if a row has changed since.
+   */
   async accept(rows: readonly RefusedRow[]): Promise<void> {
     for (let at = 0; at < rows.length; at += PAGE) {
       const part = rows.slice(at, at + PAGE);
@@ -195,7 +202,10 @@ export class FreshRows {
     return rows.length === 0 ? this.#parts.store.commit(change) : this.log.commit(change, rows);
   }
 
-  /** Without this, a row that another node has replaced would still match this node's states. */
+  /**
+   * Reads the change feed, and marks the expected states of the changed rows as outdated. Otherwise the old
+   * version of a row that another node has replaced would still match this node's states.
+   */
   async #changes(position: string, limit: number) {
     const log = this.#opened?.log;
     try {
@@ -231,7 +241,8 @@ export class FreshRows {
         const last = rows[options.limit - 1];
         const end = last && keyOf(last);
         const keys = rows.filter(this.#isDeciding).map(keyOf);
-        // The states of other rows may be behind, and would vouch for an old one.
+        // Refuse rows outside the range. Their expected states may be outdated, and would then match an old
+        // version.
         if (keys.some((key) => key < after || !key.startsWith(start)))
           throw new RowError(`the store has returned rows of ${table} that were not asked for`);
         for (const key of this.log.states.keysFrom(after > start ? after : start)) {
@@ -273,7 +284,10 @@ export class FreshRows {
       }
   }
 
-  /** A row is right if it has a state that was current at some moment of the read. */
+  /**
+   * Runs a read, and returns its rows and the refused ones. A row is accepted if its state was current at any
+   * moment during the read.
+   */
   async #check(read: Read): Promise<{ rows: readonly Row[]; differing: readonly RefusedRow[] }> {
     const { log, authenticator } = assertDefined(this.#opened, 'states of rows');
     if (read.isBehind()) await log.catchUp();
@@ -292,7 +306,8 @@ export class FreshRows {
     if (keys.length === 0) return { rows, differing: [] };
     await log.catchUp();
     keys = keys.filter(differs);
-    // A forged row is refused by its MAC, with an error of its own. It must never be accepted.
+    // Leave out forged rows. Their MAC check fails with its own error, and the operator must never be able to
+    // accept them.
     const present = keys.flatMap((key) => found.get(key) ?? []);
     const valid = await authenticator.verify(present);
     const forged = new Set(present.filter((_, i) => valid[i] !== true).map(keyOf));
@@ -307,7 +322,10 @@ export class FreshRows {
     return { rows, differing };
   }
 
-  /** Logs and journals each row once. A start is held only if its reader may have used the rows. */
+  /**
+   * Raises the alert once for each refused row. During startup, it enters recovery mode only if the reader
+   * may have used the rows.
+   */
   #report(differing: readonly RefusedRow[], isUsed = true): void {
     const fresh = differing.filter((row) => !this.refused.has(keyOf(row)));
     for (const row of differing) this.refused.set(keyOf(row), row);

@@ -1,6 +1,8 @@
 /**
- * Commits each change of a deciding row with an entry in the journal, and knows the states that those entries
- * give. The states follow the journal. Before a row is compared, they catch up if it may have changed.
+ * Tracks the expected state of every *deciding row*, which is a row that authorization depends on. Each
+ * change to such a row is committed together with an audit log entry that records its new state. The states
+ * in memory are built by reading those entries. Before fresh-rows.ts compares a row that may have changed, it
+ * reads the latest entries.
  */
 
 import type { Clock } from '../../../../base/clock.ts';
@@ -41,22 +43,22 @@ export interface RowLogParts {
 /** The states that rows have had since a read began, by key, except their current ones. */
 export type EarlierStates = Map<string, string[]>;
 
-/** A start reads this many entries, or applies this many changes, in a fraction of a second. */
+/** A snapshot is due at either limit. Startup can replay this much in a fraction of a second. */
 const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
 const VERIFIED_AT_ONCE = 200;
 const ROWS_PER_STEP = 32;
 const FAR_BEHIND = 500;
 
-/** An entry that changes a key or a right. Its index is `from` or later. */
+/** Identifies an entry that changes a key or a permission, by its event id. Its index is `from` or later. */
 export interface Decision {
   readonly from: number;
   readonly event: string;
 }
 
 /**
- * The row of the table `setting` that lists the gaps. If its loss counted, a second failover would hold the
- * server.
+ * The row of the table `setting` that lists the audit log's gaps. A change to it is not a `Decision`, because
+ * otherwise a second failover would put the server in recovery mode.
  */
 export const GAPS_ROW = 'gaps';
 const isDecision = (rows: readonly RowEntry[]): boolean =>
@@ -69,6 +71,10 @@ const asFeedEntry = ([table, id, state]: RowEntry) => ({
   version: state === ABSENT ? 0 : 1,
 });
 
+/**
+ * Writes changes of deciding rows to the journal, reads them back into `states`, and saves snapshots of those
+ * states.
+ */
 export class RowLog {
   states = new StateMap();
   /** Whether an entry after the snapshot is forged, erased, damaged, lost or expired. */
@@ -89,8 +95,9 @@ export class RowLog {
   /** The entries of this node's commits that have not been read from the journal yet. */
   readonly #unread = new Set<string>();
   /**
-   * The keys of the rows that commits or the change feed have named since the journal was read. The empty id
-   * stands for a whole table. Each mention has an object of its own.
+   * The keys of the rows that commits or the change feed have named since the journal was last read. The
+   * empty id means a whole table. Each mention stores a new object, so that a mention during a read is not
+   * cleared by that read.
    */
   readonly #behind = new Map<string, object>();
 
@@ -100,7 +107,10 @@ export class RowLog {
     this.#snapshots = new SavedStates(parts.store, authenticator);
   }
 
-  /** At a start, a damaged block makes the states incomplete. Later it fails the reads that need it. */
+  /**
+   * Loads the snapshot, and applies the later entries. At startup, a damaged block makes the states
+   * incomplete. Later, it fails the reads that need it.
+   */
   async load(isStart = false): Promise<void> {
     const { journal } = this.#parts;
     const { index, sequence = 0, states } = await this.#snapshots.load();
@@ -111,7 +121,7 @@ export class RowLog {
     this.isIncomplete = index < journal.first;
     [this.savedIndex, this.#index, this.#sequence] = [index, Math.min(index, journal.size), sequence];
     await this.#readJournal(isStart);
-    // A truncated journal will use these indexes again.
+    // The journal was truncated and will reuse these indexes, so replace the snapshot.
     if (index > journal.size) await this.#save().catch(ignoreConflict);
   }
 
@@ -125,7 +135,7 @@ export class RowLog {
     return this.#behind.size > 0;
   }
 
-  /** Whether so many rows have changed that applying many more at once would hold up calls. */
+  /** Whether so many changes are unread that applying them all at once would soon delay calls. */
   get isFarBehind(): boolean {
     return this.#behind.size >= FAR_BEHIND;
   }
@@ -168,7 +178,7 @@ export class RowLog {
       return result;
     } finally {
       this.#unread.delete(decision.event);
-      // Otherwise a row that is put back at once would still match the states.
+      // Otherwise a row that an attacker rolls back immediately would still match the states in memory.
       for (const [table, id] of rows) this.markBehind(table, id);
     }
   }
@@ -189,7 +199,7 @@ export class RowLog {
     await this.#save();
   });
 
-  /** Journals an event that belongs to no commit. */
+  /** Appends an event that belongs to no commit. */
   record(name: string, facts: JsonObject): Promise<void> {
     return this.#parts.journal.append(this.#event(name, facts));
   }
@@ -197,7 +207,8 @@ export class RowLog {
   async #save(): Promise<void> {
     let index = this.savedIndex;
     let changes = 0;
-    // Retention is about to remove entries, after which a damaged page would hold the next start.
+    // Check every page if retention is about to remove entries. Afterwards, a damaged page would put the next
+    // start in recovery mode.
     const isChecked = this.savedIndex < this.#parts.journal.lastSegment;
     await this.#snapshots.save(() => {
       // A snapshot would make the incomplete states look complete.
@@ -254,7 +265,10 @@ export class RowLog {
     if (changes.length > 0) this.onChange?.(rows.map(asFeedEntry));
   }
 
-  /** An own commit stays the last decision until it is read, because the entries before it are older. */
+  /**
+   * Records a decision that was read from the journal. This node's own commit remains the last decision until
+   * it is read, because the entries before it are older.
+   */
   #noteRead({ index, id }: JournalEntry): void {
     this.#lastRead = { from: index, event: id };
     this.#unread.delete(id);
@@ -262,8 +276,8 @@ export class RowLog {
   }
 
   /**
-   * Computes the new states in steps, on a copy. The returned function puts them in force at once, so that no
-   * read or snapshot sees a part of them.
+   * Computes the new states in steps, on a copy. The returned function applies them atomically, so that no
+   * read or snapshot sees a partial update.
    */
   async #prepare(rows: readonly RowEntry[]): Promise<() => void> {
     const next = this.states.copy();
@@ -272,7 +286,8 @@ export class RowLog {
       const key = keyOf({ table, id });
       replaced.push([key, next.get(key)]);
       next.set(key, state);
-      // All parties wait for these states, so the work must not queue behind that of the party that began it.
+      // All tenants wait for these states, so yield as the server, and not in the queue of the tenant that
+      // triggered the work.
       if (replaced.length % ROWS_PER_STEP === 0) await asParty(SERVER, yieldIfDue);
     }
     return () => {

@@ -1,6 +1,6 @@
 /**
- * Stores the states of rows, so that a start reads only the journal's end:
- * docs/internals/formats/fresh-rows.md.
+ * Saves a snapshot of the expected states of the rows that authorization depends on, so that startup reads
+ * only the end of the audit log: docs/internals/formats/fresh-rows.md.
  */
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { Store } from '../../database/contract.ts';
@@ -9,7 +9,7 @@ import { DamagedPageError } from '../follower/pages.ts';
 import { emptied, type Position, type Snapshot, Snapshots } from '../follower/snapshots.ts';
 import { ABSENT, type KeyAndState, StateMap } from './state-map.ts';
 
-/** A start reads all pages, so they are large. */
+/** Returns the storage of the snapshot. Its pages are large, because startup reads all of them. */
 const rowSnapshots = (store: Store, authenticator: RowAuthenticator): Snapshots =>
   new Snapshots({ store, authenticator, name: 'states', pageBytes: 64 * 1024 });
 
@@ -17,6 +17,7 @@ const KEYS_PER_STEP = 500;
 
 type StatesAt = Position & { readonly states: StateMap };
 
+/** Loads and saves the snapshot of a `StateMap`. A save writes only the changed keys if it can. */
 export class SavedStates {
   readonly #snapshots: Snapshots;
   /** The snapshot that the changed keys of the map refer to, unless a save has failed since. */
@@ -26,7 +27,7 @@ export class SavedStates {
     this.#snapshots = rowSnapshots(store, authenticator);
   }
 
-  /** Returns empty states at index 0 unless the snapshot is complete and authentic. */
+  /** Loads the snapshot. Returns empty states at index 0 unless it is complete and authentic. */
   async load(): Promise<StatesAt> {
     for (let base = await this.#snapshots.load(), failed: Snapshot | undefined; ; ) {
       try {
@@ -43,10 +44,10 @@ export class SavedStates {
   }
 
   /**
-   * Stores the states as they are when it calls `current`, unless that returns undefined. Rejects with
-   * StoreError, also if another node stores a snapshot, or with RowError for a damaged page. The next save
-   * then replaces all pages. With `isChecked` it reads every page first, and replaces them all if one is
-   * damaged.
+   * Saves a snapshot. After a failure, the next save replaces all pages.
+   * @param current Returns the states to save, or undefined to save nothing.
+   * @param isChecked Whether to read every page first, and replace them all if one is damaged.
+   * @throws StoreError, also if another node stores a snapshot, or RowError for a damaged page.
    */
   async save(current: () => StatesAt | undefined, isChecked = false): Promise<void> {
     const known = this.#base;

@@ -1,4 +1,7 @@
-/** The current state of every deciding row, in memory: docs/internals/formats/fresh-rows.md. */
+/**
+ * A compact in-memory map from each row that authorization depends on to its expected *state*, which is a
+ * hash of the row's version and content: docs/internals/formats/fresh-rows.md.
+ */
 import { createHash } from 'node:crypto';
 import { assertDefined } from '../../../../base/ids.ts';
 import type { Row, RowRef } from '../../database/contract.ts';
@@ -6,13 +9,16 @@ import type { Row, RowRef } from '../../database/contract.ts';
 /** The state of a row that does not exist. */
 export const ABSENT = '';
 
-/** Leaves out the MAC, so that a rotation of the seal changes no state. */
+/** Returns a row's state. It omits the MAC, so that a rotation of the seal changes no state. */
 export const stateOf = (row: Pick<Row, 'version' | 'content'> | undefined): string =>
   row === undefined
     ? ABSENT
     : createHash('sha256').update(`${row.version} `).update(row.content).digest('base64url').slice(0, 22);
 
-/** A key has one character for each byte of UTF-8, so keys compare as the stores order ids. */
+/**
+ * Returns a row's key in the map. It has one character per UTF-8 byte, so keys sort in the same order as the
+ * stores' ids.
+ */
 export const keyOf = ({ table, id }: RowRef): string => Buffer.from(`${table} ${id}`).toString('latin1');
 
 export function refOf(key: string): RowRef {
@@ -30,8 +36,9 @@ const MAX_ROWS = 32;
 const MAX_CHANGED = 50_000;
 
 /**
- * Neighbouring ids mostly differ only at their end, so a page gives each key as the length that it shares
- * with the one before, and the rest. That takes a third of the memory of separate strings.
+ * A run of rows with prefix compression. Adjacent ids mostly differ only at their end, so each key is stored
+ * as the length that it shares with the previous key, and the rest. That takes a third of the memory of
+ * separate strings.
  */
 interface Page {
   readonly first: string;
@@ -62,11 +69,13 @@ function paginate(rows: readonly KeyAndState[]): Page[] {
   return Array.from({ length: count }, (_, number) => pack(rows.slice(edge(number), edge(number + 1))));
 }
 
-/** A sorted map. It has pages, so that an insert is cheap. */
+/**
+ * A sorted map from keys to states. It is split into immutable pages, so that inserts and copies are cheap.
+ */
 export class StateMap {
-  /** None is empty. */
+  /** The pages in order. No page is empty. */
   #pages: Page[] = [];
-  /** The page that was used last, because scans and rotations go through neighbours. */
+  /** The last page that was unpacked. It is cached because scans and rotations visit adjacent keys. */
   #open: { readonly page: Page; readonly rows: readonly KeyAndState[] } | undefined;
   #changed: Set<string> | undefined = new Set();
 

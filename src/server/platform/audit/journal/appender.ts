@@ -1,6 +1,6 @@
 /**
- * Stores this node's events as batches: alone for calls that change nothing, or within the commit of a
- * change.
+ * Writes this node's audit events to the journal in batches. The events of a call that changes rows are
+ * stored in that call's commit. Other events are grouped, and stored on their own.
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
@@ -18,11 +18,12 @@ import type { OwnBatches } from './numbering.ts';
 import type { NewBatch } from './store.ts';
 import { Writer } from './writers.ts';
 
-/** Later calls go into the next batch. The events of one call are never split. */
+/** Once a batch has this size, later calls go into the next batch. The events of one call are never split. */
 const BATCH_BYTES = MIB;
 
 /**
- * Returns a row whose existence means that this node's row key is being replaced, so that it must not append.
+ * Returns the row that fences this node's appends. If that row exists, this node's MAC key is being replaced,
+ * and appends are refused.
  */
 export type AppendFence = () => RowRef | undefined;
 
@@ -31,6 +32,7 @@ interface PendingBatch extends PromiseWithResolvers<void> {
   bytes: number;
 }
 
+/** Queues events, and stores them as authenticated batches. */
 export class Appender {
   /** Why the last insert failed, until one succeeds. */
   failure: JournalError | undefined;
@@ -54,7 +56,10 @@ export class Appender {
     this.#head = head;
   }
 
-  /** Throws RangeError for an event that the format cannot hold. */
+  /**
+   * Queues an event and its copies, and resolves when they are durable. Throws RangeError for an event that
+   * the format cannot hold.
+   */
   append(event: EncodedEvent): Promise<void> {
     if (this.#committed.has(event.envelope)) return Promise.resolve();
     const events = event.copies === undefined ? [event] : [event, ...event.copies];
@@ -106,7 +111,7 @@ export class Appender {
         batch.resolve();
       } catch (error) {
         this.failure = journalFailure(error);
-        // The waiting calls have already waited as long as this one.
+        // Fail the queued batches too, because their calls have already waited as long as this one.
         for (const { reject } of [batch, ...this.#queue.splice(0)]) reject(this.failure);
       }
     }

@@ -1,5 +1,6 @@
 /**
- * The journal's blocks as a backup stores them: docs/internals/formats/backup-repository.md, "The journal".
+ * Encodes the audit log's blocks as the frames that a backup stores:
+ * docs/internals/formats/backup-repository.md, "The journal".
  *
  * A frame has a block's compressed bytes, but not its header or its MAC. So it depends on neither the store
  * nor the seal. The MAC of an archive covers the frames in its records, and the names of its log files, each

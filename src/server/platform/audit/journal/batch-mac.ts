@@ -1,7 +1,7 @@
 /**
- * The MAC of a batch: docs/internals/formats/journal-blocks.md, "Batches". An engine derives a key for each
- * writer, so the front computes these MACs itself, and no call waits a second time for an engine. The key
- * authenticates nothing else.
+ * Computes and verifies the MAC of a batch of audit events: docs/internals/formats/journal-blocks.md,
+ * "Batches". An engine derives a separate key for each writer, which authenticates nothing else. The API
+ * process can therefore compute these MACs itself, and a call need not wait for an engine a second time.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
 import type { LogBatch } from '../../database/contract.ts';
@@ -12,7 +12,8 @@ const MAC_SIZE = NAME_SIZE + 32;
 
 /** Returns the writer's name, followed by the HMAC. */
 export function batchMac(writer: string, key: KeyObject, data: Uint8Array): Buffer {
-  // It lives as long as its batch, so it is not from Node's pool either (format.ts, `encodeBatch`).
+  // The MAC lives as long as its batch, so do not allocate it from Node's pool: see `encodeBatch` in
+  // format.ts.
   const mac = Buffer.alloc(MAC_SIZE);
   mac.write(writer + createHmac('sha256', key).update(data).digest('binary'), 'latin1');
   return mac;

@@ -1,10 +1,11 @@
 /**
- * Delays a write until enough events have arrived. A small write takes as long as a large one,
- * and all later events wait for it. (PostgreSQL has the same in `commit_delay`.)
+ * Delays a write to the audit log until enough events have arrived, like PostgreSQL's `commit_delay`. A small
+ * write takes as long as a large one, and all later events wait for it.
  */
 
 /**
- * The delay is a millisecond for each so many expected events, so only a busy server waits longer than one.
+ * The delay is one millisecond per this many expected events, so only a busy server waits longer than a
+ * millisecond.
  */
 const EVENTS_PER_MS = 8;
 const MAX_DELAY_MS = 5;

@@ -1,4 +1,9 @@
-/** Batches, blocks and the head, and what their MACs cover: docs/internals/formats/journal-blocks.md. */
+/**
+ * The binary formats of the audit log's journal, and what their MACs cover:
+ * docs/internals/formats/journal-blocks.md. A *batch* holds events that have no index yet. A *block* holds
+ * numbered events, compressed. The *head* records the journal's extent and the hash of its last block's
+ * header.
+ */
 import { hash } from 'node:crypto';
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -13,14 +18,14 @@ import { BODY_MAX } from '../event-body.ts';
 export const BATCH_MAX = 64 * MIB;
 export const BLOCK_MAX = MIB;
 const RECORD_HEAD = 8;
-/** Setting up the compressor costs more than a smaller batch would save. */
+/** Smaller batches are not compressed, because setting up the compressor would cost more than it saves. */
 const COMPRESS_FROM = 8192;
 const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 /** The first byte of a Zstandard frame (RFC 8878, section 3.1.1). An uncompressed batch begins with 0. */
 const COMPRESSED = 0x28;
 
-/** An event that this process has encoded still has its facts. */
+/** An event without its copies. It has `facts` if this process encoded it. */
 export type LogRecord = Omit<EncodedEvent, 'copies'> & { readonly facts?: EntryFacts };
 
 export interface BatchHeader {
@@ -63,7 +68,7 @@ export interface Head {
   readonly tampered: number;
   /** Set until the entries of a restore or a conversion are all there. */
   readonly isImporting?: true | undefined;
-  /** The size of the journal when that was complete. */
+  /** The size of the journal when the import finished. */
   readonly imported?: number;
 }
 
@@ -72,7 +77,10 @@ export const blockFacts = (id: string, first: number, header: Uint8Array): MacFa
 export const headFacts = (content: Uint8Array): MacFacts =>
   macFacts('log/head', 'head', hash('sha256', content, 'buffer'));
 
-/** No table has a slash in its name, so no row has the same input. */
+/**
+ * Returns the input of a MAC. `table` contains a slash, which no real table does, so it cannot collide with a
+ * row's input.
+ */
 export const macFacts = (table: string, id: string, content: Uint8Array) => ({
   table,
   id,
@@ -105,9 +113,9 @@ export interface DecodedBatch {
  * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws
  * RangeError if the events do not fit.
  *
- * Both stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of buffers
- * have lived that long. So they share their bytes, and these are not from Node's pool, of which a view keeps
- * 64 KiB alive.
+ * Both results stay in memory until the batch is numbered, and V8 collects the whole heap whenever 32 MiB of
+ * buffers have lived that long. So they share their bytes, which are not allocated from Node's pool, where a
+ * single view would keep 64 KiB alive.
  */
 export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean) {
   const text = JSON.stringify(header);
@@ -122,7 +130,7 @@ export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], c
   return { decoded, data: compresses && size >= COMPRESS_FROM ? zstdCompressSync(bytes, FASTEST) : bytes };
 }
 
-/** The MAC MUST have been verified. */
+/** Decodes a batch. Its MAC MUST have been verified. */
 export function decodeBatch(data: Uint8Array): DecodedBatch {
   const bytes =
     data[0] === COMPRESSED
@@ -139,7 +147,7 @@ const scratch = Buffer.allocUnsafeSlow(BLOCK_MAX);
 export const encodeBlock = (events: readonly LogRecord[]): Buffer =>
   zstdCompressSync(scratch.subarray(0, packRecords(events, scratch, 0)), FASTEST);
 
-/** The digest MUST have been verified. */
+/** Decompresses a block's events. Its digest MUST have been verified. */
 export const decodeBlock = (data: Uint8Array): LogRecord[] =>
   unpackRecords(zstdDecompressSync(data, { maxOutputLength: BLOCK_MAX }), 0);
 

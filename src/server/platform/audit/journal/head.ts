@@ -1,4 +1,7 @@
-/** Reads and replaces the head, which is the only way in which the numbered journal changes. */
+/**
+ * Reads, creates and extends the head of the audit log's journal. The head is an authenticated record of the
+ * journal's extent and last block. Numbered entries are added or expired only by atomically replacing it.
+ */
 
 import { hash } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -51,7 +54,8 @@ export async function readHead(
 }
 
 /**
- * Begins an empty journal at index `first`. Does nothing if the store has a journal, or what is left of one.
+ * Creates an empty journal that starts at the index `first`. Does nothing if the store has a journal, or the
+ * remains of one.
  */
 export async function createHead(
   { store, authenticator }: LogParts,
@@ -72,7 +76,9 @@ export interface Extension {
   readonly changes?: Partial<
     Pick<Head, 'first' | 'writers' | 'horizon' | 'tampered' | 'isImporting' | 'imported'>
   >;
-  /** Ids of batches to delete, and of those among them that are kept as evidence. */
+  /**
+   * The ids of the batches to delete. `refused` are those among them that are kept as evidence of tampering.
+   */
   readonly taken?: readonly bigint[];
   readonly refused?: readonly bigint[];
 }

@@ -4,7 +4,7 @@
  *
  * Every call waits for its event. If it also had to wait for the next index, all nodes would queue for one
  * counter. So writing takes two steps. First, a node stores a batch of events, which are then durable but
- * have no index. Later, numbering takes the waiting batches, drops those that are forged or repeated, and
+ * have no index. Later, *numbering* takes the waiting batches, drops those that are forged or repeated, and
  * appends their events as compressed blocks. The leader does that every second, and any node does when it
  * needs to read the latest events.
  */
@@ -48,14 +48,17 @@ export interface JournalOptions {
   readonly fence?: AppendFence;
 }
 
-/** Numbering gives up after this many runs in which the journal does not grow. */
+/** Numbering fails after this many consecutive runs in which the journal does not grow. */
 const FRUITLESS_RUNS = 100;
 /** New events are refused once numbering has failed for this long. */
 const FAILING_MS = 5000;
 
-/** Until `open` it appears empty, and nothing can be appended, because both need an engine. */
+/**
+ * One node's access to the journal. Until `open` is called, the journal appears empty and refuses appends,
+ * because reading and writing need an engine for the MACs.
+ */
 export class BlockJournal implements ServerJournal {
-  /** Gets the index of an entry of each damaged block that `open` or a read finds. */
+  /** Receives an entry's index for each damaged block that `open` or a read finds. */
   readonly damage = new DamageReports<number>();
   readonly #options: JournalOptions;
   #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
@@ -141,7 +144,9 @@ export class BlockJournal implements ServerJournal {
     this.#failedRead = 0;
   }
 
-  /** Whether a store has every block that this node has seen. Rejects with JournalError or StoreError. */
+  /**
+   * Returns whether a store has every block that this node has seen. Rejects with JournalError or StoreError.
+   */
   async isContinuedBy(store: JournalStore): Promise<boolean> {
     if (this.#opened === undefined) return true;
     const { head } = await readHead({ ...this.#opened.parts, store });
@@ -181,7 +186,8 @@ export class BlockJournal implements ServerJournal {
   readonly catchUp = coalesceRuns(async () => {
     try {
       await this.#catchUp();
-      // The pipeline waits for a write before it is ready again, and retries follow only a failure.
+      // After recovery from damage, keep the failure until a write succeeds. The pipeline becomes ready again
+      // only after a write, and the retries that cause one run only while there is a failure.
       if (this.#damage !== undefined) this.#open.appender.failure = this.#damage;
       [this.#damage, this.#failingSince] = [undefined, undefined];
     } catch (error) {
@@ -264,7 +270,10 @@ export class BlockJournal implements ServerJournal {
     this.#keepFrom = index;
   }
 
-  /** Drops expired segments before `needed`. The time `now` is capped at a day after the last entry. */
+  /**
+   * Removes the segments that are older than `retentionDays` and end before the index `needed`. `now` is
+   * capped at a day after the last entry.
+   */
   async expire(
     retentionDays: number,
     needed: number,
@@ -279,7 +288,8 @@ export class BlockJournal implements ServerJournal {
   }
 
   /**
-   * Moves the journal to the current row key. It MUST be called before anything is appended under that key.
+   * Replaces the journal's MACs with those of the current row key. It MUST be called before anything is
+   * appended under that key.
    */
   async replaceMacs(progress: (blocks: number) => void): Promise<void> {
     const { parts, appender } = this.#open;
@@ -307,8 +317,8 @@ export class BlockJournal implements ServerJournal {
   }
 
   /**
-   * Numbers the batches that were waiting at the first look. Later ones are left, so that this ends under
-   * load.
+   * Numbers the batches that were waiting when the call began. Later ones are left, so that this terminates
+   * under load.
    */
   async #catchUp(): Promise<void> {
     const { parts, appender } = this.#open;
@@ -333,7 +343,8 @@ export class BlockJournal implements ServerJournal {
       if (numbered.hasOwnBatch) this.#recent.add(stored.head.size, numbered.events);
       fruitless = 0;
     }
-    // If all batches of this node are removed, no successor reveals it to another node.
+    // Check for this node's own lost batches. If all of them were removed, no later batch reveals that to
+    // another node.
     if (!isIdle && (this.#head.writers[name]?.next ?? 0) <= acknowledged) this.#ownLoss = clock.now();
   }
 
@@ -353,7 +364,10 @@ export class BlockJournal implements ServerJournal {
     return encodeEvent(lockholmEvent(JOURNAL_TAMPERED, home, clock.now(), { ...found }));
   };
 
-  /** The leader's retention may have removed a segment since this node read the head. */
+  /**
+   * Rethrows a read's error, unless the entry has expired. The leader may have removed its segment since this
+   * node read the head.
+   */
   async #rethrowUnlessExpired(error: unknown, index: number): Promise<void> {
     if (error instanceof JournalError && error.code === 'corrupt') {
       await this.catchUp();

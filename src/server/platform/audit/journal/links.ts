@@ -1,19 +1,24 @@
 /**
- * Ties each head that a process accepts to the one before it.
+ * Detects a fork of the audit log's journal, by checking that each new head extends the previous one.
  *
- * A MAC shows only that some node has made a head or a block. A writer of the database can show two nodes
- * different batches, and so have both number the same indexes. A node that had read the shorter branch would
- * then continue in the longer one, and never see its first entries, such as a revocation. So the blocks
- * between two heads must form a chain, and a later read must find those very blocks.
+ * A MAC proves only that some node created a head or a block. An attacker with write access to the database
+ * can show two nodes different batches, so that both assign the same indexes to different events. A node that
+ * had read the shorter branch would then continue in the longer one, and never see that branch's first
+ * entries, such as a revocation. So the blocks between two heads must form a hash chain, and a later read
+ * must find exactly those blocks.
  */
 import { hash } from 'node:crypto';
 import type { BlockHeader, Head } from './format.ts';
 import type { HeaderRow, JournalStore } from './store.ts';
 
 const PAGE = 1000;
-/** Readers follow within seconds, and this many blocks are an hour or more. */
+/**
+ * The number of header hashes that are kept. Readers lag by seconds, and this many blocks cover an hour or
+ * more.
+ */
 const KEPT = 20_000;
 
+/** Verifies the chain between consecutive heads, and keeps the hashes of the latest block headers. */
 export class Links {
   /** The hashes of the latest headers by their first index, oldest first. */
   readonly #hashes = new Map<number, string>();
@@ -46,7 +51,7 @@ export class Links {
         }
         isFull = rows.length === PAGE;
       }
-    // The head is authentic, so this vouches for every header of the chain.
+    // The head is authentic, so a match with its hash authenticates every header in the chain.
     if (size !== next.size || last !== next.last) throw notContinued(store, known);
     for (const [first, link] of found) this.#hashes.set(first, link);
     for (const first of this.#hashes.keys()) {
@@ -57,8 +62,8 @@ export class Links {
   }
 
   /**
-   * Whether a block may belong to this history. For blocks from before the first head, only their chain shows
-   * it.
+   * Returns false if a block is known to belong to a fork. Blocks older than the kept hashes pass, and are
+   * checked only by their chain.
    */
   readonly isKnown = ({ first, header }: HeaderRow): boolean =>
     first < this.#from || this.#hashes.get(first) === hash('sha256', header);

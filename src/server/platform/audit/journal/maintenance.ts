@@ -1,20 +1,23 @@
-/** Retention, and the journal's part of a rotation of the seal. */
+/**
+ * Maintenance of the audit log's journal: removes expired segments, and replaces the MACs after a rotation of
+ * the seal.
+ */
 import { assertDefined } from '../../../../base/ids.ts';
 import { blockFacts } from './format.ts';
 import { extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
 import type { LogReader } from './reader.ts';
 import type { HeaderRow } from './store.ts';
 
-/** A segment in files fits in one page, so it is rewritten once. */
+/** Large enough for all blocks of a segment file, so that each file is rewritten only once. */
 const PAGE = 10_000;
 const REPORT_EVERY = 100_000;
 const TRIES = 10;
 
 /**
- * Drops the segments that ended before the time `before` and the index `needed`. The head moves first, so
- * that a missing segment is never mistaken for one that was removed on purpose. What cannot be done now is
- * left for the next call. Before anything is dropped, `announce` gets the index of the first entry that
- * stays.
+ * Removes the segments that ended before both the time `before` and the index `needed`. The head is updated
+ * first, so that an expired segment can be distinguished from a missing one. Whatever cannot be done now is
+ * left for the next call.
+ * @param announce Called with the index of the first retained entry, before anything is removed.
  */
 export async function expireSegments(
   parts: LogParts,
@@ -42,11 +45,14 @@ export async function expireSegments(
       await parts.store.dropSegment(segment);
 }
 
-/** A block that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
+/**
+ * Recomputes the MACs of the head and all blocks under the current key. A block that is not authentic keeps
+ * its MAC, so that a rotation never legitimizes a forgery.
+ */
 export async function replaceLogMacs(parts: LogParts, progress: (blocks: number) => void) {
   const { store, authenticator } = parts;
-  // The head comes first. A node that has only the former key then cannot number, or refuse batches as
-  // forged.
+  // Replace the head's MAC first. A node that has only the former key then cannot run numbering, in which it
+  // would refuse new batches as forged.
   let stored: StoredHead | undefined;
   for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
     stored = await extendLog(parts, await readHead(parts), { now: 0 });

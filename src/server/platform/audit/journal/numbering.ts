@@ -1,5 +1,6 @@
 /**
- * Gives indexes to the batches that wait in the store: docs/internals/formats/journal-blocks.md, "Numbering".
+ * *Numbering* takes the batches of audit events that nodes have stored, verifies them, and appends their
+ * events to the journal, which gives each its index: docs/internals/formats/journal-blocks.md, "Numbering".
  */
 import { verifyBatches } from './batch-mac.ts';
 import { type DecodedBatch, decodeBatch, type Head, type LogRecord } from './format.ts';

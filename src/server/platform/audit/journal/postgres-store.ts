@@ -1,5 +1,5 @@
 /**
- * The journal's store in PostgreSQL, which all nodes of a database share:
+ * The PostgreSQL storage of the audit log's journal, which all nodes of a cluster share:
  * docs/internals/formats/journal-postgres.md.
  */
 
@@ -40,8 +40,9 @@ const bounded = (column: string, bytes: number): string =>
 const MAC_COLUMN = bounded('mac', 64);
 
 /**
- * No timeout ends a commit's wait for a synchronous standby, so each retry would leave another session
- * behind. With the node's own lock, a retry waits for its predecessor instead, and that wait has a limit.
+ * The statement takes an advisory lock that is private to this node. No timeout ends a commit's wait for a
+ * synchronous standby, so each retry would otherwise leave another session behind. With the lock, a retry
+ * waits for its predecessor instead, and that wait has a timeout.
  */
 const APPEND = prepare(`SELECT lockholm.log_append($1, $2, $3, $4)
   FROM pg_advisory_xact_lock($6::bigint) WHERE lockholm.require_opening($5)`);
@@ -61,8 +62,9 @@ const COLUMNS = `${HEADER_COLUMNS}, ${bounded('data', BLOCK_MAX)}`;
 type PartitionedTable = 'log_block' | 'log_account';
 
 /**
- * Statements name a segment's partition, never its parent. A connection that is busy while another attaches a
- * partition can keep its old list of partitions, and would then find the new segment empty.
+ * Returns the name of a segment's partition. Statements name a segment's partition, never its parent. A
+ * connection that is busy while another attaches a partition can keep its old list of partitions, and would
+ * then find the new segment empty.
  */
 const partitionOf = (parent: PartitionedTable, segment: number) => `lockholm."${parent}_${segment}"`;
 /** The condition on `segment` lets PostgreSQL use the primary key. */
@@ -74,7 +76,10 @@ const blockPage = (segment: number, data: string) => `SELECT ${COLUMNS} FROM (
     FROM (SELECT first, header, mac, ${data} AS data ${inSegment(segment)}
       AND first >= ${containing(segment)} ORDER BY first LIMIT ${BLOCK_PAGE.blocks}) AS page
   ) AS sized WHERE before < ${BLOCK_PAGE.bytes} ORDER BY sized.first`;
-/** The verified header decides whether the data is needed. This only avoids sending it. */
+/**
+ * Omits the data of blocks that contain only API calls. This only saves bandwidth: the reader decides from
+ * the verified header whether it needs the data.
+ */
 const OWN_DATA = `CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`;
 const indexPage = (segment: number, order: 'ASC' | 'DESC') => `
   SELECT count(*)::int, ${order === 'ASC' ? 'max' : 'min'}(first)::float8 AS last,
@@ -140,10 +145,12 @@ class Reads implements BatchSource, BlockSource {
   }
 
   /**
-   * A segment that was dropped has no rows. Only the head tells whether it has expired or is missing.
+   * Runs a statement on a segment's partitions, and returns no rows if the segment was dropped. Only the head
+   * shows whether such a segment has expired or is missing.
    *
-   * This asks first, because a failed statement ends a transaction. It asks again after a failure: retention
-   * may have dropped the segment since, or the statement may have reached a standby that lacks it so far.
+   * It checks for the partitions first, because a failed statement would abort a transaction. It checks again
+   * after a failure: retention may have dropped the segment since, or the statement may have reached a
+   * standby that does not have it yet.
    */
   protected async querySegment<T>(
     segment: number,
@@ -176,16 +183,17 @@ class Reads implements BatchSource, BlockSource {
   }
 }
 
+/** Stores batches, blocks and the head in SQL tables, with one partition for each segment. */
 export class PostgresJournalStore extends Reads implements JournalStore {
-  /** Every batch also goes through the write-ahead log and to the standbys. */
+  /** Compression pays off, because every batch also goes through the write-ahead log and to the standbys. */
   readonly compressesBatches = true;
-  /** A segment is a partition, and PostgreSQL plans slowly if there are many. */
+  /** Segments never end early, because each is a partition, and PostgreSQL plans slowly if there are many. */
   readonly isSegmentFull = false;
   readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>;
   readonly #sent = new SentBatches();
   readonly #lock = 2 ** 32 + randomBelow(2 ** 48 - 2 ** 32);
 
-  /** With `transaction`, it reads and extends the journal there. */
+  /** If `transaction` is given, the journal is read and extended in that transaction. */
   constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'cut'>, transaction?: Queryable) {
     super(transaction ?? rows.database);
     this.#rows = rows;
@@ -203,7 +211,10 @@ export class PostgresJournalStore extends Reads implements JournalStore {
     );
   }
 
-  /** The pool repeats a statement whose answer was lost. Numbering drops the second copy. */
+  /**
+   * Stores a batch. The pool may repeat the statement if its reply is lost, and numbering then drops the
+   * second copy.
+   */
   async append(batch: NewBatch, fence?: RowRef) {
     const { database, gate } = this.#rows;
     this.#sent.add(batch);
@@ -264,7 +275,7 @@ export class PostgresJournalStore extends Reads implements JournalStore {
     );
   }
 
-  /** The lock is taken only if the segment still exists. */
+  /** Drops a segment's partitions. The lock for that is taken only if the segment still exists. */
   async dropSegment(segment: number) {
     const sql = 'SELECT lockholm.log_drop_segment(first) FROM lockholm.log_segment WHERE first = $1';
     await this.database.query(sql, [segment]);

@@ -1,7 +1,7 @@
 /**
- * Reads the journal of a data folder from its files, with or without a running server. It writes nothing. It
- * checks every checksum and the chain of blocks, but not the MACs, for which it has no key: only the tree
- * shows a forgery.
+ * Reads the audit log directly from the files in a data folder, with or without a running server. It writes
+ * nothing. It checks every checksum and the chain of blocks. It has no key to check the MACs, so only
+ * verification against the Merkle tree reveals a forgery.
  */
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -24,7 +24,7 @@ export interface ReadOptions {
   readonly since?: number;
   /** Continues with entries that are numbered later, until the signal aborts. It implies `isNumbered`. */
   readonly follow?: AbortSignal;
-  /** Begins at this entry. */
+  /** The index of the first entry to read. */
   readonly from?: number;
   /**
    * Leaves out the events that wait for numbering. Otherwise they come last, with indexes that may still
@@ -120,14 +120,19 @@ export async function* readJournalFiles(folder: string, options?: ReadOptions): 
   yield* (await JournalFiles.open(folder)).read(options);
 }
 
-/** The numbered entries stay readable if the database is lost or damaged. */
+/**
+ * Returns the batches that wait in SQLite. Failures are ignored, so that the numbered entries stay readable
+ * if the database is lost or damaged.
+ */
 async function committedBatches(path: string): Promise<readonly WaitingBatch[]> {
   if (!existsSync(path)) return [];
   const { readUnverifiedBatches } = await import('../../database/sqlite/inspect.ts');
   return Promise.try(() => readUnverifiedBatches(path)).catch(() => []);
 }
 
-/** The server refuses a malformed batch, and raises the alarm. */
+/**
+ * Returns undefined for a malformed batch. The server is responsible for refusing it and raising the alert.
+ */
 function decodeUnverified(data: Uint8Array) {
   try {
     return decodeBatch(data);

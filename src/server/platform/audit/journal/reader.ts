@@ -1,4 +1,7 @@
-/** Reads numbered entries. Every block is verified, and a missing block is an error. */
+/**
+ * Reads the numbered entries of the audit log's journal, in order or by account. It verifies each block's
+ * MAC, its digest and, in a sequential read, its link to the previous block. A missing block is an error.
+ */
 import { hash } from 'node:crypto';
 import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
 import { entryAccount, entryTime, isLostEntry } from '../../../../verify/log/entry.ts';
@@ -24,13 +27,14 @@ interface ReaderParts {
   readonly authenticator: Pick<RowAuthenticator, 'verify'>;
   /** Returns false for a block that is known to belong to another history. */
   readonly isKnown?: (row: HeaderRow) => boolean;
-  /** Gets the index of an entry of each block that is found damaged or missing. */
+  /** Called with an entry's index for each block that is found damaged or missing. */
   readonly onDamage?: (index: number) => void;
 }
 
-/** Is called in the place of damaged entries, which begin at `index`. It may rethrow `error`. */
+/** Called instead of yielding the damaged entries that begin at `index`. It may rethrow `error`. */
 type GapListener = (index: number, error: JournalError) => MaybePromise<void>;
 
+/** Reads and verifies blocks from a store that is not trusted. */
 export class LogReader {
   readonly #parts: ReaderParts;
   readonly #head: () => Head;
@@ -48,7 +52,10 @@ export class LogReader {
     return this.#segments;
   }
 
-  /** Yields the entries from `index` on, which MUST be retained. Only with `onGap` does it pass damage. */
+  /**
+   * Yields the entries from `index` on, which MUST NOT have expired. It continues past damage only if `onGap`
+   * is given.
+   */
   async *read(index: number, filter?: ReadFilter, onGap?: GapListener): AsyncGenerator<JournalEntry> {
     for (let next = index; ; next = await this.#findBlockAfter(next))
       try {
@@ -65,7 +72,10 @@ export class LogReader {
       }
   }
 
-  /** Returns where a read can continue after damage at `index`. A store that lies only widens the gap. */
+  /**
+   * Returns where a read can continue after damage at `index`. A wrong answer from the store can only widen
+   * the gap.
+   */
   async #findBlockAfter(index: number): Promise<number> {
     const page = await this.#parts.store.blocksFrom(await this.#segmentOf(index), index, 'own');
     const starts = [...page.map(({ first }) => first), ...(await this.segments())];
@@ -76,7 +86,8 @@ export class LogReader {
   async *readBlocks(index: number): AsyncGenerator<JournalBlock> {
     for await (const { segment, row } of this.#chain(index)) {
       const { digest, count } = headerOf(row);
-      // `#entriesOf` rejects a block that was changed, and placeholders that say more than they may.
+      // `#entriesOf` throws if the block was changed, or if a placeholder block contains anything but lost
+      // entries.
       if (row.isLost || hash('sha256', row.data) !== digest) this.#entriesOf(segment, row);
       yield { first: row.first, count, data: row.data };
     }
@@ -161,7 +172,10 @@ export class LogReader {
     yield { index: newestFirst ? range.from : range.to - 1 };
   }
 
-  /** Each record's own envelope decides whose it is, so a wrong index cannot reveal another account's. */
+  /**
+   * Yields the account's entries in these blocks. Each entry's own envelope determines its account, so a
+   * wrong index cannot reveal another account's events.
+   */
   async *#searchBlocks(segment: number, firsts: readonly number[], range: AccountRange) {
     const { account, from, to, since, until, newestFirst } = range;
     const { store } = this.#parts;
@@ -203,7 +217,10 @@ export class LogReader {
     return this.#parts.store.damaged(what, segment);
   }
 
-  /** A block without a MAC can say only that its entries are lost. */
+  /**
+   * Verifies a block's digest, and decodes its entries. A block without a MAC may contain only placeholders
+   * for lost entries.
+   */
   #entriesOf(segment: number, row: BlockRow): JournalEntry[] {
     const { digest, count } = headerOf(row);
     const events = hash('sha256', row.data) === digest ? decodeBlock(row.data) : [];

@@ -1,6 +1,6 @@
 /**
- * Keeps the entries that this process has just numbered. The views and the tree read each entry once within
- * seconds, and would otherwise have to verify, decompress and parse it.
+ * A short-lived cache of the audit log entries that this process has just numbered. The views and the Merkle
+ * tree read each entry once within seconds, and would otherwise have to verify, decompress and parse it.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { JournalEntry } from '../contract.ts';
@@ -22,6 +22,7 @@ interface Run {
   readonly time: number;
 }
 
+/** Holds runs of consecutive entries, and evicts them by age and by total size. */
 export class RecentEntries {
   readonly #runs: Run[] = [];
   #bytes = 0;

@@ -1,6 +1,6 @@
 /**
- * Retries a journal whose disk was full, or whose database was unreachable, by appending an event. A server
- * that is not ready may get no more calls, so it would not notice otherwise that the journal can be written
+ * Probes the audit log with a new event after its disk was full or its database was unreachable. A server
+ * that is not ready may receive no more calls, so it would otherwise never detect that the log is writable
  * again.
  */
 import type { Clock } from '../../../../base/clock.ts';

@@ -1,7 +1,7 @@
 /**
- * Lets a node recognise its own batches when it reads them back from the database, so that numbering takes
- * their events from memory (numbering.ts, `OwnBatches`). Only a node that has just numbered keeps them, which
- * is mostly the leader.
+ * Caches the batches of audit events that this node has sent to PostgreSQL. When numbering reads one back, it
+ * can take the events from memory instead of verifying and decoding them (`OwnBatches` in numbering.ts). Only
+ * a node that has recently run numbering keeps its batches, which is usually the leader.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch } from '../../database/contract.ts';
@@ -19,6 +19,7 @@ interface Sent {
   readonly time: number;
 }
 
+/** The recently sent batches, by MAC. */
 export class SentBatches {
   readonly #byMac = new Map<string, Sent>();
   #bytes = 0;
@@ -37,8 +38,8 @@ export class SentBatches {
   }
 
   /**
-   * Returns the batch with the very `data` that was sent, if the database has returned the same bytes and
-   * MAC.
+   * Returns the batch with the same `data` object that was sent, if the database has returned identical bytes
+   * and MAC.
    */
   recognise<Batch extends LogBatch>(batch: Batch): Batch {
     this.#readAt = performance.now();

@@ -1,7 +1,11 @@
 /**
- * The storage below the journal. A store keeps three things: batches that wait for their indexes, blocks of
- * numbered entries, and the head. It verifies nothing, and nothing that it returns is trusted. Each
- * implementation MUST pass the acceptance suite in test/server/platform/audit/journal-suite.ts.
+ * The storage interface of the audit log's journal, which is implemented for local files and for PostgreSQL.
+ * A store keeps three things: *batches* of events that wait for their indexes, *blocks* of numbered entries,
+ * and the *head*, which records the journal's extent. Blocks are grouped into *segments*, the unit of
+ * retention.
+ *
+ * A store verifies nothing, and nothing that it returns is trusted. Each implementation MUST pass the
+ * acceptance suite in test/server/platform/audit/journal-suite.ts.
  */
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef, StoreCut } from '../../database/contract.ts';
@@ -11,12 +15,18 @@ import type { AccountRange, JournalError, ReadFilter } from '../contract.ts';
 export const BATCH_PAGE_BYTES = 4 * MIB;
 export const BLOCK_PAGE = { blocks: 128, bytes: MIB } as const;
 
-/** Both bounds are inclusive. A batch that was stored before another was sent has the lower id. */
+/**
+ * A range of batch ids. Both bounds are inclusive. If one batch was stored before another was sent, it has
+ * the lower id.
+ */
 export type BatchRange = readonly [oldest: bigint, newest: bigint];
 
 /** A batch that this process has encoded. */
 export interface NewBatch extends LogBatch {
-  /** Its size before compression. Its events stay in memory as long as `data`. Default: that of `data`. */
+  /**
+   * The size before compression, which is the memory that its events occupy for as long as `data` lives. The
+   * default is the length of `data`.
+   */
   readonly rawBytes?: number;
 }
 
@@ -105,10 +115,10 @@ export interface BatchSource extends Pick<BlockSource, 'damaged'> {
   readBatches(range: BatchRange): Promise<readonly WaitingBatch[]>;
 }
 
-/** Rows and journal at one instant. */
+/** A consistent read snapshot of the rows and the journal. */
 export interface JournalCut {
   readonly rows: StoreCut;
-  /** It can be read until `rows` is closed. */
+  /** Readable until `rows` is closed. */
   readonly journal: BatchSource & BlockSource;
 }
 
@@ -136,8 +146,8 @@ export interface JournalStore extends BatchSource, BlockSource {
   /** Returns at most `limit` blocks that begin after the index `after`, in order. */
   headersAfter(segment: number, after: number, limit: number): Promise<readonly HeaderRow[]>;
   /**
-   * A store whose segments can be repaired rejects if this one is damaged, because a repair needs the former
-   * MACs.
+   * Replaces the MACs of blocks. A store whose segments can be repaired rejects if this segment is damaged,
+   * because a repair needs the former MACs.
    */
   replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void>;
   /** Calls `listener` with the index of an entry if a write finds that its block is gone. */
@@ -147,8 +157,8 @@ export interface JournalStore extends BatchSource, BlockSource {
    */
   inspectBlocks(segment: number, index: number): Promise<readonly InspectedBlock[]>;
   /**
-   * Writes a damaged or missing block again, durably. It MUST be the original. A store that cannot tell where
-   * it was does nothing.
+   * Rewrites a damaged or missing block, durably. `block` MUST be the original. A store that cannot determine
+   * the block's location does nothing.
    */
   replaceBlock(segment: number, block: NewBlock): Promise<void>;
   /** Removes an expired segment. If it is in use, it may be left for a later call. */

@@ -1,4 +1,7 @@
-/** Reads a journal for a backup, and writes one for a restore. Indexes and leaves stay as they are. */
+/**
+ * Reads a snapshot of the audit log's journal for a backup, and imports a journal for a restore. Entries keep
+ * their indexes and their Merkle leaves.
+ */
 import { MIB } from '../../../../base/lru-cache.ts';
 import { entryTime } from '../../../../verify/log/entry.ts';
 import { type JournalEntry, JournalError, type ReadFilter } from '../contract.ts';
@@ -11,7 +14,7 @@ import { WriterStates } from './writers.ts';
 
 const CHUNK_BYTES = 4 * MIB;
 
-/** The journal at the instant of a cut. */
+/** The journal as it is in one read snapshot of the database. */
 export interface LogSnapshot {
   /** The name of the node that began the journal. */
   readonly name: string;
@@ -23,14 +26,17 @@ export interface LogSnapshot {
   /** Yields the entries from `index`, or from `first` if that is later. */
   read(index: number, filter?: ReadFilter, onGap?: () => void): AsyncIterable<JournalEntry>;
   readonly stored: StoredHead;
-  /** The events that have no index yet, each once. The rows of the cut may depend on them. */
+  /** The events that have no index yet, without duplicates. The snapshot's rows may depend on them. */
   readonly unnumbered: readonly LogRecord[];
-  /** The ids of their batches, and the writers once those are numbered. */
+  /**
+   * The ids of the batches of those events. `writers` has the writers' states after those batches are
+   * numbered.
+   */
   readonly taken: readonly bigint[];
   readonly writers: WriterStates;
 }
 
-/** Rejects with JournalError or StoreError. */
+/** Reads the head and all waiting batches. Rejects with JournalError or StoreError. */
 export async function snapshotLog(parts: LogParts<JournalCut['journal']>): Promise<LogSnapshot> {
   const { head, mac, waiting } = await readHead(parts);
   const { name, first, size, lastTime } = head;
@@ -59,7 +65,7 @@ export async function snapshotLog(parts: LogParts<JournalCut['journal']>): Promi
 export interface ImportedLog extends Pick<LogSnapshot, 'name' | 'first'> {
   /** The indexes at which segments begin. */
   readonly segments: readonly number[];
-  /** They MUST be the same in every attempt, in order from `first` on. */
+  /** The entries, in order from `first` on. They MUST be the same in every attempt. */
   readonly entries: AsyncIterable<JournalEntry>;
 }
 

@@ -1,6 +1,8 @@
 /**
- * Links each batch to the earlier batches of its writer, so that numbering detects removed and repeated
- * batches. A hash chain would not do, because commits run concurrently and may fail.
+ * Detects removed and repeated batches of audit events. Each *writer* (a process that stores batches) gives
+ * its batches sequence numbers. A batch's header also has the count of the writer's acknowledged batches, and
+ * the numbers of those still in flight. A hash chain would not work, because commits run concurrently and may
+ * fail.
  */
 import type { KeyObject } from 'node:crypto';
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -13,7 +15,7 @@ const KEEP_WRITERS = 32;
 /** `unknown`: the store may have the batch, or may still get it. */
 export type Outcome = 'stored' | 'refused' | 'unknown';
 
-/** Numbers the batches that one process writes. */
+/** Assigns sequence numbers to the batches of one process, and tracks their outcomes. */
 export class Writer {
   readonly name = randomBytes(12).toString('base64url');
   /** The key of its MACs, once an engine has derived it. */
@@ -25,10 +27,13 @@ export class Writer {
   #lastUse = performance.now();
   /** The numbers that may still arrive. */
   readonly #open = new Set<number>();
-  /** Maps those of them whose outcome is unknown to the time until which they may. */
+  /** The numbers whose outcome is unknown, each with the time until which it may still arrive. */
   readonly #unknown = new Map<number, number>();
 
-  /** The head may forget an idle writer, so it MUST then be replaced. */
+  /**
+   * Whether the writer has been idle for an hour. It MUST then be replaced, because the head may drop its
+   * state.
+   */
   get isIdle(): boolean {
     return performance.now() - this.#lastUse > HOUR_MS;
   }
@@ -99,7 +104,10 @@ export class WriterStates {
     return 'new';
   }
 
-  /** Returns the members of the next head. Writers may be forgotten only if no batch is left waiting. */
+  /**
+   * Returns the fields for the next head. Set `mayForget` only if no batch is left waiting: it allows idle
+   * writers to be dropped.
+   */
   finish(size: number, time: number, mayForget: boolean): Pick<Head, 'writers' | 'horizon'> {
     const all = [...this.#writers]
       .map(([name, state]) => [name, this.#active.has(name) ? { ...state, size, time } : state] as const)

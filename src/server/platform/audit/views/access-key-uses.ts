@@ -14,9 +14,10 @@ export type AccessKeyUse = {
 };
 
 /**
- * The topic is the id of a long-term access key, or the unique id of a role, and has one empty name. A
- * refused request counts too, because its signature was valid. Role sessions count as uses of the role. The
- * empty topic has the last gap, in which any key may have been used.
+ * The reducer of last uses. Each topic is the id of a long-term access key or the unique id of a role, and
+ * has a single value, under the empty name. A refused request counts too, because its signature was valid.
+ * Role sessions count as uses of the role. The empty topic has the last gap in the journal, in which any key
+ * may have been used.
  */
 export const accessKeyUses: Reducer<AccessKeyUse> = {
   name: 'access-key',

@@ -1,6 +1,7 @@
 /**
- * Lists the journal entries that record changes to declarations. The custody report compares the database
- * with this list, because a row can be deleted without a trace, but a journal entry cannot.
+ * Lists the audit log entries that record changes to declarations, which are the operator's statements about
+ * the setup for the custody report. The report compares the database with this list, because a row can be
+ * deleted without a trace, but an audit log entry cannot.
  */
 import type { Reducer } from '../follower/fold.ts';
 
@@ -14,7 +15,8 @@ export interface DeclarationsEntry {
 }
 
 /**
- * The names of the empty topic are the ids of the entries, and the empty name is a gap. Each has its time.
+ * The reducer of those entries. In the empty topic, it maps each entry's id to its time. The empty name has
+ * the time of the last gap.
  */
 export const declarationTimes: Reducer<number> = {
   name: 'declarations',

@@ -1,11 +1,12 @@
 /**
- * Derives deliveries from the journal: who was issued credentials, and who received plaintext.
+ * Derives *deliveries* from the audit log: which principals were issued credentials, and which received
+ * plaintext.
  *
  * Revoking a permission does not take back what was already read, so the custody report needs this history.
- * But the journal is too long to search for each question, and its entries expire. So this reducer keeps one
- * small record for each pair of a holder and what it received, with the first and the last time. Records are
- * grouped by topic, such as the ARN of a key. If entries were lost before they were read, it records an
- * unknown holder, so that the report does not conclude that nothing was delivered.
+ * But the audit log is too long to search for each report, and its entries expire. So this reducer keeps one
+ * small record for each pair of a *holder* (the recipient) and what it received, with the first and the last
+ * time. Records are grouped by topic, such as the ARN of a key. If entries were lost before they were read,
+ * the reducer records an unknown holder, so that the report does not conclude that nothing was delivered.
  */
 
 import { type Body, parseBody } from '../../../../verify/log/entry.ts';
@@ -16,13 +17,13 @@ import { JOURNAL_CUT_SHORT, JOURNAL_TAMPERED } from '../lockholm-event.ts';
 
 export type Delivery = {
   /**
-   * `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root, `issuer HOST`, or as
-   * below.
+   * The recipient: `ACCOUNT/ID` with the unique id of a user or role, `ACCOUNT/ACCOUNT` for a root user,
+   * `issuer HOST`, or one of the special values defined below.
    */
   readonly holder: string;
   /**
-   * For credentials, whose they are, in the form of `holder`. For plaintext: `direct`, `service` if one
-   * asked, or `volume`.
+   * For credentials, the principal that they belong to, in the form of `holder`. For plaintext, how it was
+   * obtained: `direct`, `service` if a service made the request, or `volume`.
    */
   readonly of: string;
   /** Set for a long-term access key. */
@@ -39,22 +40,25 @@ export type Delivery = {
 };
 
 /**
- * The topic of credentials. The topics of plaintext are ARNs of keys and buckets; a proxy's ARN has its
- * credentials.
+ * The topic of issued credentials. Plaintext is recorded under the ARN of its key or bucket, and an XKS
+ * proxy's credentials under the proxy's ARN.
  */
 export const ISSUED = 'issued';
 /**
- * The topic of copies from a key, bucket or pool. Their `holder` names where they went, as the topic of its
- * plaintext does. Their `of` is `copy`, `IN_PLACE`, or for a pool the ARN of its key.
+ * Returns the topic of the copies that were made from a key, bucket or pool. In this topic, `holder` is the
+ * destination, named by the topic of its plaintext. `of` is `copy`, `IN_PLACE`, or for a pool the ARN of its
+ * key.
  */
 export const copiesTopic = (arn: string): string => `copies/${arn}`;
-/** An object was put under another key, and kept its name. */
+/** The `of` of an object that was re-encrypted under another key, and kept its name. */
 export const IN_PLACE = 'in-place';
 /**
  * The topic of the materials that a bucket's objects were stored under. Their `holder` names the material.
  */
 export const materialsTopic = (bucketArn: string): string => `materials/${bucketArn}`;
-/** Returns the topic of the volumes and snapshots that share blocks. It outlives each of them. */
+/**
+ * Returns the topic of a pool: the volumes and snapshots that share blocks. The topic outlives each of them.
+ */
 export const poolTopic = (pool: string): string => `pool:${pool}`;
 /** The topic of a key's uses through XKS proxies. Their `holder` is the proxy's ARN. */
 export const xksTopic = (keyArn: string): string => `xks/${keyArn}`;
@@ -65,8 +69,8 @@ export const xksTopic = (keyArn: string): string => `xks/${keyArn}`;
 export const federatedHolder = (account: string): string => `${account}/federated`;
 export const ANONYMOUS_HOLDER = 'anybody';
 /**
- * The entry's body was erased. Under `ISSUED` with an empty `of`, whole entries were gone before they were
- * read.
+ * The holder if an entry's body was erased. Under `ISSUED` with an empty `of`, it means that whole entries
+ * were lost before they were read.
  */
 export const UNKNOWN_HOLDER = 'unknown';
 
@@ -130,13 +134,13 @@ interface IssuedElements {
   readonly accessKey?: { readonly accessKeyId: string; readonly userId?: string };
 }
 
-/** These events say that entries are missing. */
+/** The events that report missing entries. */
 const LOSSES: ReadonlySet<string> = new Set([JOURNAL_TAMPERED, JOURNAL_CUT_SHORT]);
 
-/** It stands for the deliveries of a topic while they cannot be read. */
+/** The placeholder for a topic's deliveries while they cannot be read. */
 export const UNREADABLE: Delivery = { holder: UNKNOWN_HOLDER, of: '', first: 0, last: Infinity };
 
-/** Each pair of a holder and what it received is a name of its topic. */
+/** The reducer of deliveries. Within a topic, each pair of a holder and what it received has its own name. */
 export const deliveries: Reducer<Delivery> = {
   name: 'deliveries',
   apply,
@@ -195,7 +199,10 @@ function recordGap(put: Put<Delivery>, time: number): void {
   record(put, ISSUED, { holder: UNKNOWN_HOLDER, of: '', first: 0, last: time });
 }
 
-/** A provider has the plaintext that it encrypts, too. */
+/**
+ * Records a use through an XKS proxy. Encryption counts too, because the provider has the plaintext that it
+ * encrypts.
+ */
 function recordXksUse(
   put: Put<Delivery>,
   entry: JournalEntry,
@@ -205,13 +212,18 @@ function recordXksUse(
   record(put, use && xksTopic(use.keyArn), { holder, of: 'direct', first: time, last: time });
 }
 
-/** An erased body does not name its proxy, and so counts as a gap. */
+/**
+ * Records the issue of a proxy's credential. An erased body does not name its proxy, and so counts as a gap.
+ */
 function recordProxyCredential(put: Put<Delivery>, proxy: string | undefined, delivery: Delivery): void {
   if (proxy === undefined) recordGap(put, delivery.last);
   else record(put, proxy, delivery);
 }
 
-/** A page of RekeyObjects lists each pair of materials between which it moved content. */
+/**
+ * Records where a write stored content. One page of RekeyObjects lists each pair of key materials between
+ * which it moved content.
+ */
 function recordWrites(put: Put<Delivery>, entry: JournalEntry, facts: EntryFacts): void {
   const data = (facts.caller ? facts : parseBody(entry))?.additionalEventData;
   const writes = Array.isArray(data?.materials) ? data.materials : [data ?? {}];
@@ -253,7 +265,10 @@ function recordCopy(
     record(put, copiesTopic(from), { holder: to, of, first: time, last: time });
 }
 
-/** An erased body does not name its pool, and so counts as a gap. */
+/**
+ * Records a read or copy of a volume or snapshot. An erased body does not name its pool, and so counts as a
+ * gap.
+ */
 function recordPool(
   put: Put<Delivery>,
   delivery: Delivery,
@@ -298,7 +313,10 @@ export const pairOf = ({ holder, accessKeyId, of }: Delivery): string => `${hold
 /** Returns the ARN in a material's name, `kms <key ARN> <material id>`. */
 const keyOf = (material: unknown): string | undefined => /^kms (\S+)/.exec(String(material))?.[1];
 
-/** All sessions of a role are one holder, so that callers cannot add rows by choosing session names. */
+/**
+ * Returns the holder for a caller. All sessions of a role are one holder, so that callers cannot add records
+ * by choosing session names.
+ */
 function holderOf(identity: Identity | undefined): string {
   if (identity === undefined) return UNKNOWN_HOLDER;
   const { type, accountId, account = accountId, arn = '', principalId = '' } = identity;
@@ -312,7 +330,10 @@ function holderOf(identity: Identity | undefined): string {
 /** The longest life of a session. */
 export const MAX_SESSION_MS = 36 * 3_600_000;
 
-/** Credentials whose user or role the event does not name count as the whole account's. */
+/**
+ * Returns whose credentials an event issued, and until when they are valid. If the event names no user or
+ * role, they count as the whole account's.
+ */
 function issuedBy(body: Body | undefined, { name, account, time }: EntryFacts): Partial<Delivery> {
   const { credentials, assumedRoleUser: role, accessKey } = (body?.responseElements ?? {}) as IssuedElements;
   if (name === 'CreateAccessKey')

@@ -1,6 +1,6 @@
 /**
- * Counts the outputs of each key from the journal: ciphertexts, and plaintexts and plaintext data keys by
- * principal. The counts outlive their key, as the data that it handed out does.
+ * Counts each KMS key's outputs from the audit log: its ciphertexts, and the plaintexts and plaintext data
+ * keys that each principal received. The counts outlive the key, because that data does too.
  */
 
 import { parseBody } from '../../../../verify/log/entry.ts';
@@ -34,8 +34,8 @@ const kinds: Readonly<
 };
 
 /**
- * The topic is the key's ARN. A name is `ciphertexts`, or `dataKeys` or `plaintexts` with a space and a
- * principal. The empty topic counts the gaps.
+ * The reducer of the counts. The topic is the key's ARN. The names are `ciphertexts`, `dataKeys PRINCIPAL`
+ * and `plaintexts PRINCIPAL`. The empty topic counts the gaps in the journal.
  */
 export const outputCounts: Reducer<number> = {
   name: 'outputs',
@@ -51,8 +51,8 @@ export const outputCounts: Reducer<number> = {
 };
 
 /**
- * Callers choose the names of their sessions, and could add a count with each. So a role's sessions share
- * one.
+ * Returns the name of a principal's count. All sessions of a role share one, because callers choose their
+ * session names and could otherwise add any number of counts.
  */
 function countName(clear: string, principal: string): string {
   const isSession = principal.startsWith('arn:aws:sts:');

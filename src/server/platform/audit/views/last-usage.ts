@@ -32,8 +32,8 @@ const TRACKED: ReadonlySet<string> = new Set<KeyLastUsageTrackingOperation>([
 const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACKED.has(name);
 
 /**
- * The topic is the key's ARN, and has one empty name. Every key that a call used counts, such as both of
- * ReEncrypt.
+ * The reducer of last uses. Each topic is a key's ARN, and has a single value, under the empty name. Every
+ * key that a call used counts, such as both keys of ReEncrypt.
  */
 export const keyUsage: Reducer<KeyUsage> = {
   name: 'usage',
@@ -48,7 +48,9 @@ export const keyUsage: Reducer<KeyUsage> = {
   merge: (earlier, later) => (earlier.time > later.time ? earlier : later),
 };
 
-/** Since when uses are tracked, in ms since the epoch. Topic and name are empty. */
+/**
+ * The reducer of the time since which uses are tracked, in ms since the epoch. Its topic and name are empty.
+ */
 export const trackingStart: Reducer<number> = {
   name: 'since',
   apply({ index }, { time }, put) {

@@ -1,4 +1,7 @@
-/** The questions that are answered from the journal. One follower feeds all their reducers. */
+/**
+ * The *views*: queries that are answered from the audit log, such as a key's last use. Each has a reducer
+ * that derives its data from the entries, and one `Follower` feeds all the reducers.
+ */
 import type { Clock } from '../../../../base/clock.ts';
 import { RowError } from '../../database/rows-contract.ts';
 import type { Reducer } from '../follower/fold.ts';
@@ -20,21 +23,21 @@ export interface LastUsage {
 }
 
 /**
- * Answers include every acknowledged event. Methods reject like `Follower.read`, because no guess would be
- * safe.
+ * Results include every acknowledged event. If the data cannot be read, methods reject like `Follower.read`,
+ * because no default would be safe.
  */
 export interface Views {
   readonly lastUsage: (keyArn: string) => Promise<LastUsage>;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   /**
-   * Returns the last request that an access key signed. A later gap in the journal counts as one, unless it
-   * was before `created`, in ms since the epoch.
+   * Returns the last request that an access key signed. A later gap in the journal counts as a use, unless
+   * the gap was before `created`, in ms since the epoch.
    */
   readonly accessKeyUse: (accessKeyId: string, created?: number) => Promise<AccessKeyUse | undefined>;
   /**
-   * Returns who was issued credentials, or who received plaintext. While a page is damaged, that is an
-   * unknown holder.
+   * Returns the principals that were issued credentials or received plaintext. If a page is damaged, it
+   * returns one unknown holder.
    */
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;
   /**
@@ -46,7 +49,7 @@ export interface Views {
   readonly declarations: () => Promise<readonly DeclarationsEntry[]>;
 }
 
-/** Frequent writes that take no permission away. Any other write counts as a change of permissions. */
+/** Frequent writes that never remove a permission. Any other write counts as a change of permissions. */
 const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
   'PutObject',
   'CopyObject',
@@ -59,7 +62,10 @@ const KEEPS_PERMISSIONS: ReadonlySet<string> = new Set([
   'RekeyObjects',
 ]);
 
-/** A change takes effect after the time of its event, so the time at which it is applied counts. */
+/**
+ * The reducer of the last change of permissions. It records when it applies an entry, and not the event's
+ * time, because a change takes effect after the time of its event.
+ */
 const permissionChanges = (clock: Clock): Reducer<number> => ({
   name: 'permissions',
   apply(_, { readOnly, name }, put) {
@@ -71,7 +77,7 @@ const permissionChanges = (clock: Clock): Reducer<number> => ({
 
 export type ViewsParts = Omit<FollowerParts, 'name' | 'reducers'>;
 
-/** Nothing is read until a question is asked, or the follower is used. */
+/** Creates the views and their follower. Nothing is read until one of them is used. */
 export function createViews(parts: ViewsParts): { readonly views: Views; readonly follower: Follower } {
   const { clock } = parts;
   const permissions = permissionChanges(clock);

@@ -1,6 +1,6 @@
 /**
- * Group commit: a node has one statement in progress, and the changes that arrive meanwhile share the next
- * one.
+ * Group commit for PostgreSQL. A node has at most one commit statement in progress, and the changes that
+ * arrive meanwhile are sent together in the next one.
  */
 import {
   type CommitResult,
@@ -25,6 +25,7 @@ interface Group {
   characters: number;
 }
 
+/** Queues changes, and sends them in order, in groups. */
 export class CommitQueue {
   readonly #send: (changes: string) => Promise<readonly Outcome[]>;
   #last: Promise<unknown> = Promise.resolve();
@@ -77,7 +78,10 @@ export class CommitQueue {
     }
   }
 
-  /** In an outage, each group would otherwise wait in full after the one before it. */
+  /**
+   * Fails all queued groups in an outage. Otherwise each would wait for its own full timeout, one after
+   * another.
+   */
   readonly #failUnsent = (error: unknown): never => {
     if (!isDatabaseDown(error)) throw error;
     for (const { changes } of this.#unsent) for (const { reject } of changes) reject(error);

@@ -1,10 +1,11 @@
-/** How commands and nodes reach a database in PostgreSQL. */
+/** Resolves the address and the password with which commands and nodes connect to PostgreSQL. */
 import { readFileSync } from 'node:fs';
 import { messageOf } from '../../../../base/errors.ts';
 import { StoreError } from '../contract.ts';
 import { type PostgresAddress, parsePostgresUrl } from './address.ts';
 
 /**
+ * Parses `url`, reads the password from `passwordFile` if there is one, and calls `open` with the address.
  * Rejects with StoreError. `open` SHOULD import the driver lazily, so that a server on SQLite does not load
  * it.
  */

@@ -1,4 +1,7 @@
-/** A view of one instant: a REPEATABLE READ transaction (PostgreSQL manual, section 13.2.2). */
+/**
+ * A read snapshot of the PostgreSQL store, implemented as a REPEATABLE READ transaction (PostgreSQL manual,
+ * section 13.2.2).
+ */
 import { checkPosition, checkTable } from '../check.ts';
 import type { LedgerEntry, Row, StoreCut } from '../contract.ts';
 import { allEntriesSql, talliesSql } from '../ledger-sql.ts';
@@ -17,10 +20,10 @@ const CHANGED = `
   FROM (SELECT DISTINCT tbl, id FROM lockholm.change WHERE position > $1) changed
   LEFT JOIN lockholm.stored_row USING (tbl, id)`;
 
-/** `query` reads other tables at the same instant. */
+/** A read snapshot whose `query` can read other SQL tables in the same transaction. */
 export interface PostgresCut extends StoreCut, Queryable {}
 
-/** `head` MUST have been read in the transaction. */
+/** Turns a transaction into a read snapshot. `head` MUST have been read in that transaction. */
 export async function openCut(
   { query, rollback }: Transaction,
   head: { readonly position: string; readonly pruned: string; readonly schema: number },

@@ -1,14 +1,14 @@
 /**
  * The pool of connections to PostgreSQL. Nothing may depend on session state, such as `SET`, `LISTEN` or
- * session locks, because PgBouncer gives each transaction another connection.
+ * session locks, because PgBouncer gives each transaction a different connection.
  *
- * Frequent statements are prepared, which saves parsing and planning them. A pooler that does not follow
- * prepared statements makes the database refuse one as unknown or as a duplicate, before it runs. The pool
- * then sends it again as text, and prepares no more. A name is derived from its text, so another client's
- * statement of that name is the same.
+ * Frequent statements are prepared, which saves parsing and planning them. Behind a pooler that does not
+ * support prepared statements, the database refuses such a statement as unknown or as a duplicate, before
+ * running it. The pool then resends the statement as text, and stops preparing statements. A statement's name
+ * is derived from its text, so another client's statement with that name is identical.
  *
- * Two times are kept apart. An attempt ends after a few seconds, so that a dead connection is noticed. A
- * statement makes attempts for `waitMs`, which on a serving node outlasts a failover.
+ * There are two timeouts. A single attempt ends after a few seconds, so that a dead connection is detected. A
+ * statement is retried for `waitMs`, which on a serving node is long enough for a failover.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -30,7 +30,7 @@ import {
 const CONNECTIONS = 10;
 const RETRY_MS = 100;
 const CONNECT_MS = 4000;
-/** A statement that has run for this long may be blocked by a silent session. */
+/** A statement that has run for this long may be blocked by a session whose client has stopped responding. */
 const BLOCKED_MS = 1000;
 
 export interface Prepared {
@@ -60,12 +60,19 @@ export interface Transaction extends Queryable {
   rollback(): Promise<void>;
 }
 
+/** A connection pool that retries statements through outages and failovers. */
 export class Database implements Queryable {
   /** The URL without its password. */
   readonly name: string;
-  /** Resolves if the database has another schema. Every later statement fails with this error. */
+  /**
+   * Resolves if the database turns out to have a different schema. Every later statement fails with this
+   * error.
+   */
   readonly failed: Promise<StoreError>;
-  /** Called when the gate refuses a statement. Statements wait until it resolves. It MUST NOT reject. */
+  /**
+   * Called when the gate (gate.ts) refuses a statement. Statements wait until it resolves. It MUST NOT
+   * reject.
+   */
   onGated: (() => Promise<void>) | undefined;
   /** For how many milliseconds a statement is retried. A change also applies to those in progress. */
   waitMs = DATABASE_WAIT_MS;
@@ -94,7 +101,8 @@ export class Database implements Queryable {
     const client = sources.client && new TrustMaterial(sources.client);
     this.#trust = [ca, client].filter((each) => each !== undefined);
     const ssl = () => tlsOptions(address, ca?.current, client?.current);
-    // In this case `ssl` throws, and no caller gets an object to close.
+    // If a certificate was rejected, `ssl` throws below and the caller gets no object to close, so clean up
+    // here.
     if (this.#trust.some(({ rejection }) => rejection !== undefined))
       for (const each of this.#trust) each.close();
     this.#pool = new pg.Pool({
@@ -194,7 +202,10 @@ export class Database implements Queryable {
     return { query, commit: () => finish('COMMIT'), rollback: () => finish('ROLLBACK').catch(ignore) };
   }
 
-  /** `attempt` keeps the connection if it succeeds. After a failure the connection is closed. */
+  /**
+   * Runs `attempt` on a pooled connection, and retries transient failures. A successful attempt is
+   * responsible for releasing its connection. After a failure, the connection is closed.
+   */
   async #retry<T>(
     waitMs: number | undefined,
     attempt: (client: pg.PoolClient, ms: number) => Promise<T>,
@@ -214,7 +225,7 @@ export class Database implements Queryable {
         if (client) this.#release(client, true);
         if (cause instanceof SilenceError) this.#dropSilentConnections();
         const { error, kind } = this.#diagnose(cause);
-        // An earlier attempt may have been applied, so `full` would promise too much.
+        // `full` would imply that nothing was written, but an earlier attempt may have been applied.
         if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
         if (kind === 'unprepared' && remaining() > 0) continue;
         if (kind === 'gated' && this.#checking && remaining() > 0) continue;
@@ -232,7 +243,10 @@ export class Database implements Queryable {
     await Promise.race([checking, late.promise]);
   }
 
-  /** If the database's machine has vanished, each of the other connections would cost another attempt. */
+  /**
+   * Closes the connections that have not answered recently. If the database's machine has vanished, each of
+   * them would waste another attempt.
+   */
   #dropSilentConnections(): void {
     const since = performance.now() - STATEMENT_MS;
     for (const [client, at] of this.#answeredAt) if (at <= since) client.connection.stream.destroy();

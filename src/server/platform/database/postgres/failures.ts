@@ -6,19 +6,22 @@ import { DatabaseDownError, StoreError, type StoreErrorCode } from '../contract.
 /** A statement named a table that does not exist. */
 export class MissingTableError extends StoreError {}
 
-/** The database has not answered within the limit that it has itself, so the connection may be dead. */
+/** The database has not answered within its own statement timeout, so the connection may be dead. */
 export class SilenceError extends Error {}
 
 interface Rule {
   readonly code: StoreErrorCode;
   /**
-   * `transient`: the statement may succeed on another connection. `gated`: it may succeed once the node has
-   * checked that the database has lost nothing. `unprepared`: it may succeed as text. `fatal`: the node must
-   * stop.
+   * What to do after the error:
+   * - `transient`: the statement may succeed on another connection.
+   * - `gated`: it may succeed once the node has checked that the database has lost nothing.
+   * - `unprepared`: it may succeed if it is sent as text.
+   * - `refused`: it is not retried.
+   * - `fatal`: the node must stop.
    */
   readonly kind: 'transient' | 'gated' | 'unprepared' | 'refused' | 'fatal';
   readonly advice?: string;
-  /** The error's class, if callers tell it from other store errors. */
+  /** The error's class, if callers need to distinguish it from other store errors. */
   readonly Failure?: typeof StoreError;
 }
 

@@ -1,11 +1,12 @@
 /**
- * The gate keeps all nodes away from a database that may have lost commits:
+ * The *gate* blocks all nodes from using a database that may have lost commits:
  * docs/internals/formats/store-postgres.md, "The gate".
  *
- * After a failover, a node that has seen none of the lost commits would write on, and the lost ones could
- * then never be put back. So the head records the start of the database's server, and every statement fails
- * while that differs. A node then enters the gate: it locks the head, and opens the gate for its own
- * transaction only. There it compares, and may repair. The result is atomic, so a kill or a second failover
+ * Without it, a node that had seen none of the commits lost in a failover would keep writing, and those
+ * commits could then never be restored. So the `head` row records the start time of the PostgreSQL server,
+ * and every statement fails if the actual start time differs. A node then *enters* the gate: it locks the
+ * head, and opens the gate for its own transaction only. In that transaction it checks for lost commits, and
+ * may restore them (server/recovery/reconciler.ts). The result is atomic, so a crash or a second failover
  * leaves the gate closed and nothing changed.
  */
 import { type Row, StoreError, type TableName } from '../contract.ts';
@@ -26,7 +27,7 @@ export interface SeenCommit extends CommitMark {
 }
 
 /**
- * A time from which the journal may lack events. Gaps are counted from 1, and times are milliseconds since
+ * A period in which the audit log may lack events. Gaps are numbered from 1, and times are milliseconds since
  * the epoch.
  */
 export interface PendingGap {
@@ -35,7 +36,8 @@ export interface PendingGap {
   readonly to: number;
   readonly isRolledForward: boolean;
   /**
-   * The hash of a point that the repository continues after, although the database lacks some of its events.
+   * Set if the database continued without some of the events in the backup: the hash of the recovery point
+   * after which the backup continues.
    */
   readonly leaves?: string | undefined;
 }
@@ -46,11 +48,11 @@ export interface GateHead extends SeenCommit {
   readonly schema: number;
   /** Counts the times that the gate has opened. */
   readonly opening: number;
-  /** A gap that no node has journalled yet. It is not verified. */
+  /** A gap that no node has written to the audit log yet. Its MAC has not been verified. */
   readonly gap: (PendingGap & { readonly mac: string }) | null;
 }
 
-/** A transaction for which the gate is open. `head` is from before that. */
+/** A transaction for which the gate is open. `head` was read before the transaction opened the gate. */
 export interface InsideGate extends Queryable {
   readonly head: GateHead;
 }
@@ -72,7 +74,10 @@ export async function readGateHead(database: Queryable, lock = ''): Promise<Gate
 /** Closes the gate for all nodes. Inside the gate, this keeps it closed when the transaction commits. */
 export const closeGate = (database: Queryable) => database.query('UPDATE lockholm.head SET opened_on = NULL');
 
-/** Returns undefined if the commit is too old to tell. One from before an accepted loss is not missed. */
+/**
+ * Returns whether the database lacks a commit that a node or host has seen, or undefined if the commit is too
+ * old to check. A commit from before an accepted loss does not count as missing.
+ */
 export async function lacksCommit(
   database: Queryable,
   { id, accepted }: Pick<SeenCommit, 'id' | 'accepted'>,
@@ -90,9 +95,9 @@ export const readRows = (database: Queryable, table: TableName, id?: string): Pr
     [table, id],
   );
 
-/** One node's side of the gate. */
+/** Tracks the last commit that this node has seen, and the last opening of the gate that it has checked. */
 export class Gate {
-  /** The last commit that this node has seen. It cannot continue if the database loses it. */
+  /** The last commit that this node has seen. The node cannot continue if the database loses it. */
   #seen: CommitMark | undefined;
   #passed: GateHead;
   readonly #address: PostgresAddress;

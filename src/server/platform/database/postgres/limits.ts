@@ -1,9 +1,10 @@
 /**
- * The limits that PostgreSQL itself puts on a node's work: docs/internals/decisions/outages.md.
+ * The timeouts that PostgreSQL enforces on a node's statements and sessions:
+ * docs/internals/decisions/outages.md.
  *
- * A timer in the node is not enough. A session whose client has given up keeps waiting for its lock, and one
- * whose client is frozen keeps the locks that it has. Settings of the session would not work behind
- * PgBouncer, so each transaction sets its own limits, in the same round trip as its first statement.
+ * A timer in the node is not enough. A session whose client has timed out keeps waiting for its lock, and a
+ * session whose client is frozen keeps its locks. Session settings would not work behind PgBouncer, so each
+ * transaction sets its own limits, in the same round trip as its first statement.
  */
 import { hash } from 'node:crypto';
 import pg from 'pg';
@@ -15,7 +16,9 @@ const LOCK_MS = 3000;
 /** A session that can write is ended if its client is silent for this long. */
 const SILENT_MS = 10_000;
 export const TRANSACTION_STATEMENT_MS = 60_000;
-/** Statements of a transaction are not sent again, so they outwait a silent session. */
+/**
+ * Statements in a transaction are not retried, so they wait for a lock until a silent session has been ended.
+ */
 const TRANSACTION_LOCK_MS = SILENT_MS + 4000;
 
 const IDLE_MS = {
@@ -40,7 +43,7 @@ export const END_SILENT_BLOCKERS = `SELECT pg_terminate_backend(pid) FROM pg_sta
     AND pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_stat_activity
       WHERE datname = current_database() AND application_name = 'lockholm' AND wait_event_type = 'Lock')`;
 
-/** It returns no row. `SET LOCAL` would log a warning outside a transaction block. */
+/** Sets the limits, and returns no row. `SET LOCAL` would log a warning outside a transaction block. */
 const SET_LIMITS = `SELECT WHERE set_config('statement_timeout', '${STATEMENT_MS}', true)
   || set_config('lock_timeout', '${LOCK_MS}', true) IS NULL`;
 const SET_LIMITS_NAME = `limits ${hash('sha256', SET_LIMITS).slice(0, 16)}`;

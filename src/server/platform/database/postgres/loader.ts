@@ -1,4 +1,4 @@
-/** Changes a database that no node is using, for a restore. */
+/** Writes rows directly into a PostgreSQL database that no node is using, for a restore or a roll forward. */
 import { type Row, type StoreCut, StoreError, type TableName } from '../contract.ts';
 import { countTable } from '../recount.ts';
 import type { Database, Queryable } from './database.ts';
@@ -8,7 +8,7 @@ const INSERT_ROWS =
   'INSERT INTO lockholm.stored_row SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bytea[], $5::bytea[])';
 const COLUMNS = ['table', 'id', 'version', 'content', 'mac'] as const;
 
-/** Whether a server has used the database, or a restore has filled it. It MUST have the schema. */
+/** Whether a server has used the database, or a restore has filled it. The database MUST have the schema. */
 export async function hasData(database: Queryable): Promise<boolean> {
   const sql = '(SELECT FROM lockholm.stored_row LIMIT 1) UNION ALL SELECT FROM lockholm.log_head';
   return (await database.query(sql)).length > 0;
@@ -39,7 +39,8 @@ export const recordRestore = (database: Queryable, id: string) =>
   );
 
 /**
- * Copies all rows of a cut into an empty database, atomically. The change feed begins at the cut's position.
+ * Copies all rows of a read snapshot into an empty database, atomically. The change feed begins at the
+ * snapshot's position.
  */
 export const loadRows = (database: Database, cut: StoreCut, restore: string): Promise<void> =>
   database.transaction(async (transaction) => {

@@ -1,5 +1,6 @@
 /**
- * Creates and checks the schema. Its number is SQLite's; a number that changes no column needs no file here.
+ * Creates, checks and migrates the PostgreSQL schema. Schema numbers are shared with SQLite. A number that
+ * changes no column needs no migration file here.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,9 +26,7 @@ export async function readSchema(database: Queryable): Promise<number> {
   return head?.schema ?? 0;
 }
 
-/**
- * Like `readSchema`, but rejects with StoreError `earlier-schema` if no migration leads on from that number.
- */
+/** Like `readSchema`, but rejects with StoreError `earlier-schema` if the schema is too old to migrate. */
 async function readSupportedSchema(database: Database): Promise<number> {
   const schema = await readSchema(database);
   if (isEarlierSchema(schema)) throw oldDataError(`database ${database.name}`);
@@ -43,7 +42,8 @@ export function migrate(database: Database): Promise<void> {
     await transaction.query('SELECT pg_advisory_xact_lock($1)', [MIGRATION_LOCK]);
     const current = await readSchema(transaction);
     if (current >= newestSchema()) return;
-    // Each commit takes this lock and then checks the schema, so none of an older node follows the migration.
+    // Each commit takes this lock and then checks the schema, so no older node can commit after the
+    // migration.
     if (current > 0) await transaction.query('SELECT FROM lockholm.head FOR UPDATE');
     for (const name of readdirSync(folder).sort())
       if (Number(name.slice(0, 4)) > current)
@@ -82,7 +82,8 @@ export async function ensureSchema(database: Database): Promise<void> {
 }
 
 /**
- * Whether no server has used the database. It changes nothing. Rejects with StoreError if no server could.
+ * Returns whether no server has used the database, without changing it. Rejects with StoreError if the
+ * database is unreachable or unsupported.
  */
 export async function isNewDatabase(address: PostgresAddress): Promise<boolean> {
   const database = new Database(address);

@@ -20,6 +20,7 @@ const DISK = 'SELECT * FROM lockholm.measure_disk()';
 const REUSABLE = `SELECT greatest(0, pg_table_size('lockholm.stored_row') - 2 * coalesce(sum(row_bytes), 0)) AS bytes
   FROM lockholm.ledger`;
 
+/** Measures the database's free space every five seconds, until it is disposed. */
 export class DatabaseSpace {
   readonly #database: Queryable;
   readonly #capacity: () => number;
@@ -36,8 +37,8 @@ export class DatabaseSpace {
   }
 
   /**
-   * As of the last measurement, and the same object until the next. The numbers are infinite if the space is
-   * not known.
+   * The result of the last measurement. It is the same object until the next one. The numbers are infinite if
+   * the space is not known.
    */
   get free(): FreeSpace {
     const total = this.#capacity();
@@ -56,7 +57,10 @@ export class DatabaseSpace {
     this.#stopMeasuring();
   }
 
-  /** Never rejects: the catch-up reports an outage, and the last measurement stays. */
+  /**
+   * Measures now. After a failure it keeps the last measurement and does not reject, because `CatchUp`
+   * reports outages.
+   */
   async measure(): Promise<void> {
     const first = async <T extends object>(sql: string) =>
       (await this.#database.query<T>(sql).catch(() => []))[0];

@@ -1,4 +1,7 @@
-/** Finds a synchronous standby on which every commit depends. It needs no special rights. */
+/**
+ * Detects synchronous replication without a spare standby, in which the loss of one standby would block every
+ * commit. The query needs no special permissions.
+ */
 import type { Queryable } from './database.ts';
 
 export interface Replication {

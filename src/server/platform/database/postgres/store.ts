@@ -1,4 +1,7 @@
-/** A store in PostgreSQL, for several nodes. Format: docs/internals/formats/store-postgres.md. */
+/**
+ * The PostgreSQL implementation of `Store`, which the nodes of a high-availability cluster share. Format:
+ * docs/internals/formats/store-postgres.md.
+ */
 
 import { randomUUID } from '../../../../base/crypto/random.ts';
 import { EventLoopBatch } from '../../../../base/scheduling/event-loop-batch.ts';
@@ -83,6 +86,7 @@ export async function openPostgresStore(
   }
 }
 
+/** One node's connection to the shared store. Create it with `openPostgresStore`. */
 export class PostgresStore implements Store {
   /** The pool, for the tables that are not rows. Closing the store closes it. */
   readonly database: Database;
@@ -173,7 +177,10 @@ export class PostgresStore implements Store {
     return this.gate.see(only(await this.database.query<Head>(HEAD, this.#expectedHead()))).position;
   }
 
-  /** Deleted rows stay in PostgreSQL's write-ahead log, its replicas and its backups. */
+  /**
+   * Always returns `pending`: deleted rows stay in PostgreSQL's write-ahead log, its replicas and its
+   * backups.
+   */
   async erase() {
     return 'pending' as const;
   }
@@ -192,8 +199,8 @@ export class PostgresStore implements Store {
   }
 
   /**
-   * With data checksums, PostgreSQL verifies each page that it reads, so a damaged page fails the scan and
-   * hides no rows. `lockholm doctor` checks that they are on.
+   * Does nothing. With data checksums, PostgreSQL verifies each page that it reads, so a damaged page fails
+   * the scan and hides no rows. `lockholm doctor` checks that they are on.
    */
   async verify(): Promise<void> {}
 
@@ -234,8 +241,8 @@ export class PostgresStore implements Store {
   }
 
   /**
-   * A row may stay in a cache, so the node must notice the loss of its commit. It is therefore read with the
-   * head.
+   * Reads rows together with the head. A row may stay in a cache, so the node must be able to detect later
+   * that the row's commit was lost.
    */
   async #readRows(refs: readonly RowRef[]): Promise<readonly (Row | undefined)[]> {
     const values = [...this.#expectedHead(), refs.map(({ table }) => table), refs.map(({ id }) => id)];
@@ -248,9 +255,10 @@ export class PostgresStore implements Store {
   }
 
   /**
-   * If the answer is lost, the pool sends the statement again, and the database finds the group by its mark.
-   * Busy nodes can prune that mark while this one is cut off. A retry would then apply the group twice, or
-   * report a conflict with itself. So it does nothing if the feed was pruned beyond its first attempt.
+   * Commits a group of changes at most once. If the reply is lost, the pool resends the statement, and the
+   * database recognizes the group by its random mark. Other nodes can prune that mark while this one is
+   * disconnected. A retry would then apply the group twice, or report a conflict with itself. So a retry does
+   * nothing if the feed has been pruned beyond the position of the first attempt.
    */
   async #commitGroup(changes: string): Promise<readonly Outcome[]> {
     const mark = randomUUID();

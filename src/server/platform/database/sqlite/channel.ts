@@ -1,6 +1,6 @@
 /**
- * Calls the store's worker. Calls of one turn of the event loop share a message. When the worker ends, every
- * pending and every later call rejects with `unavailable`.
+ * The main thread's connection to the worker thread that runs SQLite. The calls of one event loop turn share
+ * a message. When the worker ends, every pending and every later call rejects with `unavailable`.
  */
 import type { Worker } from 'node:worker_threads';
 import { PendingCalls } from '../../../../base/wire/pending-calls.ts';

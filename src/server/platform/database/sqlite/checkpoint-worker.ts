@@ -1,4 +1,6 @@
-/** The thread of one checkpoint (checkpoint.ts). Its `workerData` is the path of the database. */
+/**
+ * A worker thread that runs one WAL checkpoint (checkpoint.ts). Its `workerData` is the path of the database.
+ */
 import { workerData } from 'node:worker_threads';
 import { connect } from './database.ts';
 

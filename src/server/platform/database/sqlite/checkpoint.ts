@@ -1,11 +1,12 @@
 /**
- * The steps that empty the WAL, which erases deleted secrets (padding.ts), and ends what a snapshot began.
+ * Empties SQLite's write-ahead log (WAL) without blocking requests. This is needed to erase deleted secrets
+ * (padding.ts), and after a long read snapshot.
  *
- * SQLite copies the WAL into the database within a commit, whenever it has 1,000 new pages. But it cannot
- * copy what was written after an open cut began. A snapshot of a large store keeps its cut for minutes, and
- * the first commit afterwards would copy all the writes of that time, and the next one would truncate the
- * file. Each takes seconds for a gigabyte, and every request waits for the same thread. So the store turns
- * both off, leaves the copying to a thread and a connection of its own, and then truncates the file in steps
+ * SQLite normally copies the WAL into the database during a commit, whenever the WAL has 1,000 new pages. But
+ * it cannot copy pages that are newer than an open read snapshot, and the backup of a large store keeps its
+ * snapshot open for minutes. The first commit afterwards would copy all the writes of that time, and the next
+ * would truncate the file. Each takes seconds per gigabyte, on the thread that every request waits for. So
+ * the store turns both off, copies on a separate thread and connection, and then truncates the file in steps
  * (sqlite.org/wal.html, sections 3.2 and 6).
  */
 import { once } from 'node:events';
@@ -54,7 +55,8 @@ export function shrinkWal(db: DatabaseSync, path: string): 'empty' | 'shorter' |
     db.exec(`PRAGMA busy_timeout = ${BUSY_MS}`);
   }
   if (rest <= 0) return 'empty';
-  // The first commit after a restart truncates the file to the limit. This one changes nothing else.
+  // The first commit after a RESTART checkpoint truncates the file to the limit. This commit changes nothing
+  // else.
   db.exec(`PRAGMA journal_size_limit = ${rest}; PRAGMA user_version = ${schemaOf(db)}`);
   return 'shorter';
 }

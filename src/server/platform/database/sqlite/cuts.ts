@@ -1,5 +1,6 @@
 /**
- * Read transactions on further connections, which keep seeing one instant (sqlite.org/wal.html, section 2.2).
+ * Read snapshots of the SQLite store. Each is a read transaction on its own connection, which keeps seeing
+ * the state at its start (sqlite.org/wal.html, section 2.2).
  */
 
 import { DatabaseSync } from 'node:sqlite';
@@ -26,6 +27,7 @@ interface OpenCut {
   readonly closed: PromiseWithResolvers<void>;
 }
 
+/** The open read snapshots of the store's worker, by number. Their rows are read in pages. */
 export class Cuts {
   readonly #path: string;
   readonly #open = new Map<number, OpenCut>();
@@ -111,7 +113,7 @@ export class Cuts {
     return this.#open.size > 0;
   }
 
-  /** Resolves when no cut is open, including those that are opened meanwhile. */
+  /** Resolves when no snapshot is open, including those that are opened meanwhile. */
   async idle(): Promise<void> {
     for (const { closed } of this.#open.values()) await closed.promise;
   }

@@ -1,6 +1,6 @@
 /**
- * Opens a store's database. One whose header or schema is damaged, or that a newer version wrote, is refused
- * before anything is written. Other damage fails only the requests that read it.
+ * Opens and configures the SQLite database. A database whose header or schema is damaged, or that a newer
+ * version wrote, is refused before anything is written. Other damage fails only the requests that read it.
  */
 import { DatabaseSync } from 'node:sqlite';
 import { prepareFile } from './file.ts';
@@ -38,8 +38,8 @@ const settings = [
 ];
 
 /**
- * Uses a read-only connection, because closing a writable one would checkpoint the WAL into a rejected
- * database.
+ * Checks the schema, and whether the file needs a rebuild. Uses a read-only connection, because closing a
+ * writable one would checkpoint the WAL into a rejected database.
  */
 function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
   using db = new DatabaseSync(path, { timeout: BUSY_MS, readOnly: true });
@@ -51,9 +51,10 @@ function checkReadOnly(path: string): { readonly isRebuildDue: boolean } {
 }
 
 /**
- * Switches a new, rebuilt or restored database to WAL mode. From its default mode, SQLite would write a
- * rollback journal for that. After a kill, only a writer could undo it, so `checkReadOnly` would fail at
- * every start. The switch changes only the file's header, which is safe without a journal.
+ * Switches a new, rebuilt or restored database to WAL mode, without a rollback journal on disk. In its
+ * default mode, SQLite would write one for the switch. After a crash, only a writer could roll that back, so
+ * `checkReadOnly` would fail at every start. The switch changes only the file's header, which is safe without
+ * a journal.
  */
 function useWal(db: DatabaseSync): void {
   if (db.prepare('PRAGMA journal_mode').get()?.journal_mode === 'wal') return;

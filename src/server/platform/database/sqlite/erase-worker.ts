@@ -1,4 +1,4 @@
-/** The thread of one vacuum (erase.ts). Its `workerData` is the path of the database. */
+/** A worker thread that runs one `VACUUM` (erase.ts). Its `workerData` is the path of the database. */
 import { dirname, resolve } from 'node:path';
 import { parentPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../../../base/errors.ts';
@@ -7,20 +7,21 @@ import { connect } from './database.ts';
 import type { ErasureOutcome } from './erase.ts';
 import { SQLITE_FULL } from './failures.ts';
 
-/** The journal keeps growing during a vacuum. */
+/** Disk space that is left for the audit log, which keeps growing during a vacuum. */
 const SPARE_BYTES = 4 * 1024 * 1024;
 
 function vacuum(path: string): ErasureOutcome {
   using db = connect(path);
-  // A vacuum that runs out of space would leave none for events.
+  // Check the space first. A vacuum that fills the disk would leave none for audit events.
   const pragma = (name: string) => Number(db.prepare(`PRAGMA ${name}`).get()?.[name]);
   const needed = 2 * (pragma('page_count') - pragma('freelist_count')) * pragma('page_size') + SPARE_BYTES;
   if (freeSpace(path).bytes < needed)
     return { message: `an erasure needs ${needed} free bytes`, errcode: SQLITE_FULL };
-  // A vacuum passes each page once, so a large cache, which its copy gets too, would only take memory.
+  // A vacuum reads each page only once, so a large cache would waste memory. Its temporary copy inherits this
+  // setting.
   db.exec('PRAGMA cache_size = -2048');
-  // SQLite copies the live rows to a temporary database, which gets a nameless file once it outgrows the
-  // cache. That file must be on the disk of the store, which is the only one that is meant to have its rows.
+  // SQLite copies the live rows to a temporary database, which spills into an unnamed file once it outgrows
+  // the cache. That file must be on the store's disk, because no other disk is meant to hold these rows.
   const folder = dirname(resolve(path)).replaceAll("'", "''");
   db.exec(`PRAGMA temp_store_directory = '${folder}'; PRAGMA temp_store = FILE; VACUUM`);
   return { isBlocked: db.prepare('PRAGMA wal_checkpoint(TRUNCATE)').get()?.busy !== 0 };

@@ -1,8 +1,8 @@
 /**
  * Makes all deleted rows unrecoverable from the store's files, including those without padding (padding.ts).
- * A vacuum rewrites every page, and the truncating checkpoint takes the old ones out of the log. `VACUUM
- * INTO` would need half the space, but a command that is reading the store would pair the old file with the
- * new log.
+ * A vacuum rewrites every page, and the truncating checkpoint takes the old ones out of the write-ahead log
+ * (WAL). `VACUUM INTO` would need half the space, but a command that is reading the store would pair the old
+ * file with the new WAL.
  *
  * That takes time in proportion to the store, so only an operator can ask for it. It runs on a thread and a
  * connection of its own, while the store's worker keeps answering reads. Commits wait, and the disk needs
@@ -15,7 +15,10 @@ import { StoreError } from '../contract.ts';
 
 const SQLITE_CANTOPEN = 14;
 
-/** `isBlocked` says that a reader kept the old pages in the log. `errcode` is SQLite's result code. */
+/**
+ * The result of a vacuum. `isBlocked` means that a reader kept the old pages in the WAL. `errcode` is
+ * SQLite's result code.
+ */
 export type ErasureOutcome =
   | { readonly isBlocked: boolean }
   | { readonly message: string; readonly errcode: unknown };
@@ -27,8 +30,8 @@ export const blockedErasure = (): StoreError =>
   );
 
 /**
- * Rewrites the database and empties its WAL. The caller MUST start no write and no cut until this settles.
- * Rejects with SQLite's error, or with StoreError `unavailable` if a reader blocks the checkpoint.
+ * Rewrites the database and empties its WAL. The caller MUST start no write and no read snapshot until this
+ * settles. Rejects with SQLite's error, or with StoreError `unavailable` if a reader blocks the checkpoint.
  */
 export async function eraseAll(path: string): Promise<'erased'> {
   const options = { workerData: path, execArgv: [], env: {}, name: 'erasure' };

@@ -1,4 +1,4 @@
-/** Reads a database from outside its server, without writing any file. */
+/** Reads the SQLite database from outside its server, as CLI commands do, without writing any file. */
 
 import { existsSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';
@@ -11,7 +11,7 @@ import { Reads } from './reads.ts';
 /** Reads rows without checking their MACs, so they may be used for advice only. */
 type UnverifiedRows = Pick<Rows, 'get' | 'scan'> & Disposable;
 
-/** Opens the rows of a store. With `isLive`, a server may be using it, or was killed. */
+/** Opens the rows of a store. Set `isLive` if a server may be using the store, or may have crashed. */
 export function openUnverifiedRows(path: string, isLive = false): UnverifiedRows {
   const db = openReadOnly(path, isLive);
   const reads = new Reads(db);
@@ -34,8 +34,9 @@ export function readUnverifiedBatches(path: string) {
 }
 
 /**
- * Without a log beside the file, SQLite needs no locks, and would otherwise create a log
- * (sqlite.org/uri.html). With one, `readonly_shm` keeps it from rebuilding the log's index on the disk.
+ * Opens the database without creating or changing any file. If there is no WAL, it opens the file as
+ * `immutable`, because SQLite would otherwise create one (sqlite.org/uri.html). If there is a WAL,
+ * `readonly_shm` keeps SQLite from rebuilding the WAL's index on the disk.
  */
 export function openReadOnly(path: string, isLive: boolean): DatabaseSync {
   const location = pathToFileURL(path);

@@ -1,4 +1,6 @@
-/** The thread of one integrity check (integrity.ts). Its `workerData` is the path of the database. */
+/**
+ * A worker thread that runs one integrity check (integrity.ts). Its `workerData` is the path of the database.
+ */
 import { DatabaseSync } from 'node:sqlite';
 import { parentPort, workerData } from 'node:worker_threads';
 import { messageOf } from '../../../../base/errors.ts';

@@ -21,6 +21,7 @@ import { printable } from '../../../../base/text/printable.ts';
 import { StoreError } from '../contract.ts';
 import type { Failure } from './messages.ts';
 
+/** Runs integrity checks, and keeps the cause of known corruption in memory and in a marker file. */
 export class Integrity {
   readonly #path: string;
   /** The file that contains the cause, for as long as the database is known to be corrupt. */
@@ -58,7 +59,10 @@ export class Integrity {
     if (this.#damage !== undefined) throw new StoreError('corrupt', this.#damage);
   }
 
-  /** The disk may refuse the marker. In that case, the first check after a restart finds the damage again. */
+  /**
+   * Sets or clears the damage. If the marker cannot be written, the first check after a restart finds the
+   * damage again.
+   */
   async #setDamage(cause: string | undefined): Promise<void> {
     this.#damage = cause;
     await this.#saveMarker().catch(() => undefined);

@@ -1,4 +1,7 @@
-/** The databases of a restore. Neither is safe against a crash, because a failed restore starts over. */
+/**
+ * Two SQLite databases that a restore uses: the new store that it fills, and a temporary map. Neither is
+ * crash-safe, because a failed restore starts over.
+ */
 
 import { chmodSync, renameSync, rmSync } from 'node:fs';
 import { DatabaseSync } from 'node:sqlite';

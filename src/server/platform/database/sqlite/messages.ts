@@ -1,4 +1,7 @@
-/** Messages between a front and its store worker: arrays of requests, and arrays of replies. */
+/**
+ * The messages between the API process and the worker thread that runs SQLite: arrays of requests, and arrays
+ * of replies.
+ */
 import type {
   AccountUsage,
   ChangeEntry,

@@ -1,4 +1,7 @@
-/** Migrates the schema. Each version is a file of SQL; PRAGMA user_version has the version of a database. */
+/**
+ * Checks and migrates the SQLite schema. Each version is an SQL file, and `PRAGMA user_version` holds a
+ * database's current version.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';

@@ -1,4 +1,4 @@
-/** The store's read-only queries. */
+/** The read-only queries of the SQLite store. */
 
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import type { ChangeEntry, LogBatch, Row, RowRange, ScanOptions, TableName } from '../contract.ts';
@@ -99,7 +99,7 @@ export class Reads {
     return this.#batchIds.all().map(({ id }) => id as bigint);
   }
 
-  /** Returns those of the batches that exist, until they have `bytes`. */
+  /** Returns those of the batches that exist, and stops once their total size reaches `bytes`. */
   batches(ids: readonly bigint[], bytes = Infinity): BatchPage {
     this.#batch ??= this.#db.prepare('SELECT data, mac FROM log_batch WHERE id = ?');
     const batches: Required<LogBatch>[] = [];

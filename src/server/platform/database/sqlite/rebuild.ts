@@ -3,7 +3,7 @@
  * happens after a tool has changed `page_size` or `auto_vacuum`.
  *
  * The copy replaces the old file only when it is complete, migrated and on disk. Until then the old file
- * keeps its rows and its schema, so after a kill or a full disk the next start begins again. The copy has
+ * keeps its rows and its schema, so after a crash or a full disk the next start begins again. The copy has
  * only live rows, which also erases whatever the old file kept of deleted ones.
  */
 import {
@@ -26,7 +26,7 @@ import { PADDING_BYTES, PAGE_SIZE, paddingOf } from './padding.ts';
 
 const ROWS_AT_ONCE = 10_000;
 const MIB = 1024 * 1024;
-/** The rest of the start needs this much. */
+/** Disk space that the rest of startup needs. */
 const SPARE_BYTES = 4 * MIB;
 
 /** Receives the share of the rows that are copied, as a whole number that grows from 0 to 100. */
@@ -72,8 +72,8 @@ export function rebuild(path: string, report: RebuildProgress): void {
   report(0);
   {
     // This merges the WAL and removes it, which is refused while any other connection is open. Such a
-    // connection would later pair the old file with the WAL of the new one. MEMORY leaves no rollback
-    // journal for a kill to strand: see `useWal` in database.ts.
+    // connection would later pair the old file with the WAL of the new one. MEMORY leaves no rollback journal
+    // behind after a crash: see `useWal` in database.ts.
     using db = new DatabaseSync(original);
     db.exec('PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA journal_mode = MEMORY');
   }

@@ -1,4 +1,7 @@
-/** Handles batches of requests: first all writes, in groups, then reads and long-running operations. */
+/**
+ * Handles requests in the worker thread that runs SQLite. In each batch of requests, it first applies all
+ * writes in group commits, and then runs the reads and the long-running operations.
+ */
 
 import type { DatabaseSync } from 'node:sqlite';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,7 +29,7 @@ const GROUP = 512;
 
 /** Emptying the WAL pauses this long between two steps, in which the thread serves other requests. */
 const STEP_PAUSE_MS = 50;
-/** It gives up after this many steps that another process has blocked. */
+/** Emptying the WAL fails after another process has blocked this many steps. */
 const MAX_BLOCKED_STEPS = 60;
 
 type LongRequest = RequestOf<'erase' | 'eraseAll' | 'close'>;
@@ -36,7 +39,10 @@ const isLong = (request: Request): request is LongRequest =>
 const isWrite = (request: Request): request is Write =>
   request.op === 'commit' || request.op === 'dropBatches';
 
-/** Another thread has the write lock, and a cut would keep it from emptying the WAL. */
+/**
+ * Returns whether a request must wait while another thread has the write lock. A new read snapshot must wait
+ * too, because it would keep that thread from emptying the WAL.
+ */
 const waitsForLock = (request: Request): boolean =>
   isWrite(request) || request.op === 'cut' || isLong(request);
 
@@ -67,7 +73,10 @@ export class Service {
     this.#writeback = new Writeback(options.path);
   }
 
-  /** A cut is a barrier: no write is moved ahead of it. */
+  /**
+   * Handles a batch of requests. A request for a read snapshot is a barrier: no later write is moved ahead of
+   * it.
+   */
   handle(requests: readonly Request[]): void {
     const waiting = this.#waitingForLock;
     const batch = waiting === undefined ? requests : requests.filter((request) => !waitsForLock(request));
@@ -144,7 +153,7 @@ export class Service {
   }
 
   #long({ seq, op }: LongRequest): Promise<void> {
-    // An earlier erasure may be waiting for them.
+    // Close the read snapshots first, because an earlier erasure may be waiting for them.
     if (op === 'close') this.#cuts.closeAll();
     return this.#longRequests.run(async () => {
       try {
@@ -201,7 +210,10 @@ export class Service {
     }
   }
 
-  /** Writes wait only if they outrun the copy, because the WAL would then grow for ever. */
+  /**
+   * Copies the WAL into the database on another thread. Writes are paused only if they outrun the copy,
+   * because the WAL would then grow without limit.
+   */
   async #copyWal(): Promise<'shorter' | 'blocked'> {
     const before = countPendingPages(this.#db);
     const copy = () => checkpoint(this.#path);
@@ -211,14 +223,14 @@ export class Service {
     return 'blocked';
   }
 
-  /** Resolves when no cut is open, because cuts keep old pages. */
+  /** Resolves when no read snapshot is open, because snapshots keep old pages alive. */
   async #awaitCuts(): Promise<void> {
     do await this.#cuts.idle();
     while (this.#cuts.isAnyOpen);
     this.#requireUsable();
   }
 
-  /** Runs the work of another thread. Reads continue meanwhile, and writes and new cuts wait. */
+  /** Runs the work of another thread. Reads continue meanwhile, and writes and new read snapshots wait. */
   async #lendWriteLock<T>(work: () => Promise<T>): Promise<T> {
     const waiting: Request[] = [];
     this.#waitingForLock = waiting;

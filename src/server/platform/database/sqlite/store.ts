@@ -1,4 +1,4 @@
-/** A store in one SQLite file, for one server. Format: docs/internals/formats/store.md. */
+/** The SQLite implementation of `Store`, for a single server. Format: docs/internals/formats/store.md. */
 
 import { Worker } from 'node:worker_threads';
 import { programFile } from '../../../../base/program-file.ts';
@@ -51,6 +51,10 @@ export async function openSqliteStore(path: string, options: SqliteOptions = {})
   return new SqliteStore(channel, integrity);
 }
 
+/**
+ * Validates requests, and forwards them to the worker thread that runs SQLite. Create it with
+ * `openSqliteStore`.
+ */
 export class SqliteStore implements Store {
   readonly #channel: Channel;
   readonly #integrity: Integrity;
@@ -63,7 +67,7 @@ export class SqliteStore implements Store {
     channel.onCorruption = (message) => integrity.report(message);
   }
 
-  /** Resolves if the store has stopped working, as after a failed sync. Only reopening it can end that. */
+  /** Resolves if the store has stopped working, for example after a failed sync. It must then be reopened. */
   get failed(): Promise<Error> {
     return this.#channel.failed;
   }
@@ -137,12 +141,12 @@ export class SqliteStore implements Store {
     return this.#channel.call('batchIds', {});
   }
 
-  /** Returns those of the batches that exist, until they have `bytes`. */
+  /** Returns those of the batches that exist, and stops once their total size reaches `bytes`. */
   async batches(ids: readonly bigint[], bytes: number): Promise<BatchPage> {
     return ids.length === 0 ? { batches: [] } : this.#channel.call('batches', { ids, bytes });
   }
 
-  /** Their events MUST be in the journal. */
+  /** Deletes batches. Their events MUST already be in the journal. */
   dropBatches(ids: readonly bigint[]) {
     return this.#channel.call('dropBatches', { ids });
   }
@@ -167,7 +171,10 @@ export class SqliteStore implements Store {
     };
   }
 
-  /** The open cut makes erasures wait for the check. Its reads would otherwise make them fail. */
+  /**
+   * See `Store.verify`. It holds a read snapshot so that erasures wait for the check, whose reads would
+   * otherwise make them fail.
+   */
   readonly verify = coalesceRuns(async () => {
     if (this.#closing) throw new StoreError('unavailable', 'the store is closed');
     this.#checking = this.cut().then((cut) => this.#integrity.check().finally(() => cut.close()));
@@ -181,8 +188,8 @@ export class SqliteStore implements Store {
   }
 
   /**
-   * Waits for a running check, which cannot be interrupted. Its connection would keep SQLite from copying the
-   * WAL into the database, and from deleting it.
+   * Closes the store. It first waits for a running integrity check, which cannot be interrupted. The check's
+   * connection would keep SQLite from copying the WAL into the database, and from deleting the WAL.
    */
   close(): Promise<void> {
     const close = () =>

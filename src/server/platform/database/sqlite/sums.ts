@@ -3,7 +3,10 @@ import type { AccountUsage } from '../contract.ts';
 import { accountRange, talliesSql, usageSql } from '../ledger-sql.ts';
 import type { StoredTally } from '../tally-contract.ts';
 
-/** The queries of the ledger and the tallies. Unlike `Reads`, they need the newest schema. */
+/**
+ * Reads the ledger (usage by account) and the tallies (row counts by bucket) from SQLite. Unlike the queries
+ * in `Reads`, these need the newest schema.
+ */
 export class Sums {
   readonly #usage;
   readonly #tallies;

@@ -1,10 +1,18 @@
+/**
+ * Updates the tallies (named counts of the rows in each S3 bucket) in SQLite. `COMPLETE` in
+ * ../tally-contract.ts defines when a tally is dropped.
+ */
+
 import type { DatabaseSync } from 'node:sqlite';
 import { COMPLETE, type TallyEntry } from '../tally-contract.ts';
 
 const IS_COMPLETE = `EXISTS (SELECT 1 FROM tally WHERE bucket = ?1 AND name = '${COMPLETE}' AND count > 0)`;
 const IS_EMPTY = 'NOT EXISTS (SELECT 1 FROM tally WHERE bucket = ?1 AND count <> 0)';
 
-/** The uploads to a bucket mostly change the same two tallies, so a group of commits writes each once. */
+/**
+ * Merges the entries for the same tally. Uploads to a bucket mostly change the same two tallies, so a group
+ * of commits then writes each only once.
+ */
 function sumByName(entries: readonly TallyEntry[]): readonly TallyEntry[] {
   const groups = Map.groupBy(entries, ({ bucket, name }) => `${bucket}/${name}`);
   return Array.from(groups.values(), (same) =>

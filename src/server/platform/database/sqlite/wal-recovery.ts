@@ -1,5 +1,5 @@
 /**
- * Makes the WAL of an earlier process durable, before any new commit depends on it.
+ * Makes the SQLite write-ahead log (WAL) of an earlier process durable, before any new commit depends on it.
  *
  * After a failed `fsync`, Linux may mark the unwritten pages as clean (Rebello et al., "Can Applications
  * Recover from fsync Failures?", USENIX ATC 2020). The next process reads those frames from the page cache,
@@ -49,7 +49,10 @@ export function truncateWal(db: DatabaseSync, path: string): void {
   syncWal(path);
 }
 
-/** Throws errors with SQLite's result codes. Closing this file is safe, because SQLite does not lock it. */
+/**
+ * Calls `write` on the WAL, if given, and then syncs the WAL. Throws errors with SQLite's result codes.
+ * Closing this file is safe, because SQLite does not lock it.
+ */
 function syncWal(path: string, write?: (file: number) => void): void {
   const file = openSync(walOf(path), 'r+');
   try {

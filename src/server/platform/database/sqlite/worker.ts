@@ -1,4 +1,7 @@
-/** The store's worker, the only code that opens its database. A message to it may have many requests. */
+/**
+ * The entry point of the worker thread that opens the SQLite store and serves its requests. One message may
+ * contain many requests.
+ */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { openDatabase } from './database.ts';
 import { diagnoseOpening } from './failures.ts';

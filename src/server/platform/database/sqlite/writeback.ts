@@ -1,15 +1,17 @@
 /**
- * Sends the pages that another thread writes to the disk while that thread is still writing.
+ * Syncs the database's files repeatedly while another thread writes to them, so that no single sync takes
+ * long.
  *
- * A vacuum writes the whole store to the WAL, and then to the database. SQLite syncs each file only at the
- * end, when the kernel may hold a gigabyte of it. That fills the disk's queue for as long as the sync takes.
- * Every call, even a read, waits until its event is on the same disk. Frequent syncs are short, and the queue
- * empties between them. They do not slow the writer, so they still grow on a disk that is slower than it.
+ * A vacuum writes the whole store to the write-ahead log (WAL), and then to the database. SQLite syncs each
+ * file only at the end, when the kernel may hold a gigabyte of dirty pages. That fills the disk's queue for
+ * the duration of the sync, and every API call, even a read, waits until its audit event is on the same disk.
+ * Frequent syncs are short, and the queue empties between them. They do not throttle the writer, so they
+ * still get longer if the disk is slower than the writer.
  *
- * These syncs must not hide a failed write from SQLite. Linux reports one to every descriptor that was open
- * at the time, but to a later one only if no other has seen it (fsync(2), EIO). The other thread opens its
- * own, so it starts only after a first sync has succeeded. Other systems may report a failure only once, so
- * nothing is synced there.
+ * These syncs must not hide a failed write from SQLite. Linux reports a failure to every descriptor that was
+ * open at the time, but to a later descriptor only if no other has seen the failure (fsync(2), EIO). The
+ * other thread opens its own descriptors, so it starts only after a first sync has succeeded. Other systems
+ * may report a failure only once, so nothing is synced on them.
  */
 import { closeSync, fdatasync, openSync, realpathSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,6 +20,7 @@ import { SQLITE_IOERR_FSYNC } from './failures.ts';
 /** SQLite writes a few megabytes in this time. */
 const PAUSE_MS = 10;
 
+/** Holds descriptors of the database and its WAL, and syncs them during another thread's work. */
 export class Writeback {
   readonly #files: readonly number[];
 
@@ -55,8 +58,8 @@ export class Writeback {
   }
 
   /**
-   * The database MUST be closed first. Closing any descriptor of a file releases the locks that the process
-   * has on it (sqlite.org/howtocorrupt.html, section 2.2).
+   * Closes the descriptors. The database MUST be closed first. Closing any descriptor of a file releases the
+   * locks that the process has on it (sqlite.org/howtocorrupt.html, section 2.2).
    */
   close(): void {
     for (const file of this.#files) closeSync(file);

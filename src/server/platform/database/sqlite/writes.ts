@@ -1,6 +1,7 @@
 /**
- * Group commit: all pending writes share one transaction and one sync. Conditions are checked before a change
- * writes anything, so a conflict does not affect the rest of the group.
+ * Applies writes to the SQLite store with group commit: all pending writes share one transaction and one
+ * sync. Conditions are checked before a change writes anything, so a conflict does not affect the rest of the
+ * group.
  */
 
 import type { DatabaseSync } from 'node:sqlite';
@@ -74,7 +75,10 @@ export class Writes {
     };
   }
 
-  /** Returns one outcome for each write, in order. A write with a value is durable. */
+  /**
+   * Applies a group of writes, and returns one outcome for each, in order. A write whose outcome has a value
+   * is durable.
+   */
   apply(group: readonly Write[]): readonly Outcome[] {
     try {
       return this.#transaction(group);

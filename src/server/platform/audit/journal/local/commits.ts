@@ -1,7 +1,7 @@
 /**
- * The batches of commits, which are rows of SQLite until they are numbered. Each acknowledged one also stays
- * in memory, so a writer of the database cannot take it from a running server, and numbering need not verify
- * it.
+ * Tracks the batches of audit events that were written as part of a SQLite commit, and stay there until they
+ * are numbered. Each acknowledged batch is also kept in memory. An attacker with write access to the database
+ * therefore cannot remove it from a running server, and numbering need not verify it.
  */
 import type { LogBatch } from '../../../database/contract.ts';
 import type { SqliteStore } from '../../../database/sqlite/store.ts';
@@ -9,6 +9,7 @@ import { BATCH_PAGE_BYTES, type WaitingBatch } from '../store.ts';
 
 export type BatchTable = Pick<SqliteStore, 'batchIds' | 'batches' | 'dropBatches'>;
 
+/** Merges the batches in SQLite with their copies in memory, and deletes them once they are numbered. */
 export class CommittedBatches {
   readonly #table: BatchTable;
   readonly #acknowledged = new Map<bigint, WaitingBatch>();
@@ -44,7 +45,7 @@ export class CommittedBatches {
     return { batches: [...batches, ...known.filter(({ id }) => next === undefined || id < next)], next };
   }
 
-  /** Forgets numbered batches. Rows that are not deleted now are sent again with the next ones. */
+  /** Removes batches that have been numbered. If their deletion in SQLite fails, the next call retries it. */
   drop(ids: readonly bigint[]): void {
     for (const id of ids) {
       this.#acknowledged.delete(id);

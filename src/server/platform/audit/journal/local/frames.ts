@@ -1,11 +1,11 @@
 /**
- * Every file of the local store is a sequence of frames: docs/internals/formats/journal-local.md, "Frames".
- * The checksum finds torn and damaged frames, and the magic number lets a reader continue after one. Only
- * MACs protect against forgery.
+ * The framing of the audit log's files on a single server: docs/internals/formats/journal-local.md, "Frames".
+ * Each frame has JSON metadata and binary data. A checksum detects torn and damaged frames, and a magic
+ * number lets a reader find the next frame after one. Only MACs protect against forgery.
  */
 import { crc32 } from 'node:zlib';
 
-/** Events are JSON, which has neither of the outer bytes, so an event cannot contain a frame. */
+/** JSON never contains the bytes 0x00 or 0xff, so an event cannot contain a frame. */
 const MAGIC = Buffer.of(0x00, 0x4c, 0x48, 0xff);
 const CHECKED_FROM = 8;
 const HEAD_SIZE = 16;
@@ -30,7 +30,10 @@ export function encodeFrame(meta: object, data: Uint8Array): Buffer {
   return frame;
 }
 
-/** Yields the intact frames. The caller MUST notice from their content if one is missing. */
+/**
+ * Yields the intact frames, and skips damaged ones. The caller MUST detect a missing frame from the content
+ * of the others.
+ */
 export function* findFrames<Meta>(bytes: Buffer): Generator<Frame<Meta>> {
   for (let at = bytes.indexOf(MAGIC); at !== -1 && at + HEAD_SIZE <= bytes.length; ) {
     const dataAt = at + HEAD_SIZE + bytes.readUInt32BE(at + CHECKED_FROM);
@@ -50,7 +53,10 @@ export function* findFrames<Meta>(bytes: Buffer): Generator<Frame<Meta>> {
 export const toBase64 = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
 
-/** Returns the description of a damaged frame that begins with `text`, if that part is still JSON. */
+/**
+ * Returns the metadata of a damaged frame, which is found by its first characters `text`, if it is still
+ * valid JSON.
+ */
 export function guessMeta<Meta extends { readonly header: string }>(bytes: Buffer, text: string) {
   try {
     const at = bytes.indexOf(text);

@@ -13,7 +13,10 @@ const APPEND = constants.O_RDWR | constants.O_CREAT | syncsOnWrite;
 const PREALLOCATE_MIN = 64 * 1024;
 const PREALLOCATE_MAX = 1024 * 1024;
 const ZEROS = Buffer.alloc(PREALLOCATE_MAX);
-/** Writes that take longer than this hold up the event loop for at most a fiftieth of the time. */
+/**
+ * A synchronous write that takes longer than `FAST_MS` disables such writes for `PAUSE_FACTOR` times its
+ * duration. Slow writes therefore block the event loop for at most a fiftieth of the time.
+ */
 const FAST_MS = 1;
 const PAUSE_FACTOR = 50;
 
@@ -24,7 +27,7 @@ export class PreallocatedFile {
   /** Where the preallocated space ends. */
   #allocatedEnd: number;
   #preallocating: Promise<void> | undefined;
-  /** On the clock of `performance.now()`. */
+  /** The `performance.now` time until which synchronous writes are disabled. */
   #slowUntil = 0;
 
   private constructor(path: string, file: FileHandle, size: number) {
@@ -38,7 +41,10 @@ export class PreallocatedFile {
     return new PreallocatedFile(path, file, (await file.stat()).size);
   }
 
-  /** Resolves when the bytes are durable. `isAlone` says that the process has little else to do meanwhile. */
+  /**
+   * Writes bytes, and resolves when they are durable. Set `isAlone` if the process is otherwise idle, to
+   * allow a synchronous write.
+   */
   async write(bytes: Buffer, position: number, isAlone = false): Promise<void> {
     // Wait for a preallocation in progress, so that its zeros do not overwrite the records.
     if (position + bytes.length > this.#allocatedEnd) await this.#preallocating;
@@ -47,9 +53,9 @@ export class PreallocatedFile {
   }
 
   /**
-   * Writes on this thread, and returns how many bytes are durable. Waking a thread of the pool, and being
-   * woken by it, costs a lone caller more than its write. But all other work waits meanwhile, so a slow write
-   * ends this for a while.
+   * Writes synchronously if that is enabled, and returns how many bytes are durable. For a single caller, the
+   * round trip through the thread pool costs more than the write itself. But all other work waits meanwhile,
+   * so a slow write disables this for a while.
    */
   #writeIfFast(bytes: Buffer, position: number): number {
     const began = performance.now();

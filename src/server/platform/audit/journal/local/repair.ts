@@ -1,7 +1,8 @@
 /**
- * Repairs a segment of the local store: docs/internals/formats/journal-local.md, "Repair". It has no key, so
- * it can keep a block only if it finds its header and MAC, and data that matches them. Other entries are
- * replaced by placeholders.
+ * Repairs a segment file of the audit log for `lockholm audit repair`:
+ * docs/internals/formats/journal-local.md, "Repair". The command has no key, so it can keep a block only if
+ * it finds the block's header and MAC, and data that matches them. Other entries are replaced by
+ * placeholders.
  */
 import { hash } from 'node:crypto';
 import type { BlockHeader, LogRecord } from '../format.ts';
@@ -9,7 +10,7 @@ import { buildBlock } from '../head.ts';
 import { encodeFrame, findFrames } from './frames.ts';
 import { type BlockMeta, type BlockPlace, endOf, metaOf } from './segments.ts';
 
-/** So many placeholders fit in a block. */
+/** The number of placeholders that fit in a block. */
 const LOST_PER_BLOCK = 500;
 
 export interface DamagedSegment {

@@ -1,7 +1,7 @@
 /**
- * The blocks of the local store, in one append-only file for each segment:
- * docs/internals/formats/journal-local.md, "Segments". A closed segment also has an index, which repeats the
- * description of each block. It is only a cache.
+ * Stores the audit log's blocks on a single server, in one append-only file for each segment:
+ * docs/internals/formats/journal-local.md, "Segments". A closed segment also has an index file, which repeats
+ * the metadata of each block. The index is only a cache.
  */
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rm } from 'node:fs/promises';
@@ -32,13 +32,13 @@ const FILE_NAME = /^([0-9]{12})\.blocks$/;
 export interface BlockMeta {
   readonly first: number;
   readonly header: string;
-  /** It is empty for placeholders. */
+  /** The MAC in base64, or the empty string for placeholders. */
   readonly mac: string;
   readonly bytes: number;
   readonly accounts: readonly AccountTimes[];
 }
 
-/** A block's data has `size` bytes, and ends at the offset `end` of its file. */
+/** A block's metadata and location. Its data has `size` bytes, and ends at the offset `end` of its file. */
 export interface BlockPlace extends BlockMeta {
   readonly size: number;
   readonly end: number;
@@ -83,24 +83,32 @@ export async function replaceSegment(folder: string, segment: number, bytes: Buf
   await replaceFileDurably(blocksPath(folder, segment), bytes, 0o600);
 }
 
+/** Reads, appends to and repairs the segment files in one folder. */
 export class SegmentFiles implements BlockSource {
-  /** Is called with the first index of a segment that has lost its end while blocks were added to it. */
+  /** Called with a segment's first index if an append finds that its file has been truncated. */
   onCut: ((segment: number) => void) | undefined;
   readonly #folder: string;
   readonly #head: () => Pick<Head, 'segment' | 'size'>;
   readonly #isWriter: boolean;
   readonly #loading = new TaskQueue();
   /**
-   * The most recently used segment is last. `size` is that of the journal up to which its places are known.
+   * The block locations of recently used segments, most recent last. `size` is the journal size up to which
+   * they are known.
    */
   readonly #cache = new Map<number, { readonly places: BlockPlace[]; size: number }>();
 
-  /** Blocks beyond `head` are ignored, because their extension has not finished, and may never. */
+  /**
+   * Blocks beyond `head` are ignored, because the write that added them has not been committed, and may never
+   * be.
+   */
   constructor(folder: string, head: () => Pick<Head, 'segment' | 'size'>, isWriter: boolean) {
     [this.#folder, this.#head, this.#isWriter] = [folder, head, isWriter];
   }
 
-  /** A segment whose blocks were deleted is included if its index or the head shows that it existed. */
+  /**
+   * Returns the first index of each segment. A segment whose blocks were deleted is included if its index
+   * file or the head shows that it existed.
+   */
   async segments() {
     const { segment, size } = this.#head();
     const names = (await readdir(this.#folder)).map((name) => name.replace(/\.index$/, '.blocks'));
@@ -120,7 +128,8 @@ export class SegmentFiles implements BlockSource {
     }
     const page = places.slice(from, from + BLOCK_PAGE.blocks);
     const limit = found.end + BLOCK_PAGE.bytes;
-    // A page ends before a gap, and has the next block if the first is large, so that a read can pass damage.
+    // End the page before a gap. Include the second block even if the first is large, so that a reader can
+    // skip a damaged block.
     const gap = page.findIndex((place, i) => i > 0 && place.first !== endOf(page[i - 1] ?? place));
     return this.#read(
       segment,
@@ -129,8 +138,8 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * Returns what is left of the descriptions of the damaged frames between two intact ones. A header that
-   * still has its MAC says whether the block can have changed a right.
+   * Returns the metadata that can be salvaged from the damaged frames between two intact ones. A header whose
+   * MAC is still valid shows whether its block could have changed a permission.
    */
   async #salvage(segment: number, before?: BlockPlace, after?: BlockPlace): Promise<readonly BlockMeta[]> {
     const bytes = await this.#readBytes(segment, before?.end ?? 0, after && after.end - after.size);
@@ -156,7 +165,9 @@ export class SegmentFiles implements BlockSource {
     return place && this.headerOf(place);
   }
 
-  /** A block that is missing is named too, because it may have had events of the range. */
+  /**
+   * See `BlockSource.findBlocks`. Missing blocks are included, because they may have had events in the range.
+   */
   async findBlocks(segment: number, { account, from, to, since, until, newestFirst }: AccountRange) {
     const places = await this.places(segment);
     const firsts: number[] = [];
@@ -182,7 +193,10 @@ export class SegmentFiles implements BlockSource {
     );
   }
 
-  /** A repair never puts placeholders into the last segment, whose entries a start depends on. */
+  /**
+   * Converts metadata to a header row. A block without a MAC counts as a placeholder only in a closed
+   * segment. A repair never puts placeholders into the last segment, because startup depends on its entries.
+   */
   headerOf({ first, header, mac }: BlockMeta): HeaderRow {
     const isLost = mac === '' && first < this.#head().segment;
     return { first, header: Buffer.from(header), mac: Buffer.from(mac, 'base64'), isLost };
@@ -207,8 +221,9 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * Writes blocks durably after the last one that the head includes, and cuts off whatever followed it.
-   * Returns a function that MUST be called in the turn in which the head begins to include them.
+   * Writes blocks durably after the last one that the head includes, and truncates whatever followed it.
+   * Returns a function that MUST be called in the same event loop turn in which the head begins to include
+   * them.
    */
   async append(segment: number, blocks: readonly NewBlock[]): Promise<() => void> {
     const isNew = blocks[0]?.first === segment;
@@ -222,7 +237,8 @@ export class SegmentFiles implements BlockSource {
       return { frame, place: { ...meta, size: block.data.length, end } };
     });
     await using file = await open(blocksPath(this.#folder, segment), WRITE, 0o600);
-    // Only this process still has the headers of what is gone, so the repair must not wait for a restart.
+    // Detect a truncated file now. Only this process still has the headers of the lost blocks, so the repair
+    // must not wait for a restart.
     const isCut = (await file.stat()).size < start;
     await writeWhole(file, Buffer.concat(frames.map(({ frame }) => frame)), start);
     await file.truncate(end);
@@ -234,7 +250,7 @@ export class SegmentFiles implements BlockSource {
   }
 
   /**
-   * Cuts off the intact blocks from the index `size` on, and leaves damaged bytes before them as they are.
+   * Truncates the intact blocks from the index `size` on, and leaves damaged bytes before them as they are.
    */
   async cutAfter(segment: number, size: number): Promise<void> {
     const frames = findFrames<BlockMeta>(await this.#readBytes(segment, 0));
@@ -358,7 +374,8 @@ export class SegmentFiles implements BlockSource {
   async #writeIndex(segment: number, blocks: readonly BlockPlace[]): Promise<void> {
     const last = blocks.at(-1);
     if (!this.#isWriter || last === undefined) return;
-    // An index of a damaged segment would hide its blocks after a good copy has been put back.
+    // Write no index for a damaged segment. It would hide the missing blocks after a good copy has been
+    // restored.
     const next = (await this.segments()).find((first) => first > segment);
     if (!blocks.every((block, i) => endOf(block) === (blocks[i + 1]?.first ?? next))) return;
     const path = blocksPath(this.#folder, segment, 'index');
@@ -372,7 +389,7 @@ export class SegmentFiles implements BlockSource {
       if (meta.first < size) places.push({ ...meta, size: data.length, end: start + end });
   }
 
-  /** The places MUST be consecutive. */
+  /** Reads the blocks at these places, which MUST be consecutive. */
   async #read(segment: number, places: readonly BlockPlace[]): Promise<BlockRow[]> {
     const [first] = places;
     if (first === undefined) return [];

@@ -1,11 +1,11 @@
 /**
- * The spool makes the batches of calls durable until they are numbered:
+ * The *spool* is a write-ahead file that makes batches of audit events durable until they are numbered:
  * docs/internals/formats/journal-local.md, "Spool".
  *
- * A call waits for one write to one file. The batch also stays in memory, so only a start reads the spool.
- * Two files take turns, and each is overwritten from its beginning once all its batches are numbered. Such a
- * write changes no metadata of the file system, which makes it fast. Frames that are left from an earlier
- * turn have old ids.
+ * A call waits for one write to one file. The batch also stays in memory, so the spool is read only at
+ * startup. Two files are used alternately, and each is overwritten from its beginning once all its batches
+ * are numbered. Such a write changes no file system metadata, which makes it fast. Frames that remain from a
+ * file's earlier use are recognized by their old ids.
  */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,11 +19,16 @@ import { encodeFrame, findFrames, toBase64 } from './frames.ts';
 import { PreallocatedFile } from './preallocated-file.ts';
 
 const NAMES = ['spool-a', 'spool-b'] as const;
-/** The files change turns after this many bytes. */
+/** The spool switches to the other file after this many bytes. */
 const TURN_BYTES = MIB;
-/** Calls are refused while a file has this much that is not numbered, because it is in memory too. */
+/**
+ * Calls are refused while a file has this many bytes that are not numbered, because they are also in memory.
+ */
 const MAX_BYTES = 256 * MIB;
-/** A batch of this size has the events of one or two calls. */
+/**
+ * A batch of at most this size has the events of one or two calls, which suggests that the server is
+ * otherwise idle.
+ */
 const LONE_BYTES = 3072;
 
 interface SpoolFile {
@@ -49,6 +54,7 @@ export async function readSpool(folder: string, numbered: bigint): Promise<reado
   return files.flat().sort(byId);
 }
 
+/** The two open spool files, and the batches in them that are not numbered yet. */
 export class Spool {
   /** The durable batches that are not numbered yet, in order. */
   waiting: WaitingBatch[];
@@ -66,7 +72,7 @@ export class Spool {
       for (const batch of found) waiting.push(batch);
       const { end = 0, id: last = 0n } = found.at(-1) ?? {};
       const file = await PreallocatedFile.open(join(folder, name));
-      // The last write of a killed server must not become durable after later batches.
+      // Sync now, so that the last write of a crashed server cannot become durable after later batches.
       await syncFile(join(folder, name));
       return { file, end, last };
     };

@@ -1,14 +1,17 @@
 /**
- * The journal's store in a data folder: docs/internals/formats/journal-local.md.
+ * Stores the audit log's journal in the data folder of a single server:
+ * docs/internals/formats/journal-local.md.
  *
- * A batch waits in one of two places. That of a commit is a row of SQLite, written in the commit's
- * transaction. That of any other call is in the spool. Both get their ids from one counter, so numbering can
- * merge them in the order in which they were sent. A writer of the database chooses ids too, so an id that
- * leaves this store also names its place. An extension writes its blocks, and then replaces the head file,
- * which is its commit point. Batches are deleted afterwards. If a kill comes between, numbering finds them
- * again, and drops them as repeats.
+ * A batch of events waits for numbering in one of two places. If its call commits rows, the batch is a row in
+ * SQLite, written in the same transaction. Otherwise it is in the spool file. Both get their ids from one
+ * counter, so numbering can merge them in the order in which they were sent. An attacker with write access to
+ * the database can choose ids too, so the ids that this store returns also encode which place a batch is in.
  *
- * The head is not in SQLite, because a database that is put back must not take the journal back with it.
+ * `extend` writes its blocks, and then replaces the head file, which is its commit point. The batches are
+ * deleted afterwards. If the server crashes in between, numbering finds them again, and drops them as
+ * duplicates.
+ *
+ * The head is not in SQLite, so that a rollback of the database does not also roll back the journal.
  */
 
 import { appendFile, mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
@@ -133,8 +136,8 @@ class LocalStore implements JournalStore {
     const names = await readdir(this.#folder);
     await this.#checkSegments(segmentsIn(names));
     for (const name of names) if (name.endsWith('.new')) await rm(join(this.#folder, name));
-    // A killed server may have left a head that is not durable yet, and the spool is about to drop what it
-    // includes.
+    // A crashed server may have left a head that is not durable yet. Sync it before the spool drops the
+    // batches that it includes.
     await syncFolder(this.#folder);
     const spooled = this.#head?.spooled ?? 0n;
     const committed = await this.#committed.ids();
@@ -162,8 +165,8 @@ class LocalStore implements JournalStore {
   }
 
   /**
-   * Both places are listed in one turn. Otherwise a batch could overtake one that was acknowledged before it
-   * was sent.
+   * Lists both places in one event loop turn. Otherwise a batch could overtake one that was acknowledged
+   * before it was sent.
    */
   async readBatches([, newest]: BatchRange) {
     const ids = await this.#committed.ids();
@@ -183,7 +186,7 @@ class LocalStore implements JournalStore {
     });
   }
 
-  /** One server has the folder, so no other needs to be fenced. */
+  /** Appends to the spool. It needs no fence, because only one server uses the folder. */
   append(batch: LogBatch): Promise<void> {
     return this.#spool.append(++this.#lastId, batch);
   }
@@ -238,7 +241,10 @@ class LocalStore implements JournalStore {
     return this.#files.remove(segment);
   }
 
-  /** The cut sees exactly the commits and deletions that were sent before this turn, so it fits this head. */
+  /**
+   * Opens a read snapshot. SQLite's snapshot has exactly the commits and deletions that were sent before this
+   * event loop turn, so it matches the current head.
+   */
   async cut(): Promise<JournalCut> {
     const head = this.#head;
     const spooled = [...this.#spool.waiting];
@@ -275,7 +281,7 @@ class LocalStore implements JournalStore {
       return;
     }
     const { first, segment, size } = this.#head.head;
-    // An unfinished extension can have begun one segment.
+    // An unfinished extension may have started one new segment, at the index `size`.
     if (segments.some((each) => each > segment && each !== size))
       throw this.damaged('its head is older than its segments');
     if (size === first) return;
@@ -291,7 +297,10 @@ class LocalStore implements JournalStore {
     return [segment, ...places.map(endOf)].filter((next, i) => next !== (places[i]?.first ?? size));
   }
 
-  /** A damaged segment counts as full, because new blocks could overwrite what its repair needs. */
+  /**
+   * Updates `isSegmentFull`. A damaged segment counts as full, because new blocks could overwrite what its
+   * repair needs.
+   */
   async #measure(segment: number): Promise<void> {
     const places = await this.#files.places(segment);
     const bytes = places.reduce((sum, place) => sum + place.bytes, 0);
@@ -300,8 +309,8 @@ class LocalStore implements JournalStore {
   }
 
   /**
-   * Removes the blocks of an unfinished extension. It may have replaced the head file too, so that comes
-   * first.
+   * Removes the blocks of an unfinished extension. That may also have replaced the head file, so the head is
+   * restored first.
    */
   async #rollBack(head: HeadFile): Promise<void> {
     await this.#writeHead(head);
