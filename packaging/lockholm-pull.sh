@@ -1,9 +1,11 @@
 #!/bin/bash
 # Pulls a server's repository into a new run, FOLDER/TIME: docs/operations/off-site-backups.md.
 #
-#   SOURCE  the repository: USER@HOST:PATH for rsync, or s3://BUCKET/PREFIX for rclone
-#   FOLDER  the folder of the runs, which must exist
-#   DAYS    how many days of runs are kept; only days with a good run count (default: 30)
+#   SOURCE    the repository: USER@HOST:PATH for rsync, or s3://BUCKET/PREFIX for rclone
+#   SSH_PORT  the port of the server's SSH server (default: that of the SSH configuration)
+#   HOST_KEY  the server's Ed25519 host key in Base64 (default: the user's known_hosts decides)
+#   FOLDER    the folder of the runs, which must exist
+#   DAYS      how many days of runs are kept; only days with a good run count (default: 30)
 #
 # The server may be hostile. It chooses only the names and bytes of regular files in a new, empty folder.
 # Earlier runs share unchanged files with that folder, so no program may write a file there in place.
@@ -24,6 +26,15 @@ run_pattern='[0-9]*T[0-9]*Z'
 fail() {
   echo "$*" >&2
   exit 1
+}
+
+# Makes SSH accept only HOST_KEY, whatever the configuration and the known hosts of this machine allow.
+pin_host_key() {
+  known_hosts=$(mktemp)
+  echo "lockholm-server ssh-ed25519 $HOST_KEY" > "$known_hosts"
+  RSYNC_RSH+=" -o UserKnownHostsFile='$known_hosts' -o GlobalKnownHostsFile=/dev/null"
+  RSYNC_RSH+=' -o HostKeyAlias=lockholm-server -o StrictHostKeyChecking=yes -o CheckHostIP=no'
+  RSYNC_RSH+=' -o VerifyHostKeyDNS=no -o ControlPath=none'
 }
 
 # Copies a part of $1 to .new. Without --links, --devices and --perms, rsync creates only plain files.
@@ -128,7 +139,10 @@ remove_expired() {
 cd "$FOLDER"
 exec 9< .
 flock --nonblock 9 || fail "Another pull is writing to $FOLDER."
-trap 'rm -rf .new' EXIT
+known_hosts=
+trap 'rm -rf .new ${known_hosts:+"$known_hosts"}' EXIT
+if [ -n "${HOST_KEY:-}" ]; then pin_host_key; fi
+if [ -n "${SSH_PORT:-}" ]; then RSYNC_RSH+=" -p $SSH_PORT"; fi
 
 previous=$(printf '%s\n' $run_pattern | tail -n 1)
 fetch

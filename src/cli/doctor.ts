@@ -1,17 +1,21 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
-import { type Check, type Checkup, type DoctorParts, examine, type Finding, fault } from './doctor/check.ts';
+import { type Check, type Checkup, type DoctorParts, examine, type Finding, type Findings, fault } from './doctor/check.ts';
 import { connectionChecks } from './doctor/connections.ts';
 import { dataChecks, postgresChecks } from './doctor/data.ts';
 import { checkListeners } from './doctor/listen.ts';
 import { checksOf, machineChecks } from './doctor/machine.ts';
+import { isBackupMachine, offSiteChecks } from './doctor/off-site.ts';
 import { operationChecks } from './doctor/operation.ts';
 import { checkSwap } from './doctor/swap.ts';
 import { checksWithKeyHost } from './doctor/with-key-host.ts';
 import { EXIT_FAILURE } from './failure.ts';
 import { print, printJson, printLines } from './output.ts';
 import { addServerOptions, givenFlags } from './program.ts';
+import { findSettingsFile } from './settings-file.ts';
 
 const serverChecks = {
   ...operationChecks,
@@ -21,7 +25,7 @@ const serverChecks = {
   listen: checkListeners,
   swap: checkSwap,
 };
-const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks });
+const names = Object.keys({ ...serverChecks, ...postgresChecks, ...machineChecks, ...offSiteChecks });
 
 function checksFor({ kind, settings, status }: Checkup): Readonly<Record<string, Check>> {
   if (kind !== undefined) return checksOf(kind);
@@ -67,8 +71,12 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
       'after',
       '\nIt exits with 0 if it finds no problem, 1 if it finds one, and 2 if the settings are invalid.',
     )
-    .action(async ({ accept = [], json }, self) => {
-      const Findings = await runChecks(await examine(givenFlags(self), parts), accept);
+    .action(async ({ accept = [], json, config, data }, self) => {
+      const hasServer = findSettingsFile(config) !== undefined || existsSync(join(data, 'VERSION'));
+      const Findings =
+        isBackupMachine() && !hasServer
+          ? await collectFindings(offSiteChecks, undefined, 'lockholm doctor', accept)
+          : await runChecks(await examine(givenFlags(self), parts), accept);
       const problems = Findings.filter(({ Level }) => Level === 'problem').length;
       if (json) printJson({ Clean: problems === 0, Findings });
       else showFindings(Findings, problems);
@@ -77,14 +85,20 @@ export function registerDoctor(program: Command, parts: DoctorParts): void {
 }
 
 /** Returns at least one finding for each check. A check that cannot be completed is a problem. */
-export async function runChecks(
-  checkup: Checkup,
+export const runChecks = (checkup: Checkup, accepted: readonly string[]): Promise<readonly NamedFinding[]> =>
+  collectFindings(checksFor(checkup), checkup, checkup.command('doctor'), accepted);
+
+/** Runs each check on `subject`. `doctor` is the command line that repeats them. */
+async function collectFindings<Subject>(
+  checks: Readonly<Record<string, (subject: Subject) => Findings | Promise<Findings>>>,
+  subject: Subject,
+  doctor: string,
   accepted: readonly string[],
 ): Promise<readonly NamedFinding[]> {
   const all: NamedFinding[] = [];
-  for (const [Check, check] of Object.entries(checksFor(checkup))) {
-    const found = await Promise.try(check, checkup).catch((error: unknown) =>
-      fault(`This could not be checked: ${messageOf(error)}`, `sudo ${checkup.command('doctor')}`),
+  for (const [Check, check] of Object.entries(checks)) {
+    const found = await Promise.try(check, subject).catch((error: unknown) =>
+      fault(`This could not be checked: ${messageOf(error)}`, `sudo ${doctor}`),
     );
     for (const each of [found].flat()) {
       const named = { Check, ...each };
@@ -105,6 +119,7 @@ function showFindings(findings: readonly NamedFinding[], problems: number): void
         .join(', ') || 'nothing'
     }.`,
   );
+  for (const { Check, Detail } of at('ok')) if (Detail !== undefined) printLines([`  ${Check}: ${Detail}`]);
   if (at('skipped').length > 0) print('\nNot checked:');
   for (const { Check, Detail, Command } of at('skipped'))
     printLines([`  ${Check}: ${Detail}`, ...(Command === undefined ? [] : [`    ${Command}`])]);

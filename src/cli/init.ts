@@ -54,6 +54,7 @@ import {
   startCommand,
 } from './init/summary.ts';
 import { kindOfFile } from './machine/this-machine.ts';
+import { OFF_SITE_BACKUP } from './off-site/code.ts';
 import { print, quoteForShell } from './output.ts';
 import { parsePath } from './path-argument.ts';
 import { givenFlags } from './program.ts';
@@ -80,8 +81,8 @@ export function registerInit(program: Command): void {
     .addOption(
       new Option(
         '--as <kind>',
-        'set up a host of this kind instead of a server; see docs/deployment/hosts.md',
-      ).choices(kindNames),
+        'set up a machine of this kind instead of a server; see docs/deployment/hosts.md and docs/operations/off-site-backups.md',
+      ).choices([...kindNames, OFF_SITE_BACKUP]),
     )
     .addOption(new Option('--as-key-host').hideHelp().conflicts('as'))
     .option(
@@ -112,6 +113,7 @@ export function registerInit(program: Command): void {
     const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
     refuseArguments(command.args);
     const flags = givenFlags(command);
+    if (options.as === OFF_SITE_BACKUP) return (await import('./off-site/init.ts')).initBackupMachine(flags);
     const given = withoutFormerNames(
       readAnswers(
         Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),

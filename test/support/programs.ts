@@ -156,6 +156,7 @@ const sources = {
   'ssh-add': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'ssh-agent': { command: 'apt-get install openssh-client', conda: 'openssh' },
   'ssh-keygen': { command: 'apt-get install openssh-client', conda: 'openssh' },
+  sshd: { command: 'install micromamba, then npm run test:system', conda: 'openssh' },
   'systemd-nspawn': { command: 'apt-get install systemd-container' },
   'systemd-socket-activate': { command: 'apt-get install systemd' },
   swtpm: { command: 'apt-get install swtpm' },

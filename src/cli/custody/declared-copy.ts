@@ -38,6 +38,15 @@ export function pulledCopy(answer: string, { known, facts, at }: Context): Repla
   };
 }
 
+/**
+ * Returns the facts for a further machine with these holders. Other holders stay. Earlier declarations that
+ * the copy is erased, or has no data before some time, are withdrawn, because they were about other runs.
+ */
+export const addedCopy = (names: readonly string[], context: Context): Replacement => ({
+  instead: ['place', 'pruned'].map((fact) => ({ fact, place })),
+  facts: pulledCopy(names.join(), context).facts,
+});
+
 export function pulledSince(answer: string): Replacement {
   const time = Date.parse(answer);
   if (!/^\d{4}-\d\d-\d\d(?:T[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d))?$/.test(answer) || !(time <= Date.now()))

@@ -63,7 +63,7 @@ export function passUnless(...candidates: readonly (Finding | false)[]): Finding
 }
 
 /** A result cannot be empty, so a check that returns early has to state whether it passed or was skipped. */
-type Findings = Finding | readonly [Finding, ...Finding[]];
+export type Findings = Finding | readonly [Finding, ...Finding[]];
 export type Check = (checkup: Checkup) => Findings | Promise<Findings>;
 
 /** The code of the server that the command needs. */

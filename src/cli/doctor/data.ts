@@ -175,11 +175,13 @@ const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
   if (holdersIn(facts).length > 0)
     return skipped(
       'An off-site copy is declared, but this server cannot verify it.',
-      'systemctl status lockholm-pull  # on the machine that pulls the copy',
+      'lockholm doctor  # on the backup machine',
     );
   return note(
-    'Root on this machine can erase the data and its backup. Does another machine pull a copy? Set that up by docs/operations/off-site-backups.md, and declare who has it:',
-    command('custody', 'declare', '--pulled-copy', 'NAMES'),
+    'Root on this machine can erase the data and its backup. Set up an off-site backup: docs/operations/off-site-backups.md',
+    isBucketUrl(path)
+      ? `${command('custody', 'declare', '--pulled-copy', 'NAMES')}  # before the first pull`
+      : 'lockholm init --as off-site-backup  # on another machine',
   );
 };
 

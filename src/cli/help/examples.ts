@@ -14,6 +14,8 @@ init --restore /media/safe/lockholm --from /var/tmp/run --stolen
 init --as key-host --server 10.0.0.5 --recovery-folder /media/safe/key-host
 # Set up a key host for a server that already has data.
 init --as key-host --server 10.0.0.5 --recovery-folder /media/safe/key-host --existing-seal /media/old/seal
+# On another machine, set up an off-site backup.
+init --as off-site-backup --server keys.example.com --folder /mnt/copies
 # Add single sign-on to an existing server.
 init --sign-in https://id.example.com --sign-in-client lockholm --sign-in-operator us --administrators admins
 
@@ -127,6 +129,9 @@ machine mark-lost volume-host
 machine remove "$MACHINE_ID" --profile shop
 # Read the machine's code from standard input.
 machine add -
+# Enroll an off-site backup machine: first on the server, and then on that machine.
+machine add off-site-backup
+machine add server
 machine code
 # See which keys were used in the last week, and then revoke the servers' access.
 machine cut-off --dry-run --since 7d

@@ -130,7 +130,7 @@ export const machineQuestions: readonly Question[] = [
   {
     key: 'server',
     takes: '<addresses>',
-    text: 'with --as: the IP address of the server, or the addresses of its nodes, separated by commas',
+    text: 'with --as: the IP address of the server, or the addresses of its nodes, separated by commas; for an off-site backup, [USER@]HOST[:PORT] for SSH',
     parse: (answer: string) => networks(answer, '').join(),
   },
   {
@@ -221,7 +221,7 @@ export const questions: readonly Question[] = [
   {
     key: 'folder',
     takes: '<folder>',
-    text: 'install in this folder, for the current user (default: ~/lockholm-server, or system-wide for root; ~/lockholm-hsms for a tenant’s HSM host)',
+    text: 'install in this folder, for the current user (default: ~/lockholm-server, or system-wide for root; ~/lockholm-hsms for a tenant’s HSM host); for an off-site backup, the mount point of its disk',
     parse: path,
     applies: never,
   },

@@ -13,6 +13,7 @@ import { messageOf } from '../../base/errors.ts';
 import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
 import { actAsOwner, findOtherOwner } from '../../base/files/folder-owner.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { isCodeSecret, isCurrentKey, redeemCode } from '../../keys/hosts/admission.ts';
 import { type KeyFile, keyFileText, parseKeyFile, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { addressText } from '../../keys/hsm/client/address.ts';
@@ -29,6 +30,7 @@ import { DeclarationsFile } from '../custody/declarations-file.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure } from '../failure.ts';
 import { askHidden, askOnControllingTerminal, terminal } from '../hsm/prompt.ts';
 import { defaultPlaces, filesBeside, type Layout } from '../init/layout.ts';
+import { OFF_SITE_BACKUP } from '../off-site/code.ts';
 import { print, printNotice } from '../output.ts';
 import { recordChange } from '../partial-changes.ts';
 import { findSettingsFile } from '../settings-file.ts';
@@ -151,10 +153,12 @@ export function registerAdd(machine: Command): void {
   machine
     .command('add')
     .summary('Enroll a host, using the code that it printed')
-    .description('Enroll a host, using the code that it printed. Run this command on the server.')
+    .description(
+      'Enroll a host, using the code that it printed. Run this command on the server. To enroll an off-site backup machine, run machine add off-site-backup on the server, and then machine add server on the backup machine. Both prompt for the other machine’s code.',
+    )
     .argument(
       '<code>',
-      'the enrollment code (KIND@HOST:PORT/SECRET), or - to read it from standard input, which is safer',
+      `the enrollment code (KIND@HOST:PORT/SECRET), or - to read it from standard input, which is safer; or the word ${OFF_SITE_BACKUP} or server`,
     )
     .option(
       '--key-file <file>',
@@ -165,8 +169,24 @@ export function registerAdd(machine: Command): void {
       'for an HSM host: the availability zones whose new HSMs it runs, separated by commas',
     )
     .option('--account <id>', 'for an HSM host: the only account that may use it')
+    .option('--holder <names>', 'for an off-site backup: who administers the machine; us for your own staff')
+    .option('--holder-law <laws>', 'the jurisdiction of that holder, unless it is your own staff')
+    .option('--provider <name>', `for an off-site backup: its hosting provider, or ${OWN_HARDWARE}`)
+    .option('--provider-law <laws>', 'the jurisdiction of that provider')
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
-    .action(async (text, { keyFile, zones, account, config: flag }) => {
+    .action(async (text, options) => {
+      const { keyFile, zones, account, holder, holderLaw, provider, providerLaw, config: flag } = options;
+      const holders = { holder, 'holder-law': holderLaw, provider, 'provider-law': providerLaw };
+      if (text !== OFF_SITE_BACKUP && Object.values(holders).some((value) => value !== undefined))
+        throw refusal(`--holder, --provider and their laws are only for machine add ${OFF_SITE_BACKUP}.`);
+      // The operator types these words. If a code chose the role, a hostile machine could choose any role.
+      if (text === OFF_SITE_BACKUP || text === 'server') {
+        if ((keyFile ?? zones ?? account) !== undefined)
+          throw refusal('--key-file, --zones and --account are not for an off-site backup.');
+        if (text === 'server') return (await import('../off-site/add-server.ts')).addServer();
+        const { addBackupMachine } = await import('../off-site/add-backup-machine.ts');
+        return addBackupMachine(findSettingsFile(flag), holders);
+      }
       const code = parseCode(await readCodes(text));
       const given = {
         ...(keyFile !== undefined && { key: resolve(keyFile) }),

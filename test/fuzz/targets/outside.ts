@@ -1,11 +1,13 @@
 /**
- * What comes from other organisations' servers: identity providers, and the proxies of external key stores.
+ * What comes from other organisations' servers: identity providers, the proxies of external key stores, and
+ * off-site backup machines.
  */
 
 import { createPrivateKey, createPublicKey, hash, sign } from 'node:crypto';
 import { mock } from 'node:test';
 import type { Region } from '../../../src/base/ids.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
+import { parseEnrollmentCode } from '../../../src/cli/off-site/code.ts';
 import type { Engine } from '../../../src/keys/engine/protocol/messages.ts';
 import type { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
 import {
@@ -19,7 +21,7 @@ import {
 import { IssuerKeys } from '../../../src/server/services/sts/issuer-keys.ts';
 import { WebIdentityVerifier } from '../../../src/server/services/sts/web-identity.ts';
 import { NO_SIGN_IN } from '../../../src/server/settings/sign-in.ts';
-import { clientError, errorNamed, ofBytes, ofText, type Targets } from '../target.ts';
+import { clientError, errorNamed, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 
 const NOW = 1_800_000_000;
 const clock = { now: () => NOW * 1000 };
@@ -112,6 +114,11 @@ const proxyReply = (call: () => Promise<unknown>, seed: object, status = 200) =>
   );
 
 export const outsideTargets: Targets = {
+  'enrollment code of an off-site backup': ofText(
+    (text) => parseEnrollmentCode('server', text),
+    neverThrows,
+    `server:${'A'.repeat(43)}`,
+  ),
   'web identity token': ofText(authenticate, clientError, validToken),
   'header of a web identity token': ofBytes(
     (input) => authenticate(tokenOf(input, claims())),
