@@ -3,7 +3,15 @@ import { join } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { accessChecks } from './doctor/access.ts';
-import { type Check, type Checkup, type DoctorParts, examine, type Finding, type Findings, fault } from './doctor/check.ts';
+import {
+  type Check,
+  type Checkup,
+  type DoctorParts,
+  examine,
+  type Finding,
+  type Findings,
+  fault,
+} from './doctor/check.ts';
 import { connectionChecks } from './doctor/connections.ts';
 import { dataChecks, postgresChecks } from './doctor/data.ts';
 import { checkListeners } from './doctor/listen.ts';

@@ -28,7 +28,8 @@ const textLines = (path: string): readonly string[] => {
   const text = read(path);
   // The output of programs is not part of a document's text.
   // Neither is the value of a flag.
-  if (path.endsWith('.md')) return text.replace(/^```\n[\s\S]*?^```$|--provider nobody/gm, '').split('\n');
+  if (path.endsWith('.md'))
+    return text.replace(/^```\n[\s\S]*?^```$|--(?:provider|pulled-copy) nobody/gm, '').split('\n');
   return [...text.matchAll(/\/\*[\s\S]*?\*\/|(?<!:)\/\/[^\n]*/g)].flatMap(([comment]) => comment.split('\n'));
 };
 

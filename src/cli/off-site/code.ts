@@ -19,7 +19,9 @@ export const SSH_KEY_TYPE = 'ssh-ed25519';
 /** The encoding of an Ed25519 public key up to its point: RFC 8709, section 4. */
 const KEY_HEADER = Buffer.from(`\0\0\0\x0b${SSH_KEY_TYPE}\0\0\0\x20`, 'latin1');
 
-/** Returns the code for the line of a `.pub` file. Throws Failure, which names `file`, for another key type. */
+/**
+ * Returns the code for the line of a `.pub` file. Throws Failure, which names `file`, for another key type.
+ */
 export function formatEnrollmentCode(issuer: CodeIssuer, publicKey: string, file: string): string {
   const key = parseSshKey(publicKey);
   if (!key?.text.startsWith(`${SSH_KEY_TYPE} `)) throw new Failure(`${file} is not an Ed25519 key.`);

@@ -1,6 +1,6 @@
 /**
- * The commands of docs/operations/off-site-backups.md, between a server from `init` and a backup machine, with
- * the real sshd, rsync and users. Only systemctl is replaced. The tests run in their order.
+ * The commands of docs/operations/off-site-backups.md, between a server from `init` and a backup machine,
+ * with the real sshd, rsync and users. Only systemctl is replaced. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { realpathSync } from 'node:fs';
