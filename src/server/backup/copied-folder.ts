@@ -1,9 +1,10 @@
 /**
- * Keeps a copy of a data folder from continuing the repository while its original is off.
+ * Prevents a copy of a data folder from writing to the backup repository while the original server is
+ * stopped.
  *
- * Such a copy has every point, so its history looks exactly like that of a folder that was moved. The
- * difference is that a move leaves nothing behind. So each point records the path of its data folder. A
- * server that starts under another path checks whether the original is still there.
+ * Such a copy has the state of every recovery point, so its history looks exactly like that of a folder that
+ * was moved. The difference is that a move leaves nothing behind. So each point records the path of its data
+ * folder. A server that starts under another path checks whether the original is still there.
  */
 import { readFile, stat } from 'node:fs/promises';
 import { nodePath, storePath } from '../../base/files/data-files.ts';

@@ -1,38 +1,51 @@
 /**
- * Everything in which the backup of a single server differs from that of a node. The front supplies it as
- * part of its `Deployment`: ../front/backup-deployments.ts. `data` is always the front's data folder.
+ * The backup behavior that differs between a single server and a node of a high-availability cluster. The API
+ * process supplies it as part of its `Deployment`: see ../front/backup-deployments.ts. In every method,
+ * `data` is the data folder of the API process.
  */
 
 import type { Leader } from '../platform/database/leader.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 
 export interface BackupDeployment {
-  /** Returns the name that marks this front's lone snapshots, if other fronts can write some too. */
+  /**
+   * Returns the name that marks this API process's on-demand backups, if other API processes can write some
+   * too.
+   */
   snapshotOwner(node: string): string | undefined;
-  /** Whether another front may be writing a lone snapshot. */
+  /** Whether another API process may be writing an on-demand backup. */
   isSnapshotRunningElsewhere(rows: Rows): Promise<boolean>;
-  /** Calls `recover`, which records interrupted lone snapshots, whenever a crash may have left one. */
+  /** Calls `recover`, which records interrupted on-demand backups, whenever a crash may have left one. */
   recoverSnapshots(
     recover: () => Promise<void>,
     front: { readonly leader: Leader; readonly closing: AsyncDisposableStack },
   ): Promise<void>;
 
-  /** Whether the data folder records that the server was found behind its repository. */
+  /**
+   * Whether the data folder records that the server is in recovery mode, because it was found to be behind
+   * its repository.
+   */
   isHeld(data: string): boolean;
-  /** Makes `isHeld` true, unless holds are kept elsewhere. See `storeHold` in stored-hold.ts. */
+  /**
+   * Records recovery mode, so that `isHeld` returns true. Nodes store that state in their database instead.
+   * See `storeHold` in stored-hold.ts.
+   */
   hold(data: string, time: number): void;
-  /** Whether a failover has lost the point with this hash, and that loss was recorded. */
+  /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */
   isRecordedLoss(rows: Rows, hash: string): Promise<boolean>;
   /** Returns the repository that the leader last reported, and when, in milliseconds since the epoch. */
   leaderProgress(rows: Rows): Promise<{ readonly path: string | null; readonly time: number } | undefined>;
-  /** Whether another front can promote the server, or resume an account, while this one starts. */
+  /** Whether another API process can promote the server, or resume an account, while this one starts. */
   readonly othersMayPromote: boolean;
 
   /** Whether the disk of the data is so full that deleted content must not wait for the backup. */
   isDiskNearlyFull(data: string): boolean;
   /** Whether the loss of one disk would take both the data and the repository at `path`. */
   sharesDiskWithData(path: string, data: string): boolean;
-  /** Whether content is in the data folder unless it is in a bucket, and so is no later state's concern. */
+  /**
+   * Whether content that is not in a bucket is in this server's own data folder, where no successor can
+   * depend on it.
+   */
   readonly hasOwnContent: boolean;
   /** Whether the bundles of the log's tree are files in the data folder. */
   readonly hasTileFiles: boolean;
@@ -43,8 +56,11 @@ export interface BackupDeployment {
   readonly briefWaitMs: number;
   /** How long a point may make no progress before the repository counts as down, in milliseconds. */
   readonly idleMs: number;
-  /** Whether a stop of this front also ends the writes to volumes and HSMs, because no other serves them. */
+  /**
+   * Whether a stop of this API process also ends the writes to volumes and HSMs, because no other serves
+   * them.
+   */
   readonly stopsClients: boolean;
-  /** Whether a front without a repository takes part in hand-overs, because another may have one. */
+  /** Whether an API process without a repository takes part in hand-overs, because another may have one. */
   readonly handsOverWithoutRepository: boolean;
 }

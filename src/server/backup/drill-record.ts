@@ -1,6 +1,6 @@
 /**
- * The result of the last `lockholm backup drill`, in the data folder (docs/internals/formats/store.md). It
- * has only counts.
+ * Stores the result of the last restore drill (`lockholm backup drill`) in the data folder. The record has
+ * counts, but no names of keys or objects. Format: docs/internals/formats/store.md.
  */
 
 import { join } from 'node:path';

@@ -1,10 +1,18 @@
+/**
+ * The errors of backups and restores, and `catch` handlers that separate damaged files from other failures.
+ */
+
 import { messageOf } from '../../base/errors.ts';
 
 /**
- * `damaged`: the backup changed after it was written. `newer`: a later version of Lockholm wrote it.
- * `target`: the destination cannot be used. `behind`: the repository has states that the server never had.
- * `unavailable`: an input cannot be read. `seal`: it is encrypted for another seal.
- * `older`: the recovery point is from before the previous release.
+ * The cause of a BackupError:
+ * - `damaged`: the backup changed after it was written.
+ * - `older`: the recovery point is from before the previous release.
+ * - `newer`: a later version of Lockholm wrote the backup.
+ * - `target`: the destination cannot be used.
+ * - `behind`: the repository has states that the server never had.
+ * - `unavailable`: an input cannot be read.
+ * - `seal`: the backup is encrypted for another seal.
  */
 export type BackupErrorCode = 'damaged' | 'older' | 'newer' | 'target' | 'behind' | 'unavailable' | 'seal';
 
@@ -28,7 +36,7 @@ export const damagedBackup = (backup: string, why: string): BackupError =>
 export const damagedFile = (name: string): BackupError => new BackupError('damaged', `${name} is damaged`);
 export const missingFile = (name: string): BackupError => new BackupError('damaged', `${name} is missing`);
 
-/** A file of the repository is damaged or missing, and a new snapshot may stand in for it. */
+/** A file of the repository is damaged or missing, and a new snapshot may make the file unnecessary. */
 export class FileDamage extends BackupError {
   readonly file: string;
   constructor(file: string, message = damagedFile(file).message) {
@@ -67,7 +75,7 @@ export const changedPoints = (): BackupError =>
  * The repository has a point that this server lacks, so the server may be missing revocations.
  *
  * `isProven` is false if a wrong `--backup` or a forged point would cause the same error. In that case, a
- * single server stores a hold only if it has custodians.
+ * single server stays in recovery mode across restarts only if it has custodians.
  */
 export class OutdatedError extends BackupError {
   readonly isProven: boolean;
@@ -93,6 +101,9 @@ export class RolledBackError extends OutdatedError {
   }
 }
 
-/** Whether the point may come from a successor, but could equally come from a drill or be forged. */
+/**
+ * Whether the error is about a point that may come from a successor of this server, but could equally come
+ * from a restore drill or be forged.
+ */
 export const isUnprovenSuccessor = (error: unknown): error is OutdatedError =>
   error instanceof OutdatedError && !error.isProven && !(error instanceof RolledBackError);

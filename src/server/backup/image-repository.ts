@@ -1,4 +1,7 @@
-/** Lets CloudHSM see and read the images of its clusters in the repository. */
+/**
+ * Gives the CloudHSM service read access to the images (backups) of its HSM clusters in the backup
+ * repository.
+ */
 import { ServiceError } from '../../base/errors.ts';
 import { FairQueue } from '../../base/scheduling/fair-queue.ts';
 import type { ImageRepository } from '../services/cloudhsm/index.ts';
@@ -41,7 +44,10 @@ export function imageRepository(
   };
 }
 
-/** Reads the whole copy, because its checksum is at its end. */
+/**
+ * Returns `size` bytes of a copy, starting at `at`. It reads the whole copy, because the checksum is at the
+ * end.
+ */
 async function readPart(repository: Repository, copy: string, at: number, size: number): Promise<Buffer> {
   const parts: Buffer[] = [];
   await readCopy(repository, copy, (chunk, offset) => {

@@ -1,4 +1,7 @@
-/** Backups and restores (docs/operations/backup-and-restore.md). */
+/**
+ * Registers the backup subsystem with the server: its tables, its health problems, and its operator
+ * operations. README.md describes the design, and docs/operations/backup-and-restore.md the usage.
+ */
 
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { backedUpPoolTable } from '../services/ec2/index.ts';

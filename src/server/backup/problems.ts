@@ -1,4 +1,6 @@
-/** The problems of backups, and of a server that was restored from one. */
+/**
+ * Detects the health problems of the backup and of a restored server, for `lockholm status` and the alerts.
+ */
 
 import { existsSync } from 'node:fs';
 import { replacedPath } from '../../base/files/data-files.ts';
@@ -22,7 +24,8 @@ interface BackupState {
 }
 
 /**
- * A repository gets a point every minute, even if nothing changes. A daily snapshot may be two hours late.
+ * The age at which a backup counts as stale. A repository gets a recovery point every minute, even if nothing
+ * changes. A daily snapshot may be two hours late.
  */
 const STALE_MS = { repository: 3_600_000, snapshot: 26 * 3_600_000 };
 
@@ -58,7 +61,8 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
         'The server is in recovery mode, because its data was rolled back or is a copy. Serving that data could lose keys and permissions, or bring back revoked ones.',
       advice:
         'Run `lockholm recover`, which shows what was lost and how to continue. If this is a copy that was started by mistake, stop it.',
-      // A held front reports this itself, before it has its parts (server/front/held.ts).
+      // In recovery mode, the API process reports this itself, before the monitor exists
+      // (server/front/held.ts).
       detect: () => undefined,
     },
     VolumeBackupStale: {

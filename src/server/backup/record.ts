@@ -10,6 +10,8 @@ import type { ClusterImage } from '../services/cloudhsm/index.ts';
 import type { Point } from './repository/point.ts';
 
 /**
+ * The record of one backup.
+ *
  * A backup may contain any row and any content that the server had from `created` to `completed`, and nothing
  * else. The record must never understate that. So it is updated before data is added to the backup, and after
  * data is removed. Times are milliseconds since the epoch.
@@ -17,7 +19,7 @@ import type { Point } from './repository/point.ts';
 export interface BackupRecord {
   readonly id: string;
   /**
-   * Absent for a lone snapshot. `unknown` is a placeholder for backups whose records a rollback may have
+   * Absent for an on-demand backup. `unknown` is a placeholder for backups whose records a rollback may have
    * lost.
    */
   readonly kind?: 'repository' | 'unknown';
@@ -25,13 +27,13 @@ export interface BackupRecord {
   readonly path: string;
   readonly status: 'Running' | 'Complete' | 'Failed' | 'Deleted';
   /**
-   * For a repository, the time of its oldest point. If it has a `provider`, this stays the time of its first
-   * point, because the provider may keep what was pruned.
+   * For a repository, the time of its oldest recovery point. If it has a `provider`, this stays the time of
+   * its first point, because the provider may keep what was pruned.
    */
   readonly created: number;
   /** Absent while later states may still be added. */
   readonly completed?: number;
-  /** Absent if the backup holds nothing. */
+  /** The domain keys and HSM images in the backup. Absent if the backup is empty. */
   readonly holds?: BackupFacts;
   /** A repository's retention in days, and the number of its oldest point. */
   readonly days?: number;
@@ -39,29 +41,32 @@ export interface BackupRecord {
   /** The latest generation of the seal that has written a point. It is absent before the first rotation. */
   readonly seal?: number;
   /**
-   * The timeline that wrote to the repository last, and the number of its first point. It is absent until a
-   * restored server writes.
+   * The timeline that wrote to the repository last, and the number of its first point. A timeline is the
+   * history since a restore (`Point.timeline`). The field is absent until a restored server writes.
    */
   readonly timeline?: Readonly<{ id: string; from: number }>;
   /** Set if the server has written to another repository since. */
   readonly isLeft?: true;
-  /** Names the store, if it is or was in a bucket. Its provider may keep whatever it was ever sent. */
+  /**
+   * The name of the S3 store, if the backup is or was in a bucket. The store's provider may keep everything
+   * that it was ever sent.
+   */
   readonly provider?: string;
   /** Set once its bucket was seen to have versioning, as every locked bucket has. */
   readonly keepsVersions?: true;
   readonly deleted?: Deletion;
   readonly failure?: string;
-  /** On several nodes, the node that writes a lone snapshot, and its host. */
+  /** In a high-availability cluster, the node that writes an on-demand backup, and its host. */
   readonly writer?: Readonly<Record<'node' | 'host', string>>;
-  /** What a complete lone snapshot lacks. */
+  /** What a complete on-demand backup lacks. */
   readonly losses?: readonly string[];
-  /** The time in which a repository has points that lack content because it was full. */
+  /** The period in which some points lack content, because the repository was full. */
   readonly incomplete?: Readonly<{ from: number; to: number }>;
 }
 
 export interface BackupFacts {
   readonly domainKeys: readonly number[];
-  /** For each HSM cluster with images in the backup, whether the seal opens any of those images. */
+  /** For each HSM cluster with images in the backup, whether the seal can decrypt any of those images. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
   /** The same for clusters on other machines, by `<cluster id> <machine id> <target>`. */
   readonly remoteImages?: Readonly<Record<string, RemoteImages>>;
@@ -72,11 +77,12 @@ export interface RemoteImages extends Omit<NonNullable<ClusterImage['remote']>, 
   readonly clusterId: string;
   /** When the oldest remaining image was made, in milliseconds since the epoch. */
   readonly since: number;
-  /** Whether the seal of that machine opens any of them. */
+  /** Whether the seal of that machine can decrypt any of the images. */
   readonly hostOpens: boolean;
   /**
-   * The values that pruning has given `since`, oldest first, each with the time of the first point that it
-   * kept. No point from that time on has an older image. A pulled copy may still have the pruned points.
+   * The history of `since`, oldest first. Each pruning adds the time of the first point that it kept, and the
+   * new value of `since`. No point from that time on has an older image. An off-site backup may still have
+   * the pruned points.
    */
   readonly prunings?: readonly Pruning[];
 }
@@ -85,7 +91,10 @@ type Pruning = readonly [time: number, since: number];
 
 const MAX_PRUNINGS = 32;
 
-/** A full list loses every second item, which can only make an image count as older. */
+/**
+ * Records a pruning. If the history is full, every second entry is dropped, which can only make an image
+ * count as older.
+ */
 function withPruning(images: RemoteImages, time: number, since: number): RemoteImages {
   const { prunings: all = [] } = images;
   if (all.at(-1)?.[1] === since) return images;
@@ -120,7 +129,7 @@ export function newBackupId(now: number): string {
   return `${time}-${randomUUID().slice(0, 8)}`;
 }
 
-/** Adds what a point holds to a record. */
+/** Returns the record with the domain keys and HSM images of a point added. */
 export function withPoint(
   record: BackupRecord,
   point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },

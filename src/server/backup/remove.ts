@@ -1,4 +1,4 @@
-/** Removes the files of a backup where they were written. */
+/** Deletes the files of a backup from the folder to which they were written. */
 
 import { lstat } from 'node:fs/promises';
 import { isRefusedBySandbox } from '../../base/processes/confined.ts';
@@ -33,7 +33,10 @@ export async function removeBackup({ id, path }: Pick<BackupRecord, 'id' | 'path
   await removeRepository(path);
 }
 
-/** Returns undefined for a symbolic link, because removing the link would leave the backup. */
+/**
+ * Returns the id of the backup in the folder `path`, if there is one. Returns undefined for a symbolic link,
+ * because removing the link would leave the backup.
+ */
 export async function backupIdAt(path: string): Promise<string | undefined> {
   try {
     if (!(await lstat(path)).isDirectory()) return undefined;

@@ -1,9 +1,9 @@
 /**
  * Rolls a single server forward, by replacing its data with a restore of its repository.
  *
- * `lockholm recover` restores into `recovering/ready`. The next front swaps that with the current data before
- * it opens anything. Each step is a rename, so after a kill the next start continues the swap. The replaced
- * data is kept, because it may have objects that are in no point.
+ * `lockholm recover` restores into `recovering/ready`. The next API process swaps that with the current data
+ * before it opens anything. Each step is a rename, so after a kill the next start continues the swap. The
+ * replaced data is kept, because it may have objects that are in no recovery point.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readlink, rename, rm } from 'node:fs/promises';
@@ -11,7 +11,9 @@ import { join } from 'node:path';
 import { replacedPath } from '../../base/files/data-files.ts';
 import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
 
-/** These are the server's state. The seal, certificates, settings and locks stay. */
+/**
+ * Matches the entries of the data folder that are replaced. The seal, certificates, settings and locks stay.
+ */
 const STATE =
   /^(?:lockholm\.db.*|node|journal|tiles|objects|volumes|volume-captures|hsm|hsm-.*|unsaved-keys\.json)$/;
 
@@ -19,11 +21,11 @@ export const recoveringPath = (data: string): string => join(data, 'recovering')
 export const readyPath = (data: string): string => join(recoveringPath(data), 'ready');
 const movingPath = (data: string): string => join(recoveringPath(data), 'moving');
 
-/** While this is true, the data folder may lack any part of its state. */
+/** Whether a swap is pending or in progress. If so, the data folder may lack any part of its state. */
 export const isReplacing = (data: string): boolean =>
   existsSync(readyPath(data)) || existsSync(movingPath(data));
 
-/** Does nothing unless an exchange is due. The caller MUST hold the lock of the data folder. */
+/** Swaps in the restored data, if any is waiting. The caller MUST hold the lock of the data folder. */
 export async function replaceData(data: string): Promise<void> {
   if (!isReplacing(data)) return;
   if (existsSync(readyPath(data))) {
@@ -45,13 +47,15 @@ async function moveEntries(from: string, to: string, isMoved: (name: string) => 
   for (const folder of [to, from]) await syncFolder(folder);
 }
 
-/** The sandbox forbids moving a symbolic link, so a file with its target takes its place. */
+/**
+ * Replaces a symbolic link with a file that contains its target, because the sandbox forbids moving links.
+ */
 async function recordLink(link: string, to: string): Promise<void> {
   await replaceFileDurably(`${to}.link`, `${await readlink(link)}\n`, 0o600);
   await rm(link);
 }
 
-/** Returns warnings for custody reports. */
+/** Returns a warning for the custody report if replaced data is still on disk. */
 export const replacedWarnings = (data: string): readonly string[] =>
   existsSync(replacedPath(data))
     ? [

@@ -1,9 +1,10 @@
 /**
- * Connects backups with the store, the journal and the services.
+ * Creates the backup when the API process starts, and connects it with the store, the journal and the
+ * services.
  *
  * A backup reads from almost every part of the server, and those parts must not delete what it has yet to
  * copy. This file collects them into one `BackupSource`, and creates the writers: one for the repository, and
- * one for lone snapshots. In return the server gets `mayRemove`, to ask before it deletes content, and
+ * one for on-demand backups. In return the server gets `mayRemove`, to ask before it deletes content, and
  * `start`, which rejects if the server is behind its repository.
  */
 
@@ -52,7 +53,7 @@ import type { SessionParts } from './write/own-head.ts';
 import { readOwnHead } from './write/own-head.ts';
 import type { BackupSource } from './write/source.ts';
 
-/** This allows for the difference between the clocks of two nodes. */
+/** How long the leader's published progress counts as recent. It allows for clock skew between nodes. */
 const RECENT_MS = 150_000;
 
 interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'deployment'> {
@@ -79,14 +80,17 @@ interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'deploy
   readonly hsmHost: Pick<HsmHosts, 'local'>;
 }
 
-/** The backup of a front. */
+/** The backup of an API process. */
 export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
   readonly cleanStop: CleanStop;
   /** Undefined if the server has no repository. */
   readonly copies: BackupCopies | undefined;
-  /** The leader's work, which MUST NOT begin before the server is promoted. */
+  /**
+   * The leader's job that restores volumes onto a replacement host. It MUST NOT begin before the server is
+   * promoted.
+   */
   readonly fillReplacementHosts: LeaderWork;
-  /** Rejects with BackupError if the server is behind its repository. */
+  /** Starts the continuous backup. Rejects with BackupError if the server is behind its repository. */
   start(): Promise<void>;
   /** Whether content may be removed, because no backup still has to copy it. */
   mayRemove(): Promise<boolean>;
@@ -123,7 +127,8 @@ export async function repositoryBucket(
 }
 
 /**
- * Creates the writers of the repository and of lone snapshots. The repository is not touched before `start`.
+ * Creates the writers of the repository and of on-demand backups. The repository is not touched before
+ * `start`.
  */
 export async function bindBackup(front: BackupStart): Promise<BoundBackup> {
   const { settings, live, log, clock, closing, rows, deployment, events, volumeHost } = front;
@@ -280,7 +285,7 @@ function writerParts(
       const hasCustodians = domain.inForce.rulesSerial > 0;
       const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
       if (isLasting) hold(front, error, standing);
-      // The supervisor restarts the front, which is then held, or refuses to start.
+      // The supervisor restarts the API process, which then enters recovery mode, or refuses to start.
       if (standing.isStarted) process.exit(1);
     },
   };
@@ -330,14 +335,14 @@ function hold(
   }
 }
 
-/** Rejects like `readOwnHead`, and writes nothing. */
+/** Compares the server with its repository. Rejects like `readOwnHead`, and writes nothing. */
 function compare(parts: SessionParts, closing: AsyncDisposableStack, signal: AbortSignal): Promise<unknown> {
   const child = closing.adopt(repositoryProcess(parts), (open) => open.kill());
   return readOwnHead(accessThrough(child, signal), parts);
 }
 
 async function requireUpToDate(front: BackupStart, { refusal }: Standing): Promise<void> {
-  // A wrong `--backup` on one node must not hold those that serve with the right one.
+  // A wrong `--backup` on one node must not put the nodes with the right setting into recovery mode.
   if (isUnprovenSuccessor(refusal) && (await differsFromLeader(front)))
     throw new BackupError('behind', refusal.message);
   if (refusal !== undefined) throw refusal;

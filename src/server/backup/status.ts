@@ -32,9 +32,11 @@ export const backupStatusShape = structure(
     NewestPoint: text,
     /** A restore would give each volume all its writes up to this time. */
     VolumesAsOf: text,
-    /** The number of points whose content is still being copied. */
+    /** The number of recovery points whose content is still being copied. */
     IncompletePoints: count,
-    /** The bytes that rekeys and migrations may add before they pause. Absent if no limit is known. */
+    /**
+     * The bytes that re-encryptions and migrations may add before they pause. Absent if no limit is known.
+     */
     BulkSpace: count,
     NotBackedUp: listOf(text),
     /** Whether the server was restored and has not been promoted. */

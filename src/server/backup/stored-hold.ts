@@ -1,7 +1,7 @@
 /**
- * Keeps a single server out of service once it was found behind its repository. Otherwise one operator could
- * name a new repository, or none, and revoked rights would work again. Only a restore ends the hold, and that
- * needs the custodians.
+ * Persists recovery mode for a single server that was found to be behind its backup repository. Otherwise one
+ * operator could configure a new repository, or none, and revoked permissions would work again. Only a
+ * restore ends recovery mode, and that needs the approval of the custodians.
  */
 import { existsSync, writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
@@ -19,22 +19,22 @@ const REPOSITORY_MS = 30_000;
 export const isHeld = (data: string): boolean => existsSync(holdPath(data));
 
 /**
- * Stores the hold. `time` is the time of the server's state, in milliseconds since the epoch. The function is
- * synchronous, because the caller exits at once.
+ * Writes the file that keeps the server in recovery mode. `time` is the time of the server's state, in
+ * milliseconds since the epoch. The function is synchronous, because the caller exits at once.
  */
 export function storeHold(data: string, time: number): void {
   if (isHeld(data)) return;
   try {
     writeFileSync(holdPath(data), `${time}\n`, { mode: 0o600, flush: true });
   } finally {
-    // A full disk leaves an empty file, which holds the server too.
+    // A full disk leaves an empty file, which has the same effect.
     syncFolderNow(data);
   }
 }
 
 /**
- * Always rejects with BackupError `behind`. If `comparison` fails with that code too, its error is used,
- * because it names the point to roll forward to.
+ * Refuses to start in recovery mode: always rejects with BackupError `behind`. If `comparison` fails with
+ * that code too, its error is used, because it names the point to roll forward to.
  */
 export async function refuseHeld(comparison: Promise<unknown> | undefined): Promise<never> {
   await Promise.race([comparison, delay(REPOSITORY_MS, undefined, { ref: false })]).catch(
@@ -49,7 +49,9 @@ export async function refuseHeld(comparison: Promise<unknown> | undefined): Prom
   );
 }
 
-/** Makes the next front treat the data as restored to an earlier time, so that it suspends all accounts. */
+/**
+ * Makes the next API process treat the data as restored to an earlier time, so that it suspends all accounts.
+ */
 export async function keepHeldData(data: string): Promise<void> {
   // The file is empty if the disk was full.
   const time = Number(await readFile(holdPath(data), 'utf8')) || 0;

@@ -1,4 +1,7 @@
-/** Checks a repository in a bucket. Without the seal, only the hashes of its ciphertext can be checked. */
+/**
+ * Implements `lockholm backup verify` for a repository in an S3 bucket. Without the seal, only the hashes of
+ * its ciphertext can be checked.
+ */
 
 import { printable } from '../../base/text/printable.ts';
 import { BucketError } from '../platform/bucket/errors.ts';
@@ -17,8 +20,8 @@ const NUMBERED = /^(?:points|snapshots|content|ranges|clusters|start|end)\/\d{12
 const MAX_NAMED = 1000;
 
 /**
- * Checks the hashes, and that no point is missing. Without the seal, it cannot read the times of points, or
- * which objects they need.
+ * Checks the hashes, and that no recovery point is missing. Without the seal, it cannot read the times of
+ * points, or which objects they need.
  */
 export async function verifyCiphertext(client: ObjectStore, progress?: Progress) {
   const keys = { list: (folder: string) => listKeys(client, folder) };
@@ -51,7 +54,8 @@ export async function verifyCiphertext(client: ObjectStore, progress?: Progress)
 }
 
 /**
- * Checks everything that the seal opens. For the points of an earlier seal, it checks only the ciphertext.
+ * Checks everything that the seal can decrypt. For the points of an earlier seal, it checks only the
+ * ciphertext.
  */
 export async function verifyBucket(
   client: ObjectStore,

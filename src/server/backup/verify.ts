@@ -1,6 +1,6 @@
 /**
- * Checks every retained file of a repository against its hash. Only a server with the seal can check the
- * MACs.
+ * Implements `lockholm backup verify`: checks every retained file of a repository against its hash. Only a
+ * server with the seal can check the MACs.
  */
 
 import { PARTITIONS, SpillFile } from '../../base/files/spill-file.ts';
@@ -31,7 +31,7 @@ import { verifyChanges } from './volumes/verify.ts';
 
 export interface VerifyResult {
   readonly points: number;
-  /** The times of the oldest and the newest point, in milliseconds since the epoch. */
+  /** The times of the oldest and the newest recovery point, in milliseconds since the epoch. */
   readonly from: number;
   readonly to: number;
   /** One message for each damaged or missing file. */

@@ -1,5 +1,6 @@
 /**
- * What the console's page is told before sign-in, at /console.json. It is public, so it MUST hold no secret.
+ * The configuration that the web console loads from /console.json before sign-in. It is public, so it MUST
+ * NOT contain a secret.
  */
 export interface ConsoleConfig {
   /** Empty if every Region is served. */
@@ -7,7 +8,8 @@ export interface ConsoleConfig {
   /** Present if users can sign in by OpenID Connect. */
   readonly oidc?: OidcConfig;
   /**
-   * The shell line that makes `lockholm` run. Present if a clone serves the console to its own machine only.
+   * The shell command that puts `lockholm` on the PATH. Present only if the server runs from a source
+   * checkout, and the console listens on loopback.
    */
   readonly exports?: string;
 }

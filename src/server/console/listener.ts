@@ -1,6 +1,6 @@
 /**
- * The console's listener. It is an origin of its own, so that pages stored in buckets cannot reach into the
- * console.
+ * Starts the web console's listener. It has its own origin, so that HTML pages stored in buckets cannot
+ * access the console.
  */
 
 import type { HttpHead } from '../../base/net/http-head.ts';
@@ -18,7 +18,7 @@ import { consoleProtocols } from './protocols.ts';
 import { ConsoleSite, securityHeaders } from './site.ts';
 
 export interface RunningConsole {
-  /** Where browsers reach it. */
+  /** The URL at which browsers reach the console. */
   readonly url: string;
   readonly listener: HttpListener;
 }
@@ -35,7 +35,7 @@ export async function startConsole(
   roles: Protocol,
 ): Promise<RunningConsole | undefined> {
   const { consoleListen, consoleUrl, listen } = live.current;
-  // A server on any free port shares its machine with others, so it takes no fixed port unasked.
+  // A server on any free port shares its machine with others, so it does not take a fixed port by default.
   if (consoleListen === 'off' || (consoleListen === null && listen.port === 0)) return undefined;
   const address = consoleListen ?? CONSOLE_ADDRESS;
   // The paths of this machine are of no use on another one, and are not published to it.

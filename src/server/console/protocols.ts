@@ -1,4 +1,7 @@
-/** Narrows the API to what the console's origin may carry (docs/internals/decisions/console.md). */
+/**
+ * Restricts the API on the web console's origin to the requests that the console needs
+ * (docs/internals/decisions/console.md).
+ */
 import { accessDenied, ServiceError } from '../../base/errors.ts';
 import type { HttpHead } from '../../base/net/http-head.ts';
 import type { Protocol, Reply, Route } from '../platform/api/protocol.ts';
@@ -8,7 +11,10 @@ import { CONSOLE_TOKEN } from '../platform/auth/sigv4/console-keys.ts';
 import { isPresigned } from '../platform/auth/sigv4/presigned.ts';
 import type { ServiceDefinition } from '../platform/service/definition.ts';
 
-/** A browser never sends this header when it follows a link, submits a form or loads a frame. */
+/**
+ * Whether the request is signed in its Authorization header. A browser never sends this header when it
+ * follows a link, submits a form or loads a frame.
+ */
 const isSignedInHeader = (head: HttpHead): boolean =>
   head.get('authorization')?.startsWith('AWS4-HMAC-SHA256 ') === true && !isPresigned(head);
 
@@ -16,8 +22,8 @@ const notServed = (what: string): ServiceError =>
   accessDenied(`The console's address does not serve ${what}. Send this request to the API's address.`);
 
 /**
- * The writer of an object chooses its headers. With them, a browser could render, decompress or cache the
- * content.
+ * Makes a response a plain download. The writer of an object chooses its headers. With them, a browser could
+ * render, decompress or cache the content.
  */
 function asDownload({ headers = [], ...reply }: Reply): Reply {
   const range = headers.filter((_, i) => headers[i - (i % 2)]?.toLowerCase() === 'content-range');

@@ -8,7 +8,7 @@ import { programFolder } from '../../base/program-file.ts';
 import type { Reply } from '../platform/api/protocol.ts';
 import type { ConsoleConfig } from './config.ts';
 
-/** The same path in a clone and in an installation. */
+/** The folder of the built files, which is the same in a source checkout and in an installation. */
 const BUILT = join(programFolder, '..', 'console', 'dist');
 const INDEX = '/index.html';
 const TYPES: Readonly<Record<string, string>> = {
@@ -18,7 +18,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** `connect-src` is last, so that a source can be appended. */
+/** The Content Security Policy. `connect-src` is last, so that a source can be appended. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -58,7 +58,10 @@ const text = (status: number, body: string): Reply => ({
   headers: ['Cache-Control', 'no-store'],
 });
 
-/** The header `Refresh` would not reload an address with a fragment, such as a sign-in link. */
+/**
+ * A script that reloads the page. The header `Refresh` would not reload an address with a fragment, such as a
+ * sign-in link.
+ */
 const RELOAD = '/assets/reload.js';
 const reload: Reply = {
   ...text(200, 'setTimeout(() => location.reload(), 3000);'),
@@ -75,15 +78,17 @@ const notBuilt: Reply = {
 };
 
 /**
- * A script can read no other header of its own page than Server-Timing, and the other page can hide its
- * Referer.
+ * Whether another site has navigated to the console. The server reports this in Server-Timing, the only
+ * header of its own page that a script can read. The Referer is not enough, because the other site can hide
+ * it.
  */
 const isFromOtherPage = (head: HttpHead): boolean => head.get('sec-fetch-site')?.endsWith('-site') === true;
 
+/** Answers requests for the console's page, assets and configuration. */
 export class ConsoleSite {
   readonly #config: () => ConsoleConfig;
   #files = new Map<string, BuiltFile>();
-  /** When the index was written. In a clone, a new build can appear at any time. */
+  /** When the index was written. In a source checkout, a new build can appear at any time. */
   #builtAt: number | undefined;
 
   constructor(config: () => ConsoleConfig) {

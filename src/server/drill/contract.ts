@@ -1,4 +1,7 @@
-/** The input and the result of a drill, and of the copy for a retrieval. */
+/**
+ * The options and results of a restore drill (`lockholm backup drill`) and of a retrieval (`lockholm backup
+ * retrieve`). Both work on a temporary restored copy of the server.
+ */
 import type { FindShares } from '../../keys/seal/backup-key.ts';
 import type { DrillCounts } from '../backup/drill-record.ts';
 import type { BucketRow } from '../services/s3/index.ts';
@@ -14,7 +17,7 @@ export interface DrillOptions {
 export interface DrillResult extends DrillCounts {
   readonly passed: boolean;
   readonly repository: string;
-  /** The time of the restored point, in milliseconds since the epoch. */
+  /** The time of the restored recovery point, in milliseconds since the epoch. */
   readonly restoredTo: number;
   /** The number of losses that the restore found in what was backed up. */
   readonly losses: number;
@@ -23,7 +26,7 @@ export interface DrillResult extends DrillCounts {
 }
 
 export interface RetrievalOptions extends DrillOptions {
-  /** The last point up to this time is used, in milliseconds since the epoch. */
+  /** The newest point at or before this time is used. In milliseconds since the epoch. */
   readonly at: number;
   readonly bucket: string;
   /** The key of one object, a prefix that ends with a slash, or empty for the whole bucket. */

@@ -1,4 +1,7 @@
-/** The restored copy on which a drill and a retrieval work. It reaches nothing live, and is then removed. */
+/**
+ * Restores a backup into a temporary folder, and starts a server on that copy, for a restore drill or for the
+ * retrieval of objects. The copy has no access to the live database or hosts, and is removed afterwards.
+ */
 
 import { statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,8 +24,9 @@ import type { Supervisor, SupervisorOptions } from '../supervisor/supervisor-opt
 import type { DrillOptions } from './contract.ts';
 
 /**
- * The scratch folder may share its disk with the live server. A copy leaves it a tenth, or this if that is
- * less. Below half as much, the server removes deleted content without waiting for its backup.
+ * The most free space that a copy must leave on the scratch disk, which the live server may share. A copy
+ * leaves a tenth of the disk or this amount, whichever is less. Below half of that, the live server removes
+ * deleted content without waiting for its backup.
  */
 const RESERVED_BYTES = 4096 * MIB;
 
@@ -39,8 +43,8 @@ export interface Copy extends DrillOptions {
 }
 
 /**
- * Opens the seal, and creates the private folder for a copy. `closing` undoes both. `need` is as for
- * `openCommandKeys`. A process of root continues as the server's user.
+ * Loads the root keys, and creates the private folder for a copy. `closing` undoes both. `need` is as for
+ * `openCommandKeys`. If the process runs as root, it switches to the server's user.
  */
 export async function prepareCopy(
   settings: Settings,
@@ -53,13 +57,13 @@ export async function prepareCopy(
     throw new Error(
       'No backup repository is set. Name the server’s settings with --config, or give --backup.',
     );
-  // The copy shares the server's record of a refused PIN, or repeated drills would lock the server's device.
-  // Root keeps its own, because it must not write into another user's folder.
+  // The copy shares the server's record of a refused PIN, or repeated drills would lock the server's PKCS#11
+  // token. Root keeps its own, because it must not write into another user's folder.
   const isOwner = statSync(settings.data, { throwIfNoEntry: false })?.uid === process.getuid?.();
   const pinFolder = isOwner ? settings.data : undefined;
   const keys = closing.use(await openCommandKeys(settings, options.findShares, need, pinFolder));
   const { Rotating, Path: seal } = await keys.backend.call({ call: 'describe' });
-  // A front that starts with such a seal would complete the rotation, and rewrite the file.
+  // An API process that starts with such a seal would complete the rotation, and rewrite the file.
   if (Rotating) throw new Error('The seal is being rotated. Repeat the command when that is complete.');
   becomeOwner(settings.data, keys);
   const { path: liveData } = await openDataFolder(settings.data);
@@ -67,7 +71,10 @@ export async function prepareCopy(
   return { ...options, settings, repository, keys, seal, liveData, scratch, data: join(scratch, 'data') };
 }
 
-/** Root can read the seal's copy, which the server's user cannot. The rest of the work runs as that user. */
+/**
+ * Switches to the user who owns the data folder. Root can read the seal's copy, which the server's user
+ * cannot. The rest of the work runs as that user.
+ */
 function becomeOwner(data: string, keys: CommandKeys): void {
   const owner = findOtherOwner(data);
   if (owner === undefined) return;
@@ -111,7 +118,7 @@ export function requireSpace(folder: string, bytes: number): void {
     throw new Error('The disk has no space for a copy of the data. Name a folder on another with --scratch.');
 }
 
-/** Starts a front on the copy. `argument` says what it does instead of serving clients. */
+/** Starts an API process on the copy. `argument` selects what it does instead of serving clients. */
 export function startCopy(
   { settings, keys, data, signal }: Copy,
   argument: string,

@@ -1,6 +1,7 @@
 /**
- * The copy that `lockholm backup retrieve` reads: the rows of a point, without those of other objects, and
- * only the selected content (docs/internals/decisions/retrieval.md).
+ * Restores and serves the temporary copy from which `lockholm backup retrieve` reads objects. The copy has
+ * the rows of one recovery point, but only the selected objects and their content
+ * (docs/internals/decisions/retrieval.md).
  */
 
 import { isoTime } from '../../base/aws/operator-shapes.ts';
@@ -55,7 +56,10 @@ export async function openRetrieval(
   return { ...assertDefined(point, 'point'), socketPath: RETRIEVAL_SOCKET };
 }
 
-/** No row of an object decides anything, so the front does not miss those that are left out. */
+/**
+ * Whether a row belongs in the copy. Authorization does not depend on the rows of objects, so the API process
+ * does not detect that some are missing.
+ */
 function isNeeded(table: string, id: string, { bucket, path }: RetrievalOptions): boolean {
   if (table !== objectTable.name && table !== versionTable.name) return table !== partTable.name;
   if (!id.startsWith(`${bucket}/`)) return false;
@@ -65,7 +69,10 @@ function isNeeded(table: string, id: string, { bucket, path }: RetrievalOptions)
   );
 }
 
-/** The rows are not authenticated yet, but the copy does not start unless their archives are authentic. */
+/**
+ * Checks that the selected objects exist, and fit on the disk. The rows are not authenticated yet, but the
+ * copy does not start unless their archives are authentic.
+ */
 async function checkSelection(folder: string, time: number, options: RetrievalOptions): Promise<void> {
   const { bucket, path } = options;
   using rows = openUnverifiedRows(storePath(folder));

@@ -1,5 +1,6 @@
 /**
- * `lockholm backup drill`: restores the newest point, and starts a server on it that only reads
+ * Runs a restore drill (`lockholm backup drill`): restores the newest recovery point into a temporary folder,
+ * and starts a server on it that decrypts everything, to prove that the backup is usable
  * (docs/internals/decisions/continuous-backup.md#drills).
  */
 
@@ -12,7 +13,7 @@ import type { DrillOptions, DrillResult } from './contract.ts';
 import { type Copy, prepareCopy, restoreCopy, startCopy } from './copy.ts';
 
 /**
- * Runs a drill and records its result. One that cannot begin, or that is interrupted, keeps the previous
+ * Runs a drill and records its result. A drill that cannot begin, or that is interrupted, keeps the previous
  * record.
  */
 export async function runDrill(settings: Settings, options: DrillOptions): Promise<DrillResult> {

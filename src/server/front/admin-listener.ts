@@ -1,5 +1,6 @@
 /**
- * The listener of `--admin-listen`. It has no authentication, so it MUST change nothing and name no tenant.
+ * Serves /metrics, /livez and /readyz on the address of `--admin-listen`. The listener has no authentication,
+ * so it MUST NOT change anything or name any tenant.
  */
 
 import { once } from 'node:events';
@@ -23,7 +24,7 @@ const plain = (status: number, text: string): Reply => ({
   body: `${text}\n`,
 });
 
-/** Resolves with the listener's URL. Rejects with ListenError. */
+/** Starts the listener, and resolves with its URL. Rejects with ListenError. */
 export async function startAdminListener(
   address: ListenAddress,
   monitoring: MonitoredFront,

@@ -1,4 +1,7 @@
-/** The two values of `BackupDeployment`, which documents their members. */
+/**
+ * Implements `BackupDeployment` for a single server and for a node of a high-availability cluster. The
+ * interface documents the members.
+ */
 
 import { freeSpace } from '../../base/files/disk-space.ts';
 import { shareDisk } from '../../base/files/disks.ts';
@@ -44,7 +47,7 @@ export const nodeBackup: BackupDeployment = {
   async recoverSnapshots(recover, { leader, closing }) {
     closing.defer(leader.whileLeading(() => repeat(RECOVERY_MS, recover)));
   },
-  // The hold of nodes is in their database: see `Membership.noteFailedStart`.
+  // Nodes store recovery mode in their database: see `Membership.noteFailedStart`.
   isHeld: () => false,
   hold: () => undefined,
   isRecordedLoss: async (rows, hash) => (await listGaps(rows)).some(({ leaves }) => leaves === hash),

@@ -1,4 +1,7 @@
-/** Runs the recounts that no operator has asked for: after an upgrade or a restore, and after damage. */
+/**
+ * Recounts the usage ledger (the rows and bytes of each account and bucket) in the background. That happens
+ * automatically after an upgrade or a restore, and when the stored counts are found damaged.
+ */
 
 import type { Log } from '../../base/log.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
@@ -12,9 +15,9 @@ export interface CountingParts extends Pick<RecountParts, 'store' | 'tables'> {
   readonly closing: Pick<AsyncDisposableStack, 'defer'>;
 }
 
-/** A start waits for this many rows, so that a small server has its sums when it begins to serve. */
+/** Startup waits until this many rows are counted, so that a small server has its totals before it serves. */
 const ROWS_BEFORE_SERVING = 20_000;
-/** After a recount has failed, questions start no other one for this long. */
+/** After a recount has failed, no other one starts for this long. */
 const RETRY_MS = 60_000;
 const CHECK_MS = 3_600_000;
 
@@ -51,7 +54,7 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
   });
   rows.onUnknownTallies((bucket) =>
     run(async (recountParts) => {
-      // A bucket that was deleted during a question has no tallies either. If it has been created again, the
+      // A bucket that was deleted during a query has no tallies either. If it has been created again, the
       // second reading is good. A tenant could otherwise cause recounts at will.
       const before = await rows.get(bucketTable, bucket);
       if (before === undefined || (await rows.tallies(bucket)) !== undefined) return;

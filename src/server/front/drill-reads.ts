@@ -1,6 +1,6 @@
 /**
- * The front's part of a drill. It has the engine open every key, and decrypts all content as a legal order
- * would. Each chunk is dropped at once, so only counts leave this file.
+ * The API process's part of a restore drill. It has the engine decrypt every key, and decrypts all content by
+ * the same code path as a legal order. Each chunk is discarded at once, so only counts leave this file.
  */
 
 import { ServiceError } from '../../base/errors.ts';
@@ -24,7 +24,7 @@ import {
 import type { ServingFront } from './stages.ts';
 
 const REPORT_MS = 200;
-/** The items of these resource types. Those of other types are counted under the type's name. */
+/** The names under which the items of each resource type are counted. Other types use the type's name. */
 const nouns: Readonly<Record<string, string>> = {
   's3:bucket': 'object versions',
   'ec2:volume': 'volumes',
@@ -46,7 +46,7 @@ class Counter {
     this.counts[outcome][noun] = (this.counts[outcome][noun] ?? 0) + 1;
   }
 
-  /** The error is dropped, because it may name an object. */
+  /** Runs `read`, and counts the outcome. The error is dropped, because it may name an object. */
   attempt(noun: string, read: () => Promise<unknown>): Promise<void> {
     return read().then(
       () => this.add('read', noun),
@@ -64,9 +64,7 @@ class Counter {
   }
 }
 
-/**
- * Reads everything that a restored front has. It reports the counts so far, and at last the complete ones.
- */
+/** Reads everything on a restored server. It reports the counts so far, and finally the complete ones. */
 export async function readAll(front: ServingFront, report: Report): Promise<void> {
   await requireCurrentRows(front);
   const counter = new Counter(report);
@@ -77,14 +75,18 @@ export async function readAll(front: ServingFront, report: Report): Promise<void
   report(counter.counts, true);
 }
 
-/** A server that refuses its rows still starts and decrypts, but does not serve the tenants who need them. */
+/**
+ * Rejects if rows contradict the audit log. Such a server still starts and decrypts, but does not serve the
+ * tenants who need those rows.
+ */
 async function requireCurrentRows({ freshRows }: ServingFront): Promise<void> {
   if (freshRows.mode === 'held' || (await freshRows.compare()).length > 0)
     throw new Error('its rows contradict its audit log. On the live server, run: lockholm recover');
 }
 
 /**
- * Re-encrypting a token authenticates it, whatever the kind and state of its key. The result is not stored.
+ * Checks every wrapped key (token). Re-encrypting a token authenticates it, whatever the kind and state of
+ * its key. The result is not stored.
  */
 async function openKeys({ rows, tables, engine }: ServingFront, counter: Counter): Promise<void> {
   for (const table of tokenTables(tables))

@@ -1,4 +1,7 @@
-/** Connects the front to the engines, and passes on the status that the supervisor reports. */
+/**
+ * Connects the API process to the engines, the processes that hold key material. The supervisor supplies a
+ * socket for each engine, and reports its status.
+ */
 import type { Socket } from 'node:net';
 import { EngineClient } from '../../keys/engine/protocol/client.ts';
 import type { Lane } from '../../keys/engine/protocol/ipc.ts';

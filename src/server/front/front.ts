@@ -1,16 +1,17 @@
 /**
- * Starts the parts of the front in the order of their dependencies, and closes them in reverse.
+ * Starts the parts of the API process in the order of their dependencies, and closes them in reverse.
  *
- * The order is a matter of safety. No row may be believed before an engine can verify it, no event may be
- * appended before the last run's are recovered, and no client may connect before a restore is complete. So
- * the start has stages. Each takes what the earlier ones return, and stages.ts declares what that is:
+ * The order is a matter of safety. No row may be trusted before an engine can verify it, no event may be
+ * appended before the previous run's events are recovered, and no client may connect before a restore is
+ * complete. So the start has stages. Each takes what the earlier ones return, and stages.ts declares what
+ * that is:
  *
  * 1. `openStoreAndJournal` locks the data folder, and opens the database and the journal.
  * 2. `openEngines` and `unseal` load the domain keys, and recover the journal. If the seal is being rotated,
- *    the front does only that, and ends.
- * 3. `join` takes the front's place among those that use the database.
+ *    the API process does only that, and ends.
+ * 3. `join` registers the process as a user of the database.
  * 4. `startServices` starts the services, the backup and the jobs.
- * 5. `startListening` lets clients in.
+ * 5. `startListening` accepts clients.
  *
  * Whatever a stage opens, it adds to one stack, `closing`. A failed start and a stop both unwind that stack.
  * What differs between a single server and a node is behind `Deployment`.
@@ -39,23 +40,23 @@ import type { OpenFront, Opening, ServingFront } from './stages.ts';
 import { openStoreAndJournal } from './store-and-journal.ts';
 import { openEngines, unseal } from './unseal.ts';
 
-/** The processes that the supervisor connects with the front. */
+/** The processes that the supervisor connects with the API process. */
 export interface Siblings {
   readonly pairs: EnginePairs;
   readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
   readonly seal: CallSeal;
-  /** Whether an earlier front of this supervisor has served clients. */
+  /** Whether an earlier API process of this supervisor has served clients. */
   readonly wasServing: boolean;
   /** Ends the server, with advice for the operator. */
   readonly halt: (error: Error) => void;
-  /** Closes the front, so that the supervisor starts another. */
+  /** Closes the API process, so that the supervisor starts another. */
   readonly restart: () => void;
   /** Like `restart`, but closes nothing, because the database has failed. */
   readonly crash: (error: Error) => void;
 }
 
-/** A running front. It owns every resource that `start` opened, until `stop` closes them. */
+/** A running API process. It owns every resource that `start` opened, until `stop` closes them. */
 export class Front {
   readonly addresses: Addresses;
   readonly #listeners: readonly HttpListener[];
@@ -77,9 +78,9 @@ export class Front {
   }
 
   /**
-   * Resolves when clients can connect, or with undefined after a rotation of the seal, when the supervisor
-   * restarts the front. On failure it closes everything it opened, then rejects. With `drill`, it runs that
-   * instead of listening, closes everything, and resolves with undefined.
+   * Starts the API process, and resolves when clients can connect. After a rotation of the seal it resolves
+   * with undefined, and the supervisor restarts the process. On failure it closes everything it opened, then
+   * rejects. With `drill`, it runs that instead of listening, closes everything, and resolves with undefined.
    */
   static async start(
     deployment: Deployment,
@@ -154,7 +155,7 @@ export class Front {
     await Promise.all(this.#listeners.map((listener) => listener.drain(graceMs)));
   }
 
-  /** Drains, then closes everything. The next front continues the backup. */
+  /** Drains, then closes everything. The next API process continues the backup. */
   async close(graceMs: number): Promise<void> {
     await this.drain(graceMs);
     await this.#closing.disposeAsync();

@@ -1,3 +1,13 @@
+/**
+ * The gate: the check that keeps a node from using a PostgreSQL database that has lost commits.
+ *
+ * After a failover or a restore, the database may lack changes that were already acknowledged, such as
+ * revocations. So at startup, and whenever the database has restarted, the node compares the database with
+ * its own history and with the backup repository (`Reconciler`). The node's queries wait until the check
+ * passes. If the database was rolled back, the node enters recovery mode until `lockholm recover` resolves
+ * that.
+ */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../base/errors.ts';
 import { isOutage } from '../../base/outage.ts';
@@ -34,8 +44,8 @@ const HELD_POLL_MS = 1000;
 const ADVANCE_MS = 1000;
 
 /**
- * The parts are closed with `closing`. Neither the database nor the repository is reached before their first
- * use.
+ * Creates the dependencies of the `Reconciler`. The parts are closed with `closing`. Neither the database nor
+ * the repository is reached before their first use.
  */
 async function openParts(
   front: GateFront,
@@ -55,8 +65,9 @@ async function openParts(
 }
 
 /**
- * Resolves when the gate is open, with the gap that has yet to be journalled. Until then the node waits, or
- * is held.
+ * Runs the check at startup. Until it passes, the node waits or stays in recovery mode.
+ *
+ * @returns The gap (a loss of events) that has yet to be recorded in the audit log, or null.
  */
 export async function passGate(
   front: GateFront,
@@ -88,7 +99,7 @@ export async function passGate(
     const outcome = (restore && (await openForRestore(restore, parts))) ?? (await reconciler.attempt());
     if (outcome.is === 'open') {
       postgres.gate.pass(outcome.head);
-      // Until the node keeps its history, it cannot check in place.
+      // Until `watchGate` tracks the node's history, the check can be repeated only by restarting.
       postgres.database.onGated = () => restart(log, 'the database has restarted while this node started');
       return outcome.gap;
     }
@@ -98,8 +109,8 @@ export async function passGate(
 }
 
 /**
- * Records the gap that the gate has left, if any. From then on the node keeps its history, and checks in
- * place.
+ * Records the gap that `passGate` returned, if any. From then on, it tracks the node's history, and repeats
+ * the check within this process whenever the database has restarted.
  */
 export async function watchGate(
   front: OpenFront & { readonly election: Election; readonly backedUp: () => Promise<unknown> },
@@ -161,7 +172,7 @@ export async function watchGate(
   return history;
 }
 
-/** Ends this front. The supervisor starts another, which has to pass the gate. */
+/** Ends this API process. The supervisor starts another, which has to pass the gate. */
 export async function restart(log: StartContext['log'], reason: string): Promise<never> {
   log.warn('the API process restarts', { reason });
   process.exit(1);

@@ -1,6 +1,7 @@
 /**
- * A held front serves no client and writes nothing. It tells probes and commands why, until
- * `lockholm recover` acts.
+ * Recovery mode, which the API process enters if its data was rolled back. The process then serves no client
+ * and writes nothing. It only reports the reason to health probes and operator commands, until `lockholm
+ * recover` resolves the problem.
  */
 
 import { once } from 'node:events';
@@ -18,7 +19,10 @@ import { answerProbes, httpServer } from '../startup/probes.ts';
 
 const POLL_MS = 250;
 
-/** Until it is disposed, the front reports the hold that was last given to `show`. */
+/**
+ * Returns a reporter for recovery mode. Until it is disposed of, it answers probes and commands with the
+ * reason that was last passed to `show`.
+ */
 export function heldFront({ data, adminListen }: Settings, log: Log) {
   const closing = new AsyncDisposableStack();
   let current: Hold | undefined;
@@ -50,8 +54,8 @@ export function heldFront({ data, adminListen }: Settings, log: Log) {
 }
 
 /**
- * Holds a single server that is behind its repository. Resolves when the data that replaces its own is ready,
- * or its own is kept.
+ * Keeps a single server that is behind its repository in recovery mode. Resolves when `lockholm recover` has
+ * prepared the replacement data, or has decided to keep the present data.
  */
 export async function holdSingleServer(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
   await using held = heldFront(settings, log);

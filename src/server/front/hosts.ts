@@ -1,4 +1,4 @@
-/** The front's clients for the hosts of HSMs and of volumes. */
+/** Creates the API process's clients for HSM hosts and for the volume host, on this machine or on others. */
 
 import type { Log } from '../../base/log.ts';
 import type { Commits } from '../../keys/hosts/last-commit.ts';
@@ -18,7 +18,7 @@ import type { Settings } from '../settings/settings.ts';
 import type { HsmHostSetting } from '../settings/values.ts';
 import type { Hosts, JoinedFront } from './stages.ts';
 
-/** `local` are the clients for the hosts on this machine. */
+/** Combines the local and the remote HSM hosts. `local` are the clients for the hosts on this machine. */
 export function createHsmHosts(settings: Settings, local: readonly HostClient[], log: Log): HsmHosts {
   return new HsmHosts(
     [...local, ...remoteHsmHosts(settings).map((host) => remoteClient(host, log))],
@@ -49,7 +49,8 @@ export function remoteVolumeHost(
   { log, clock }: Pick<JoinedFront, 'log' | 'clock'>,
 ) {
   if (address === null) return undefined;
-  // While custodians hold a change back, this is not the address whose key was fetched last.
+  // While a change of the setting awaits the custodians' approval, this is not the address whose key was
+  // fetched last.
   const approvedAddress = addressText(address);
   const identity = Promise.withResolvers<string>();
   const warn = (event: string, facts: Readonly<Record<string, unknown>>) => log.warn(event, facts);
@@ -85,8 +86,8 @@ export function remoteVolumeHost(
 }
 
 /**
- * Chooses the volume host, and closes both kinds of client with the front. They connect once `openHosts` is
- * called.
+ * Chooses the volume host, and closes both kinds of client with the API process. They connect once
+ * `openHosts` is called.
  */
 export function useHosts(
   { closing, membership }: JoinedFront,

@@ -139,7 +139,7 @@ export async function startListening(front: ServingFront): Promise<Listening> {
   const local = new HttpListener({
     ...common,
     protocols: [new OperatorJson(operator, caller, HOME_REGION)],
-    // An operator who looks into an outage needs its reason at once.
+    // An operator who investigates an outage needs its reason at once.
     unready: () => unready() ?? (monitoring.health.isWaitingForDatabase() ? DATABASE_SILENT : undefined),
     unreadyKind: () =>
       monitoring.monitor.unreadyKind() ??
@@ -198,7 +198,10 @@ export async function startListening(front: ServingFront): Promise<Listening> {
   return { addresses: { endpoint, consoleUrl: webConsole?.url }, listeners: [...remote, local] };
 }
 
-/** A new server has no checkpoint yet. A login works without the key, so a damaged tree does not stop it. */
+/**
+ * Returns the public key of the audit log's checkpoints. A new server has no checkpoint yet. A login works
+ * without the key, so a damaged tree does not stop it.
+ */
 async function findLogKey({ tree }: ServingFront): Promise<string | undefined> {
   return ((await tree.status()).checkpoint ?? (await tree.confirmed().catch(() => undefined)))?.key;
 }
@@ -234,13 +237,13 @@ function authenticatorOf(front: ServingFront, ensureAccount: EnsureAccount) {
     : new SigV4Verifier(parts, policies);
 }
 
-/** Records the settings in force, and journals those that wait for the custodians. */
+/** Records the settings in force, and writes an audit event for those that await the custodians' approval. */
 async function recordSettings(front: ServingFront, region: Region): Promise<void> {
   await recordInForce(front, region);
   await front.custodians.recordHeldBack();
 }
 
-/** Records what the custody report needs to know later: where the seal is, and the declarations. */
+/** Records what the custody report needs later: where the seal is, and the declarations. */
 async function recordInForce(front: ServingFront, region: Region): Promise<void> {
   const { live, rows, events, sharedSettings } = front;
   await retryConflicts(async () => {

@@ -1,4 +1,7 @@
-/** The front: the process that serves clients. The supervisor starts it and sends it the settings. */
+/**
+ * The entry point of the API process, which serves all clients. The supervisor starts it, sends it the
+ * settings, and connects it to the engines and hosts.
+ */
 
 import { setFlagsFromString } from 'node:v8';
 import { ServiceError } from '../../base/errors.ts';
@@ -107,8 +110,9 @@ async function halt({ message }: Error): Promise<void> {
 }
 
 /**
- * An exit would close the database, and SQLite would then checkpoint a log whose state on the disk is
- * unknown. So the process kills itself, and the next one recovers as after any crash.
+ * Ends the process after a database failure. A normal exit would close the database, and SQLite would then
+ * checkpoint a log whose state on the disk is unknown. So the process kills itself, and the next one recovers
+ * as after any crash.
  */
 async function crash({ message }: Error): Promise<void> {
   log.error('the database has failed, so the API process restarts', { reason: message });

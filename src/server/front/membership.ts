@@ -1,4 +1,7 @@
-/** The last part of `Deployment`: what differs between a single server and a node once rows can be read. */
+/**
+ * The last stage of `Deployment` (deployment.ts): the behavior that differs between a single server and a
+ * node of a high-availability cluster once rows can be read.
+ */
 
 import type { Call } from '../../base/aws/call.ts';
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
@@ -19,23 +22,26 @@ import type { Heartbeats } from '../platform/jobs/leader-jobs.ts';
 import type { Peers } from '../platform/service/platform.ts';
 import type { SealChanges } from '../rotation/operations/seal.ts';
 
-/** A front's place among those that use its database. A single server is the only member. */
+/**
+ * This process as a member of the group of API processes that share a database. A single server is the only
+ * member of its group.
+ */
 export interface Membership {
-  /** A fact for the custody report. The front passes it on, and decides nothing by it. */
+  /** Whether this is a node of a cluster. It is only passed to the custody report: do not branch on it. */
   readonly isNode: boolean;
   readonly backup: BackupDeployment;
   /** The address whose certificates the trust list watches, if the database is reached over a network. */
   readonly databaseAddress: PostgresAddress | undefined;
   /** Whether the database keeps deleted rows in places that the server cannot erase. */
   readonly hasHistory: boolean;
-  /** The name in which jobs are leased. */
+  /** The owner name under which jobs are leased. */
   readonly jobOwner: string;
   readonly heartbeats: Heartbeats;
   readonly bundles: BundleStore;
   readonly sealChanges: SealChanges;
   /** The services that cannot run here, by name, each with the condition under which it is refused. */
   readonly refusedServices: ReadonlyMap<string, string>;
-  /** Resolves when a failover of the database can no longer undo, unnoticed, a change that calls wait for. */
+  /** Resolves when a database failover can no longer silently undo the changes that calls wait for. */
   backedUp(): Promise<unknown>;
   /** Returns the number of members that were alive at the last heartbeat. */
   countAlive(): number;
@@ -44,24 +50,29 @@ export interface Membership {
 
   /** Chooses the volume host. Nothing connects before `HostLinks.open`. */
   linkHosts(hsmHost: HsmHosts, localVolumes: VolumeClient): HostLinks;
-  /** Returns the identity by which hosts tell this server from others, and from a restored copy of it. */
+  /**
+   * Returns the identity by which hosts distinguish this server from others, and from a restored copy of it.
+   */
   identityForHosts(): Promise<string>;
-  /** Starts measuring the database and following its changes, until the front closes. */
+  /** Starts measuring the database and following its changes, until the API process closes. */
   watchDatabase(): Promise<DatabaseWatch>;
   /** Writes the files that a restored data folder lacks, from its rows. */
   restoreFiles(): Promise<void>;
   /** Records that the restore is complete. */
   endRestore(restore: PendingRestore): Promise<void>;
-  /** Called if the services did not start, so that the next front can be held instead of failing again. */
+  /**
+   * Called if the services did not start, so that the next API process can enter recovery mode instead of
+   * failing again.
+   */
   noteFailedStart(error: unknown): Promise<void>;
-  /** Keeps enough disk space reserved for the next start, until the front closes. */
+  /** Keeps enough disk space reserved for the next start, until the API process closes. */
   reserveStartSpace(): void;
   /** Writes the credentials and profiles for clients on this machine, where the deployment has any. */
   prepareClients(parts: Parameters<typeof prepareClients>[0]): Promise<void>;
 
-  /** On the path of every call. Throws if this member may not serve it. */
+  /** Called before every call. Throws if this member may not serve the call. */
   checkCall(call: Pick<Call, 'caller'>): void;
-  /** On the path of every call. Returns a promise only if the answer has to wait. */
+  /** Called before every response. Returns a promise only if the response has to wait. */
   beforeAnswer(call: PipelineCall): Promise<void> | undefined;
 }
 
@@ -71,13 +82,13 @@ export interface HostLinks {
   open(identity: string): void;
 }
 
-/** The space in the database, and its changes. */
+/** Monitors the database's free space, health and changes. */
 export interface DatabaseWatch {
   /** Reads the commits of other nodes. A single server has no such step, so that its calls await nothing. */
   readonly catchUp: (() => Promise<void>) | undefined;
   /**
-   * Makes calls wait for `store-wait` while the database is away, until the returned function is called. A
-   * start or a stop does better to give up soon.
+   * Makes calls wait for `store-wait` while the database is unavailable, until the returned function is
+   * called. Startup and shutdown should fail quickly instead.
    */
   outlastOutages(): () => void;
   /** The services' view of the other nodes. */

@@ -40,7 +40,10 @@ const single = (help: string, read: (source: Source) => number): Metric => ({
 });
 const countStates = (states: readonly string[], all?: readonly { readonly state: string }[]): Samples =>
   all === undefined ? [] : states.map((each) => [each, all.filter(({ state }) => state === each).length]);
-/** A counter that cannot be read is omitted, because a zero would look like a restart. */
+/**
+ * Converts counters to samples. A counter that cannot be read is omitted, because a zero would look like a
+ * restart.
+ */
 const known = (values: Readonly<Record<string, number | undefined>>): Samples =>
   Object.entries(values).flatMap(([label, value]) => (value === undefined ? [] : [[label, value] as const]));
 
@@ -244,7 +247,10 @@ export function startMetrics(server: MonitoredFront): () => Promise<Registry> {
   };
 }
 
-/** Most metrics come from the state that the monitor reads for its detectors. */
+/**
+ * Reads the current state for one scrape. Most metrics come from the state that the monitor reads for its
+ * detectors.
+ */
 async function inspect({ monitor, host, store, health }: MonitoredFront) {
   return {
     problems: await monitor.inspect(),

@@ -1,4 +1,7 @@
-/** Connects the monitor with the subsystems of this front. */
+/**
+ * Starts the monitor, which detects health problems, and connects it to the disks, services and other
+ * subsystems of this API process.
+ */
 
 import { journalPath } from '../../base/files/data-files.ts';
 import { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
@@ -33,7 +36,8 @@ export function startMonitoring(front: Monitored): MonitoredFront {
   closing.defer(() => failures.flush());
   const gauges = diskGauges(front);
   const refreshDisks = async () => void (await Promise.all(gauges.map((gauge) => gauge.refresh())));
-  // An inspection measures too, but fails before that if the database does not answer.
+  // The monitor's inspection also measures the disks, but fails before that step if the database does not
+  // answer.
   closing.defer(repeat(MEASURE_MS, refreshDisks));
   const watched = {
     ...front,

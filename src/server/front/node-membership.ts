@@ -1,4 +1,7 @@
-/** Makes a front one node of several: docs/internals/decisions/several-nodes.md. */
+/**
+ * Implements `Membership` for a node of a high-availability cluster: it joins the leader election, sends
+ * heartbeats, and monitors the shared PostgreSQL database (docs/internals/decisions/several-nodes.md).
+ */
 
 import { hostname } from 'node:os';
 import type { Call } from '../../base/aws/call.ts';
@@ -37,11 +40,14 @@ import { remoteVolumeHost } from './hosts.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
 import type { OpenFront } from './stages.ts';
 
-/** What a node has from the steps before it joins. */
+/** The results of the startup steps that precede `joinNodes`. */
 export interface NodeStart {
   readonly url: string;
   readonly postgres: PostgresStore;
-  /** The loss that the gate has found, if it has yet to be journalled. */
+  /**
+   * The loss of events that the startup check (gate.ts) has found, if it has yet to be recorded in the audit
+   * log.
+   */
   readonly gap: Gap | null;
   readonly backup: Promise<Backup | undefined>;
 }
@@ -49,7 +55,7 @@ export interface NodeStart {
 interface Announced {
   readonly election: Election;
   readonly heartbeats: Heartbeats;
-  /** Shows this node's machine and seal to the custody reports of all nodes. */
+  /** Records this node's machine and seal for the custody reports of all nodes. */
   recordHost(): Promise<void>;
 }
 
@@ -113,8 +119,8 @@ export async function joinNodes(
     reserveStartSpace: () => undefined,
     prepareClients: async () => undefined,
     checkCall: (call) => requireRightClock(call, election),
-    // A node remembers each change to a key or a right before it acknowledges one, so that a failover cannot
-    // undo it unnoticed.
+    // A node records each change to a key or a permission in its history before it acknowledges one, so that
+    // a failover cannot undo it unnoticed.
     beforeAnswer(call) {
       const saving = commits.beforeAnswer(call);
       if (!history.isUndecided || !mayHaveChanged(call, tables)) return saving;
@@ -124,7 +130,7 @@ export async function joinNodes(
   };
 }
 
-/** Announces this node, and lets it lead until the front stops. */
+/** Registers this node, and takes part in the leader election until the API process stops. */
 async function announce(front: OpenFront, postgres: PostgresStore): Promise<Announced> {
   const { settings, seal, clock, log, closing, store, rows, domain } = front;
   const { node: name, leader: leadership } = front;
@@ -211,8 +217,8 @@ async function watchPostgres(
 }
 
 /**
- * A node with a wrong clock would honour expired sessions and end retentions early. The operator can still
- * ask it.
+ * Throws if this node's clock is wrong, because the node would then accept expired sessions and end retention
+ * periods early. Operator calls are still served.
  */
 function requireRightClock({ caller }: Pick<Call, 'caller'>, election: Election): void {
   const problem = election.clockProblem;

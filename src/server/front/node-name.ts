@@ -1,4 +1,4 @@
-/** A front's name in the journal. */
+/** Creates and stores the node name, which identifies an API process in the audit log. */
 
 import { mkdir } from 'node:fs/promises';
 import { randomUUID } from '../../base/crypto/random.ts';

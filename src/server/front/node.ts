@@ -1,5 +1,6 @@
 /**
- * The deployment with `--store`: one node of several, which keeps everything in their PostgreSQL database.
+ * Implements `Deployment` for a node of a high-availability cluster (`--store`). A node keeps all its state
+ * in the shared PostgreSQL database.
  */
 
 import { existsSync } from 'node:fs';
@@ -33,7 +34,7 @@ export function node(url: string, settings: Settings, log: Log): Deployment {
     requestLocalVolumeHost: () => undefined,
     awaitDatabase: (wasServing) => waitForDatabase(url, settings, wasServing, log),
     isWorthRetrying: isWorthWaiting,
-    // The next front is held at the gate.
+    // The next API process enters recovery mode in its startup check (gate.ts).
     hold: async () => undefined,
     open: (context) => openPostgres(url, context),
   };

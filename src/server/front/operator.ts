@@ -1,4 +1,7 @@
-/** Composes the service behind the operator's socket. */
+/**
+ * Assembles the operator service, which answers administrative commands on a local socket, from the
+ * operations of all subsystems.
+ */
 
 import type { Service } from '../../base/aws/call.ts';
 import { lockholmVersion } from '../../base/files/version.ts';

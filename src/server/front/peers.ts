@@ -1,10 +1,11 @@
 /**
- * Finds out whether another node reaches the database, while this one does not.
+ * Checks whether another node can reach the database while this node cannot.
  *
  * A load balancer with one health check, such as a Service of Kubernetes, cannot compare nodes. If a node
- * turned unready whenever it waits, a failover would remove all of them. If it never did, one that is cut off
- * alone would keep getting calls. So a waiting node asks the admin listeners of `--admin-peers`. Their
- * answers are not authenticated, and decide only this node's readiness while it cannot answer any call.
+ * turned unready whenever it waits, a failover would remove all of them. If a node never turned unready, one
+ * that alone has lost its connection would keep getting calls. So a waiting node asks the admin listeners of
+ * `--admin-peers`. Their answers are not authenticated, and decide only this node's readiness while it cannot
+ * answer any call.
  */
 
 import { lookup } from 'node:dns/promises';
@@ -14,14 +15,14 @@ import { DIRECT } from '../../base/net/outgoing.ts';
 import type { ListenAddress } from '../settings/settings.ts';
 import { hostAndPort } from '../startup/endpoint.ts';
 
-/** A node that waits answers this without asking its own peers. */
+/** The probe URL. A node that is waiting for the database answers it without asking its own peers. */
 export const WAITING_PROBE = '/readyz?waiting=404';
 /** A slow name server must not make the load balancer's probe time out, because that counts as unready. */
 const ASK_MS = 1000;
 
 /**
- * Returns a function that resolves within a second with whether some node answers calls. It never rejects:
- * a node that cannot be asked does not count. Concurrent callers share one round of requests.
+ * Returns a function that checks, within a second, whether any node is serving calls. It never rejects: a
+ * node that cannot be asked does not count. Concurrent callers share one round of requests.
  */
 export function createPeerCheck({ host, port }: ListenAddress): () => Promise<boolean> {
   let asking: Promise<boolean> | undefined;

@@ -1,4 +1,8 @@
-/** Builds the pipeline that all listeners share. */
+/**
+ * Builds the request pipeline that all listeners share (platform/api/pipeline.ts). It supplies the
+ * authorizer, the limits on storage and audit events, and the checks that run before each call and each
+ * response.
+ */
 
 import { addressMatcher, clientOf } from '../../base/net/trusted-proxies.ts';
 import type { Suspension } from '../backup/restore/suspension.ts';
@@ -53,7 +57,8 @@ export async function openPipeline(
       membership.checkCall(call);
       return suspension.check(call);
     },
-    // Jobs and init files have no credential. A service that calls for a user passes the user's on.
+    // Jobs and init files have no credential. A service that calls for a user passes on the user's
+    // credential.
     checkCredential: ({ isInternal, caller, record }) =>
       isInternal && caller.accessKeyId === undefined
         ? undefined

@@ -1,3 +1,8 @@
+/**
+ * Connects a node to PostgreSQL at startup. While the database is unavailable, has an older schema, or is
+ * still being restored, the node waits and reports the reason to health probes.
+ */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../base/log.ts';
 import { isOutage } from '../../base/outage.ts';
@@ -14,7 +19,10 @@ const AWAITS_UPGRADE = 'the database has the schema of an earlier release: run l
 const AWAITS_RESTORE =
   'the restore of this database is not complete: start a node with the --data that lockholm backup restore was given';
 
-/** From the first `pause` until it is disposed, the node is alive but not ready, and gives the reason. */
+/**
+ * Returns a helper for wait loops. From the first `pause` until the helper is disposed of, health probes
+ * report the node as alive but not ready, with the reason.
+ */
 export function waitingFor(reason: string, { adminListen }: Settings, log: Log) {
   let stopProbes: (() => void) | undefined;
   return {
@@ -30,7 +38,7 @@ export function waitingFor(reason: string, { adminListen }: Settings, log: Log) 
   };
 }
 
-/** Waits while the database has an older schema. Rejects with StoreError. */
+/** Opens the PostgreSQL store. Waits while the database has an older schema. Rejects with StoreError. */
 export async function connectToPostgres(url: string, settings: Settings, log: Log): Promise<PostgresStore> {
   const { openPostgresStore } = await import('../platform/database/postgres/store.ts');
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
@@ -40,9 +48,9 @@ export async function connectToPostgres(url: string, settings: Settings, log: Lo
 }
 
 /**
- * Whether a node outlasts this error of its start. One that has served outlasts every outage, because it
- * might have to be unsealed again. Before that, a refusal such as of the password ends it, because its
- * settings may be wrong.
+ * Whether a node should retry after this startup error. A node that has served retries after every outage,
+ * because after an exit it might have to be unsealed again. A node that has never served exits if the
+ * database refuses it, for example for a wrong password, because its settings may be wrong.
  */
 export const isWorthWaiting = (error: unknown, wasReady: boolean): boolean =>
   wasReady ? isOutage(error) : isDatabaseDown(error);
@@ -74,7 +82,7 @@ export async function waitForDatabase(
   }
 }
 
-/** Waits while `awaitsRestore`, and rejects like it. */
+/** Waits until another node has completed the restore of the database. Rejects like `awaitsRestore`. */
 export async function waitForRestore(
   database: PostgresStore['database'] | undefined,
   settings: Settings,

@@ -1,4 +1,7 @@
-/** Lets a start that has met damage mend it from the backup, and begin again. */
+/**
+ * Handles a startup that has failed because of damaged rows: repairs the rows from the backup, so that the
+ * next start can succeed.
+ */
 
 import { messageOf } from '../../base/errors.ts';
 import { inOwnProcess, openGoodCopies } from '../backup/copies/open.ts';
@@ -12,7 +15,10 @@ import { mendRowsForStart } from '../scrub/failed-start.ts';
 import { ListenError } from '../startup/endpoint.ts';
 import type { Engines, Opening, StoreAndJournal } from './stages.ts';
 
-/** Ends a start that has repaired something. It may have acted on the damage, so another front takes over. */
+/**
+ * Ends a startup that has repaired something. The process may already have acted on the damaged data, so the
+ * supervisor starts a new one.
+ */
 export class RepairedError extends Error {
   override readonly name = 'RepairedError';
 }
@@ -28,11 +34,11 @@ export async function repairAfter(
   error: unknown,
   front: Opening & StoreAndJournal & Engines,
 ): Promise<unknown> {
-  // The check below reads the whole database, which a port that is in use does not justify.
+  // The check below reads the whole database, which is pointless if a port is merely in use.
   if (error instanceof ListenError) return error;
   const remaining = await repairRows(error, front);
   if (remaining instanceof RepairedError || remaining instanceof RolledBackError) return remaining;
-  // Hidden rows can fail a start with any error, whose advice would then be wrong.
+  // Rows that corruption hides can cause any startup error, whose advice would then be wrong.
   await front.store.verify().catch(() => undefined);
   const corruption = describeCorruption(front);
   if (corruption === undefined) return error;

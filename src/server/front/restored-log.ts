@@ -1,3 +1,8 @@
+/**
+ * Imports the audit log that a restore has left in the data folder, at startup. This file supplies the log's
+ * Merkle tree, against which ../backup/restore/import-log.ts checks the entries.
+ */
+
 import { journalPath } from '../../base/files/data-files.ts';
 import { TileTree } from '../../base/tlog/tiles.ts';
 import { importJournal, type Leaves } from '../backup/restore/import-log.ts';

@@ -1,6 +1,7 @@
 /**
- * The front's part of `lockholm backup retrieve`. It serves S3's reads on a Unix socket in the restored copy,
- * whose folder only the server's user and root can enter. They can use the operator's socket too.
+ * The API process's part of `lockholm backup retrieve`. It serves S3 read requests on a Unix socket in the
+ * restored copy. The socket needs no authentication: only the server's user and root can enter its folder,
+ * and they can use the operator's socket too.
  */
 
 import { once } from 'node:events';
@@ -74,7 +75,10 @@ function readingCall(time: number): S3Call {
   };
 }
 
-/** Nothing changes in the copy, so a fault is damage, and another attempt would not help. */
+/**
+ * Converts an error to a response. Nothing changes in the copy, so a server fault means damage, and a retry
+ * would not help.
+ */
 function answerOfError(error: unknown): S3Answer {
   const isRefusal = error instanceof ServiceError && error.fault === 'client';
   return {

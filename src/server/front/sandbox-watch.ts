@@ -1,7 +1,9 @@
 /**
- * Keeps the sandbox in step with the machine. Its rules belong to inodes and can never be widened. So they
- * miss a disk that is mounted later or again, a folder that is replaced, and one that a reload names. When
- * the front is refused a path of its settings, it ends, and the supervisor starts the next with fresh rules.
+ * Restarts the API process when its sandbox no longer covers the paths in its settings.
+ *
+ * Landlock rules are bound to inodes, and can never be widened. So they miss a disk that is mounted or
+ * remounted later, a folder that is replaced, and a folder that a reload adds. When the sandbox refuses such
+ * a path, the process exits, and the supervisor starts a new one with fresh rules.
  */
 import type { Log } from '../../base/log.ts';
 import { ownConfinement } from '../../base/processes/confined.ts';

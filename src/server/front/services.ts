@@ -1,4 +1,7 @@
-/** Composes the services and the other subsystems of a front. */
+/**
+ * The fourth stage of startup (front.ts): starts the AWS services and the other subsystems, such as the
+ * backup, the scrub and the background jobs, and connects them to each other.
+ */
 
 import { erasureFailedPath } from '../../base/files/data-files.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
@@ -97,10 +100,10 @@ export async function startServices(
   );
   activation.whileLeading(base.tree.lead);
   activation.whileLeading(backup.fillReplacementHosts);
-  // A restored or held server runs no jobs. Without this reading, a jump of the clock before it goes live
-  // would count as time in which it was off.
+  // No jobs run on a restored server or in recovery mode, so read the clock here. Otherwise a clock jump
+  // before the server goes live would count as downtime.
   if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(front.clock.now());
-  // From here on the server acts on what it reads, so a refused row is an error.
+  // From here on the server acts on what it reads, so a row that contradicts the audit log is an error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';
   await activation.begin(outside, membership.backup);
   // New key material is refused until the backup has started, so the renewal cannot come earlier.
@@ -139,7 +142,7 @@ async function openBase(front: JoinedFront, suspension: Suspension, hosts: Hosts
     ...(await openPipeline(front, suspension, handOver)),
     suspension,
     handOver,
-    // No timer may run while a tenant cannot cancel it.
+    // No scheduled action may run while the tenant cannot cancel it.
     isSuspended: (account: string) => handOver.isPaused || suspension.isSuspended(account),
     erase: eraser.erase,
     erasureProblem: eraser.problem,
@@ -160,7 +163,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
     pipeline,
     refused: membership.refusedServices,
   });
-  // A restore needs these two, and the others must not see its rows before it is complete.
+  // A restore needs these two services, and the others must not see its rows before it is complete.
   await host.use(kmsService);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   if (restore !== undefined) {

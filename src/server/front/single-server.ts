@@ -1,4 +1,7 @@
-/** The deployment without `--store`: one server has its database, journal and hosts in its data folder. */
+/**
+ * Implements `Deployment` for a single server (no `--store`), which keeps its SQLite database, audit log,
+ * volumes and HSMs on its own machine.
+ */
 
 import { statSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -96,7 +99,7 @@ async function openStore({ settings: { data, adminListen }, log }: StartContext)
   const onRebuild = (percent: number): void => {
     log.info(REBUILDING, { percent });
     reason = `${REBUILDING}: ${percent} %`;
-    // If the address is taken, the start reports that when it listens there itself.
+    // If the address is taken, the admin listener reports that later.
     if (adminListen !== null) probes ??= answerProbes(adminListen, 'Starting', () => reason).catch(nothing);
   };
   try {
@@ -124,7 +127,7 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
     offerJournal: done,
     openBacklog: (journalled) => new LocalBacklog(journalled, data),
     fenceCommits: (store) => store,
-    // The lock on the data folder keeps every other front out, so there is none to wait for, fence or follow.
+    // The lock on the data folder keeps every other API process out, so these steps are unnecessary.
     onFailure: nothing,
     lockRotation: done,
     admit: done,
@@ -172,8 +175,8 @@ function soleMembership(front: OpenFront, sqlite: SqliteStore): Membership {
     backedUp: done,
     countAlive: () => 1,
     exclusively: (_lock, work) => work(),
-    // A server that was restored from nodes has its volumes itself, although its custodians have approved a
-    // host.
+    // A server that was restored from a cluster stores its volumes locally, even if its custodians have
+    // approved a host.
     linkHosts: (hsmHost, volumeHost) => ({
       volumeHost,
       open: (identity) => hsmHost.open(identity, undefined),
@@ -217,8 +220,8 @@ function watchFolder({ settings: { data }, audit }: OpenFront, sqlite: SqliteSto
 }
 
 /**
- * A start may have used the reserve, so it is renewed once the disk has space again. Returns a function that
- * ends this.
+ * Keeps disk space reserved for the next start. A start may have used the reserve, so it is renewed once the
+ * disk has space again. Returns a function that stops the renewal.
  */
 function maintainStartReserve({ settings, log }: StartContext): () => void {
   function keep(): void {

@@ -1,4 +1,7 @@
-/** What a front has after each stage of its start. front.ts runs the stages in the order of this file. */
+/**
+ * The types of the components that exist after each stage of the API process's startup. front.ts runs the
+ * stages in the order of this file.
+ */
 
 import type { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import type { Region } from '../../base/ids.ts';
@@ -50,7 +53,7 @@ import type { StartContext } from '../settings/start-context.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
 
-/** Before anything is open. */
+/** The state before anything is opened. */
 export interface Opening extends StartContext {
   /** Calls the supervisor, which has the seal. */
   readonly seal: CallSeal;
@@ -58,28 +61,28 @@ export interface Opening extends StartContext {
   readonly started: number;
 }
 
-/** From `openStoreAndJournal`. No engine is connected yet, so no row can be verified. */
+/** The result of `openStoreAndJournal`. No engine is connected yet, so no row can be verified. */
 export interface StoreAndJournal {
   /** The database with the wrappers that store-and-journal.ts lists. */
   readonly store: Store;
   readonly tables: Tables;
   readonly freshRows: FreshRows;
-  /** Knows which commits the backup repository lacks. */
+  /** Tracks which commits are not in the backup repository yet. */
   readonly commits: CommitTracker;
-  /** This front's name in the journal. */
+  /** This API process's name in the journal. */
   readonly node: string;
   readonly leader: Leadership;
   readonly audit: Audit;
   readonly journalStore: JournalStore;
   /** Lets commands read a journal that is not in the data folder. */
   readonly journalOperation: WatchedLog['journalOperation'];
-  /** Journals the actions of Lockholm itself. */
+  /** Writes the audit events for the server's own actions. */
   readonly events: EventParts & { readonly journal: BlockJournal; readonly region: Region };
   readonly retention: JournalRetention;
   readonly historyFile: HistoryFile;
 }
 
-/** From `openEngines`. The engines have no domain keys yet. */
+/** The result of `openEngines`. The engines have no domain keys yet. */
 export interface Engines {
   readonly engine: EngineClient;
   readonly watch: EngineWatch;
@@ -94,7 +97,7 @@ export interface CommonSettings
   readonly unchanged: SharedSettings['unchanged'] | undefined;
 }
 
-/** From `unseal`. Keys can be used, rows can be verified, and events can be appended. */
+/** The result of `unseal`. Keys can be used, rows can be verified, and events can be appended. */
 export interface Unsealed {
   readonly engine: ReturnType<typeof reloadingEngine>;
   readonly authenticator: ReturnType<typeof engineAuthenticator>;
@@ -113,12 +116,12 @@ export interface Unsealed {
 /** The stages so far. From here on, `settings` are those that the custodians have approved. */
 export interface OpenFront extends Opening, StoreAndJournal, Unsealed {}
 
-/** After `OpenDatabase.join`. A node now sends heartbeats, and may lead. */
+/** The state after `OpenDatabase.join`. A node now sends heartbeats, and may lead. */
 export interface JoinedFront extends OpenFront {
   readonly membership: Membership;
 }
 
-/** From `useHosts`. */
+/** The result of `useHosts`. */
 export interface Hosts {
   readonly hsmHost: HsmHosts;
   readonly volumeHost: VolumeClient;
@@ -126,7 +129,9 @@ export interface Hosts {
   openHosts(identity: string): void;
 }
 
-/** From `openPipeline`: the path of a call, and those of its parts that others also use. */
+/**
+ * The result of `openPipeline`: the request pipeline, and those of its parts that other components also use.
+ */
 export interface CallPath {
   readonly pipeline: Pipeline;
   readonly authorizer: Authorizer;
@@ -135,11 +140,11 @@ export interface CallPath {
   readonly databaseWatch: DatabaseWatch;
 }
 
-/** From `openBase`: everything that services and other subsystems share. */
+/** The result of `openBase`: everything that services and other subsystems share. */
 export interface Base extends JoinedFront, Hosts, CallPath {
   readonly suspension: Suspension;
   readonly handOver: HandOver;
-  /** Whether the account's timers must wait, because it could not cancel them. */
+  /** Whether the account's scheduled actions must wait, because the account could not cancel them. */
   readonly isSuspended: (account: string) => boolean;
   readonly erase: Eraser['erase'];
   readonly erasureProblem: Eraser['problem'];
@@ -151,7 +156,7 @@ export interface Base extends JoinedFront, Hosts, CallPath {
   readonly jobs: LeaderJobs;
 }
 
-/** From `startServices`. Everything runs, but no client can connect yet. */
+/** The result of `startServices`. Everything runs, but no client can connect yet. */
 export interface ServingFront extends Base {
   readonly host: ServiceHost;
   /** The subsystems that are not services. */
@@ -160,7 +165,7 @@ export interface ServingFront extends Base {
   readonly scrub: Scrub;
 }
 
-/** From `startMonitoring`, which runs just before the listeners start. */
+/** The result of `startMonitoring`, which runs just before the listeners start. */
 export interface MonitoredFront extends ServingFront {
   readonly trust: WatchedServer['trust'];
   readonly isStarting: () => boolean;
@@ -172,7 +177,7 @@ export interface MonitoredFront extends ServingFront {
   readonly monitor: Monitor;
 }
 
-/** From `startListening`. */
+/** The result of `startListening`. */
 export interface Listening {
   readonly addresses: Addresses;
   readonly listeners: readonly HttpListener[];

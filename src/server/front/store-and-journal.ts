@@ -1,12 +1,13 @@
 /**
- * The first step of starting the front, which needs no engine.
+ * The first stage of startup (front.ts): opens the database and the journal, which stores the audit log. It
+ * needs no engine.
  *
  * On its way from `Rows` to the database, a commit passes these wrappers of the store, in this order:
- * 1. `guardTokens`, which the next step adds, refuses a token under a replaced domain key.
- * 2. `FreshRows` adds the new states of deciding rows to the commit's event.
+ * 1. `guardTokens`, which the next step adds, refuses a wrapped key (token) under a replaced domain key.
+ * 2. `FreshRows` adds the new states of the rows that authorization depends on to the commit's event.
  * 3. `fenceCommits`, on a node, makes background work require the leader's term.
  * 4. `fenceSeal`, on a node, requires that the node's seal has not been rotated.
- * 5. `CommitTracker` notes in the store's `Backlog` what the backup repository does not have yet.
+ * 5. `CommitTracker` records in the store's `Backlog` what the backup repository does not have yet.
  * 6. `journalCommits` writes the events to the journal in the same transaction.
  */
 
@@ -24,7 +25,7 @@ import type { StartContext } from '../settings/start-context.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import type { StoreAndJournal } from './stages.ts';
 
-/** How long to wait for the lock, which a killed front may hold for a moment longer. */
+/** How long to wait for the lock, which a killed API process may hold for a moment longer. */
 const LOCK_WAIT_MS = 5_000;
 
 /** Locks the data folder, then opens its store and journal. `closing` releases all three. */

@@ -1,4 +1,7 @@
-/** The second step of starting the front. After it, keys can be used and rows can be verified. */
+/**
+ * The second stage of startup (front.ts): loads the domain keys into the engines, and recovers the audit log.
+ * Afterwards, keys can be used and rows can be verified.
+ */
 
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../base/log.ts';
@@ -87,7 +90,7 @@ export async function unseal(
   };
 }
 
-/** An empty journal is reported by the domain. */
+/** Logs a warning if the audit log was truncated. `Domain` reports a log that is completely empty. */
 function logTruncation({ missingEntries, lastTimeFound }: Audit, log: Log): void {
   if (missingEntries > 0 && lastTimeFound > 0)
     log.warn('the audit log was truncated: entries that the database refers to are missing from its end', {

@@ -1,4 +1,7 @@
-/** The listener of the XKS proxies. It faces the internet, so it has one protocol and no pages. */
+/**
+ * Starts the listener on which Lockholm acts as an external key store (XKS) proxy for AWS KMS. It faces the
+ * internet, so it serves only that protocol, and no pages.
+ */
 
 import type { TrustList } from '../operator/tls/trust-list.ts';
 import { HttpListener, type ListenerOptions } from '../platform/api/http/listener.ts';
@@ -6,7 +9,10 @@ import { xksProtocol } from '../services/xks/index.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 
-/** Resolves with undefined without `--xks-listen`. Rejects with ListenError or TlsError. */
+/**
+ * Starts the listener, or resolves with undefined if `--xks-listen` is not set. Rejects with ListenError or
+ * TlsError.
+ */
 export async function startXksListener(
   settings: Settings,
   { pipeline, log, limits = {}, unready }: ListenerOptions,
@@ -24,7 +30,7 @@ export async function startXksListener(
     protocols: [xksProtocol(xks)],
     tls: tls?.current,
     client: ca && name !== null ? { ca: ca.current, name } : undefined,
-    // A load balancer needs the status, but the reason is not for strangers.
+    // A load balancer needs the status, but the reason must not be public.
     unready: () => unready() && 'the server is not ready',
   });
   if (tls !== undefined)

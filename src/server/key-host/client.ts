@@ -1,9 +1,10 @@
 /**
- * The seal and the engines on a key host, as the supervisor of a server uses them.
+ * The supervisor's client for a key host: a separate machine that holds the seal and runs the engines, so
+ * that the server never has the root key.
  *
- * Either machine may reboot or vanish at any time. So the client connects for as long as it runs, and asks
- * for the key host's status every second. It never repeats a call whose answer was lost. The next status
- * shows whether a rotation has begun or ended meanwhile, and the supervisor acts on that alone.
+ * Either machine may reboot or vanish at any time. So the client keeps reconnecting for as long as it runs,
+ * and asks for the key host's status every second. It never repeats a call whose answer was lost. The next
+ * status shows whether a rotation has begun or ended meanwhile, and the supervisor acts on that alone.
  */
 import { EventEmitter, once } from 'node:events';
 import { hostname } from 'node:os';
@@ -48,6 +49,7 @@ const HEARTBEAT_MS = 1000;
 const ANSWER_MS = 7000;
 const RECONNECT_MS = 500;
 
+/** Implements `KeyBackend` through a connection to a key host. */
 export class KeyHostClient implements KeyBackend {
   readonly #options: KeyHostOptions;
   readonly #address: string;
@@ -55,7 +57,7 @@ export class KeyHostClient implements KeyBackend {
   readonly #events = new EventEmitter<{ change: [] }>().setMaxListeners(0);
   readonly #engines = new Set<RemoteEngines>();
   #lastEnginesId = 0;
-  /** The connection once its hello is answered, or else why there is none. */
+  /** The connection once its hello is answered, or else the reason why there is none. */
   #link: Connection | Obstacle;
   /** The last status. It outlasts the connection, so that the seal can be described during an outage. */
   #known: { readonly seal: SealReply; readonly keysId: string } | undefined;
@@ -131,7 +133,7 @@ export class KeyHostClient implements KeyBackend {
     return engines;
   }
 
-  /** If this fails, the next start records it. */
+  /** Records this server as a user of the seal. If that fails, the next start retries. */
   recordUse(): void {
     this.#ask((link) => link.call('recordUse', {})).catch(() => undefined);
   }
@@ -257,7 +259,7 @@ export const openKeyHost: OpenKeyBackend = async (settings) =>
 
 /**
  * Connects for a command, which in the default role cannot change the seal. It reads the pre-shared key only
- * once, so it may give up its rights afterwards. The key host may be sealed. Rejects with advice for the
+ * once, so it may drop its privileges afterwards. The key host may be sealed. Rejects with advice for the
  * operator.
  */
 export async function connectKeyHost(

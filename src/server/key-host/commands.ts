@@ -1,6 +1,6 @@
 /**
- * The seal as drills, restores and `doctor` use it. They open it themselves, or connect to the key host of
- * the settings. In that case the root key never reaches this machine.
+ * Gives commands such as restore drills, restores and `doctor` access to the seal. They unseal it themselves,
+ * or connect to the configured key host. With a key host, the root key never reaches this machine.
  */
 
 import { assertDefined } from '../../base/ids.ts';
@@ -17,15 +17,19 @@ import { KeyHostError, type Role } from './messages.ts';
 /** An open seal. Disposing of it ends the connection to a key host. */
 export interface CommandKeys extends Disposable {
   readonly backend: KeyBackend;
-  /** Rejects, with advice for the operator, unless the seal opens the point. */
+  /** Rejects, with advice for the operator, unless the seal can decrypt the recovery point. */
   requireOpens(point: SealedPoint): Promise<void>;
-  /** MUST be called before the process gives up its access to the seal's file. */
+  /**
+   * Loads the root keys into memory. MUST be called before the process loses its access to the seal's file.
+   */
   holdKeys(): void;
 }
 
 /**
- * Rejects, with advice for the operator, if the seal stays closed. `need` is a sentence without its full stop
- * that says why it is needed. A refused PIN is recorded in `pinFolder`.
+ * Unseals the seal, or connects to the key host. Rejects with advice for the operator if that fails.
+ *
+ * @param need Why the seal is needed, as a sentence without its final period.
+ * @param pinFolder The folder in which a refused PIN is recorded.
  */
 export async function openCommandKeys(
   settings: Settings,
@@ -43,7 +47,10 @@ export async function openCommandKeys(
   };
 }
 
-/** Rejects with one sentence if the key host is unreachable or sealed, or refuses a client of this role. */
+/**
+ * Connects to the key host. Rejects if the key host is unreachable or sealed, or refuses a client of this
+ * role.
+ */
 export async function useKeyHost(settings: Settings, role?: Role): Promise<CommandKeys> {
   const backend = await connectKeyHost(settings, role);
   const { obstacle } = backend;
@@ -74,7 +81,7 @@ async function requireKeyHostOpens(backend: KeyBackend, point: SealedPoint): Pro
 export const backupKeyOfBackend = async (backend: KeyBackend): Promise<BackupKey> =>
   assertDefined((await backend.call({ call: 'backup-key' })).BackupKey, 'backup key');
 
-/** Like `backupKeyOfBackend`, for the seal of the settings. Rejects if that stays closed. */
+/** Like `backupKeyOfBackend`, for the seal of the settings. Rejects if it cannot be unsealed. */
 export async function fetchBackupKey(settings: Settings, findShares: FindShares): Promise<BackupKey> {
   using keys = await openCommandKeys(settings, findShares, 'A backup in a bucket is encrypted');
   return await backupKeyOfBackend(keys.backend);
@@ -92,7 +99,7 @@ export async function checkSealOpens(
   return 'opens';
 }
 
-/** Describes the seal of the settings, which may be closed. Rejects with advice for the operator. */
+/** Describes the seal of the settings, without unsealing it. Rejects with advice for the operator. */
 export async function readSealState(settings: Settings): Promise<SealState> {
   if (settings.keyHost === null) return new ServerSeal(settings.seal, () => settings).describe();
   const backend = await connectKeyHost(settings);

@@ -1,4 +1,7 @@
-/** A server's end of one control connection to its key host, with the lanes that belong to it. */
+/**
+ * A server's end of one control connection to its key host. It also opens the lanes: one further connection
+ * to each engine.
+ */
 
 import type { TLSSocket } from 'node:tls';
 import { unmapAddress } from '../../base/net/dual-stack.ts';
@@ -31,7 +34,9 @@ export interface Connection {
 /** A change of the seal runs the program of each slot several times, and each run may take 30 seconds. */
 const DEADLINE_MS = 10 * 60_000;
 
-/** Rejects if the key host cannot be reached. The connection ends when `stop` aborts. */
+/**
+ * Connects to a key host. Rejects if the key host cannot be reached. The connection ends when `stop` aborts.
+ */
 export async function connect(address: ListenAddress, psk: Buffer, stop: AbortSignal): Promise<Connection> {
   const ending = new AbortController();
   const ended = AbortSignal.any([stop, ending.signal]);

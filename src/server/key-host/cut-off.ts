@@ -1,4 +1,6 @@
-/** Replaces the pre-shared key of a key host, so that no copy of the earlier one is admitted again. */
+/**
+ * Replaces the pre-shared key of a key host, to revoke the access of every server that has the earlier key.
+ */
 
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -7,8 +9,8 @@ import { revokeCodes } from '../../keys/hosts/admission.ts';
 import { createPresharedKey, KEY_HOST } from '../../keys/hosts/preshared-key.ts';
 
 /**
- * An unused code would fetch the new key, so the codes in `data` are revoked first. The earlier key is
- * removed next, so it is void even if a full disk refuses the new one.
+ * Replaces the key file. An unused enrollment code would fetch the new key, so the codes in `data` are
+ * revoked first. The earlier key is removed next, so it is void even if a full disk refuses the new one.
  */
 export async function replaceKeyHostKey(path: string, data: string): Promise<void> {
   await revokeCodes(data);

@@ -1,6 +1,6 @@
 /**
- * A pair of engines on a key host, for one supervisor. Each lane has at most one socket pair: a request for
- * another closes the last, so that a client cannot accumulate connections or tickets.
+ * A pair of engines on a key host, for one supervisor. Each engine (lane) has at most one socket pair: a
+ * request for another closes the previous one, so that a client cannot accumulate connections or tickets.
  */
 import type { Socket } from 'node:net';
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -18,18 +18,19 @@ interface Ticket {
 interface LaneState {
   /** The request that waits for the engine. */
   request?: PromiseWithResolvers<Ticket> | undefined;
-  /** The front's end of the last socket pair. */
+  /** The API process's end of the last socket pair. */
   socket?: Socket | undefined;
   /** The PSK identity that may claim `socket`, until it has. */
   identity?: string | undefined;
   isSilent?: boolean;
 }
 
+/** Runs the engines of one client, and issues the one-time tickets with which the client connects to them. */
 export class HostedEngines {
   readonly #engines: RunningEngines;
   readonly #lanes: Readonly<Record<Lane, LaneState>> = { fast: {}, slow: {} };
 
-  /** Throws SealError. After `onFatal`, the caller MUST call `stop`. */
+  /** Starts the engines. Throws SealError. After `onFatal`, the caller MUST call `stop`. */
   constructor(keys: KeyBackend, log: Log, onFatal: (message: string) => void) {
     this.#engines = keys.startEngines({
       onPair: (lane, socket, restarts) => this.#paired(this.#lanes[lane], socket, restarts),
@@ -45,7 +46,10 @@ export class HostedEngines {
     return lanes.filter((lane) => this.#lanes[lane].isSilent);
   }
 
-  /** Resolves when the engine is ready. Rejects with KeyHostError if the engines are stopped first. */
+  /**
+   * Resolves with a new ticket when the engine is ready. Rejects with KeyHostError if the engines are stopped
+   * first.
+   */
   pair(lane: Lane): Promise<Ticket> {
     const state = this.#lanes[lane];
     state.request ??= Promise.withResolvers();

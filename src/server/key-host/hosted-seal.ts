@@ -1,4 +1,7 @@
-/** The seal of a key host, with the rules that follow from having several clients, all of them distrusted. */
+/**
+ * The seal on a key host. Several servers may share it, and any of them may be compromised, so this file
+ * limits what each client can do with the seal.
+ */
 
 import { systemClock } from '../../base/clock.ts';
 import { TokenBucket } from '../../base/scheduling/token-bucket.ts';
@@ -15,12 +18,16 @@ export interface Client {
   readonly role: Role;
 }
 
-/** A server checks hourly. Each check runs the program of every slot, and logs in to its device. */
+/**
+ * The rate limit for checks of the seal's slots. A server checks hourly. Each check runs the program of every
+ * slot, and logs in to its PKCS#11 token.
+ */
 const CHECKS = { burst: 10, perSecond: 1 / 30 };
 const MAX_USERS = 256;
 
 export const refused = (message: string): KeyHostError => new KeyHostError('refused', message);
 
+/** Wraps a `ServerSeal` with the checks and rate limits for untrusted clients. */
 export class HostedSeal {
   readonly keys: LocalKeys;
   readonly #seal: ServerSeal;
@@ -56,8 +63,9 @@ export class HostedSeal {
   }
 
   /**
-   * Forgets that clients have claimed to be nodes. Otherwise an intruder could divert the operator's changes
-   * to `next-seal` even after its cut-off. Real nodes say hello again.
+   * Forgets that clients have claimed to be nodes. Otherwise an attacker could divert the operator's changes
+   * to `next-seal` even after its access was revoked. Real nodes declare their role again when they
+   * reconnect.
    */
   forgetClients(): void {
     this.#servesNodes = false;
@@ -86,7 +94,7 @@ export class HostedSeal {
         `${connected.server} is connected to the key host too, perhaps for a drill. Rotate when it has stopped.`,
       );
     const [other, ...more] = listUsers(this.#path).filter((user) => user !== client.server);
-    // An intruder can have added any names.
+    // An attacker may have added any names.
     const rest = more.length > 0 ? ` The same goes for every other line but ${client.server}.` : '';
     if (other !== undefined)
       throw refused(
@@ -97,9 +105,9 @@ export class HostedSeal {
 }
 
 /**
- * Whether no server can have had the material of a key that is new to the record. If the seal was moved from
- * a server, that is certain only for a key that is generated under a later root key, and that can have no
- * earlier material because it cannot be rotated.
+ * Whether the material of a newly recorded key is certain never to have been on a server. If the seal was
+ * moved from a server, that is certain only for a key that is generated under a later root key, and that can
+ * have no earlier material because it cannot be rotated.
  */
 export function isConfined(
   { kind, key }: UseEntry,

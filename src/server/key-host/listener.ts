@@ -22,6 +22,9 @@ export interface Admission {
 
 const MAX_SESSIONS = 64;
 
+/**
+ * Accepts TLS connections that use the pre-shared key, and creates a `Session` for each control connection.
+ */
 export class KeyHostListener {
   readonly #seal: HostedSeal;
   readonly #log: Log;
@@ -32,7 +35,7 @@ export class KeyHostListener {
   /** Each resolves when its pair of engines has stopped. */
   readonly #enginePairs = new Set<Promise<void>>();
 
-  /** It admits no server until `admit` is called. `data` is the folder with its one-time codes. */
+  /** The listener accepts no server until `admit` is called. `data` is the folder with its one-time codes. */
   constructor(seal: HostedSeal, log: Log, data: string) {
     this.#seal = seal;
     this.#log = log;
@@ -50,12 +53,15 @@ export class KeyHostListener {
     return [...this.#sessions];
   }
 
-  /** Resolves with the port. */
+  /** Starts listening, and resolves with the port. */
   listen(address: ListenAddress): Promise<number> {
     return this.#listener.listen(address);
   }
 
-  /** Sets who may connect. If that differs from before, every connection has ended when this returns. */
+  /**
+   * Sets the key and the networks that servers need. If they have changed, every connection has ended when
+   * this returns.
+   */
   admit(admission: Admission): void {
     const { key, networks } = this.#admission;
     const isSameKey = key !== undefined && admission.key?.equals(key) === true;

@@ -11,9 +11,10 @@ import { isFamily } from '../../keys/seal/families.ts';
 import { MAX_FAMILIES } from '../../keys/seal/state.ts';
 
 /**
+ * The role that a client declares:
  * - `new`: a server without data. It must not adopt the seal of another.
  * - `server`: a server with data.
- * - `node`: one of several, so that a changed seal is only written to `next-seal`.
+ * - `node`: a node of a high-availability cluster, so that a changed seal is only written to `next-seal`.
  * - `command`: a drill, a restore or the like. It changes nothing.
  */
 export const roles = ['new', 'server', 'node', 'command'] as const;
@@ -21,10 +22,10 @@ export type Role = (typeof roles)[number];
 
 /** The most pairs of engines on a key host, for all of its clients together. */
 export const MAX_ENGINE_PAIRS = 64;
-/** A quorum of 24 share holders with the longest recipients fits. */
+/** The maximum length of a change in JSON. A quorum of 24 share holders with the longest recipients fits. */
 const MAX_CHANGE = 64 * 1024;
 
-/** `HOSTNAME:/data/folder`. It is logged, and becomes a line of a file. */
+/** Whether a name has the form `HOSTNAME:/data/folder`. The name is logged, and becomes a line of a file. */
 export const isServerName = (name: string): boolean => /^[\w.-]{1,255}:\/[^\p{C}]{0,512}$/u.test(name);
 
 const role = checked(u8, 'role', (index) => index < roles.length);
@@ -43,9 +44,9 @@ const status = struct({
 export type Status = FieldType<typeof status>;
 
 export const keyHostMessages = {
-  /** It MUST be the first message, and MUST NOT be repeated. */
+  /** Identifies the client. It MUST be the first message, and MUST NOT be repeated. */
   hello: define(1, struct({ server: checked(text, 'name of a server', isServerName), role }), status),
-  /** It is the heartbeat too. */
+  /** Returns the key host's status. It also serves as the heartbeat. */
   status: define(2, empty, status),
   recordUse: define(3, empty, empty),
 
@@ -60,13 +61,16 @@ export const keyHostMessages = {
   finishRotation: define(13, struct({ families: list(family, MAX_FAMILIES) }), status),
 
   backupKey: define(20, empty, struct({ generation: u32, key: text })),
-  /** A link erases a member of this name once it is sent. */
+  /**
+   * Returns a family's host secret. The field must be called `plaintext`, so that it is zeroed after sending.
+   */
   hostSecret: define(21, struct({ family }), struct({ plaintext: bytes })),
   opensDomainState: define(22, struct({ blob: bytes }), struct({ opens: flag })),
 
   /**
-   * Starts these engines unless they run, and is answered when the lane's is ready. The client then opens a
-   * connection with the identity `laneIdentity(ticket)`, which carries the engine's own protocol.
+   * Starts these engines unless they are running, and is answered when the engine of this lane is ready. The
+   * client then opens a connection with the identity `laneIdentity(ticket)`, which carries the engine's own
+   * protocol.
    */
   pair: define(30, engine, struct({ ticket: text, restarts: u32 })),
   stopEngines: define(31, struct({ engines: u32 }), empty),
@@ -79,8 +83,8 @@ export const CONTROL_IDENTITY = 'lockholm-control';
 export const laneIdentity = (ticket: string): string => `lockholm-lane/${ticket}`;
 
 /**
- * `refused`: the message has advice for the operator. `unavailable`: there was no answer, so the request may
- * have taken effect.
+ * A failed call to a key host. With the code `refused`, the message has advice for the operator. With
+ * `unavailable`, there was no answer, so the request may have taken effect.
  */
 export class KeyHostError extends CodedError<'refused' | 'internal' | 'unavailable'> {
   override readonly name = 'KeyHostError';

@@ -1,4 +1,4 @@
-/** The one sentence for each reason why a key host is unavailable. */
+/** Builds the message for each reason why a key host is unavailable, with advice for the operator. */
 
 import { messageOf } from '../../base/errors.ts';
 import { type SealState, waitingFor } from '../../keys/seal/state.ts';
@@ -32,7 +32,7 @@ const causes: Readonly<Record<string, readonly [cause: string, advice: string]>>
   EPIPE: CLOSED,
 };
 
-/** `error` is that of `connectToHost`, or of a call without an answer. */
+/** Describes a failed connection. `error` comes from `connectToHost`, or from a call without an answer. */
 export function unreachable(address: string, error: unknown): Obstacle {
   const code = String(Object(Object(error).cause).code);
   const [cause, advice] = causes[code] ?? [];

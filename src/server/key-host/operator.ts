@@ -38,7 +38,7 @@ export interface OperatorParts {
   readonly log: Log;
 }
 
-/** Resolves with a function that closes the socket. */
+/** Serves the operator's socket. Resolves with a function that closes the socket. */
 export const serveOperator = (parts: OperatorParts): Promise<() => Promise<void>> =>
   serveMachineSocket(
     parts.data,

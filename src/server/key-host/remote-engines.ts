@@ -1,6 +1,8 @@
 /**
- * A supervisor's engines on the key host. The front gets an ordinary socket pair, which this process splices
- * to a TLS connection. So the front has no pre-shared key, and to it a lost link is a restart of the engines.
+ * Implements `RunningEngines` for engines that run on a key host.
+ *
+ * The API process gets an ordinary socket pair, which the supervisor relays to a TLS connection. So the API
+ * process has no pre-shared key, and a lost connection looks to it like a restart of the engines.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../base/errors.ts';
@@ -12,7 +14,7 @@ import type { Connection } from './connection.ts';
 import type { Status } from './messages.ts';
 
 export interface RemoteEnginesParts {
-  /** The number of these engines among those of the client. */
+  /** The id of this pair among the client's pairs of engines. */
   readonly id: number;
   /** Returns undefined while the key host is unreachable or sealed. */
   connection(): Connection | undefined;
@@ -24,6 +26,7 @@ export interface RemoteEnginesParts {
 const RETRY_MS = 250;
 const PAIR_MS = 30_000;
 
+/** Keeps one connection to each of a supervisor's two engines on the key host. */
 export class RemoteEngines implements RunningEngines {
   readonly #options: EngineOptions;
   readonly #parts: RemoteEnginesParts;
@@ -51,7 +54,10 @@ export class RemoteEngines implements RunningEngines {
     return undefined;
   }
 
-  /** It does not wait for the key host, which also stops the engines when the connection ends. */
+  /**
+   * Stops the engines. It does not wait for the key host, which also stops the engines when the connection
+   * ends.
+   */
   async stop(): Promise<void> {
     this.stopNow();
   }

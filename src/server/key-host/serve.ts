@@ -23,7 +23,7 @@ import { UseRecord } from './use-record.ts';
 
 export interface ServedKeys {
   readonly version: string;
-  /** Where it listens for servers. */
+  /** The address at which the key host listens for servers. */
   readonly address: string;
   /** Absolute paths. */
   readonly data: string;
@@ -38,8 +38,8 @@ export interface ServedKeys {
 const log = createLog('key-host');
 
 /**
- * Resolves when it listens, although the seal may still be closed. `read` is called to reload the settings.
- * Rejects with advice for the operator.
+ * Starts a key host, and resolves when it listens. It may still be sealed. `read` is called to reload the
+ * settings. Rejects with advice for the operator.
  */
 export async function serveKeys(settings: Settings, read: () => Settings): Promise<ServedKeys> {
   await using closing = new AsyncDisposableStack();
@@ -99,7 +99,10 @@ async function loadSeal(settings: Settings, read: () => Settings, record: UseRec
   return new HostedSeal(new ServerSeal(seal, read, undefined, 'key-host'), seal, record);
 }
 
-/** The connections end first, so a failure leaves every server cut off. Returns the path of the new key. */
+/**
+ * Replaces the pre-shared key. The connections end first, so that no server has access after a failure.
+ * Returns the path of the new key.
+ */
 async function replaceAdmission(
   listener: KeyHostListener,
   read: () => Settings,
@@ -121,7 +124,10 @@ async function replaceAdmission(
   }
 }
 
-/** If the settings or the key cannot be read, no server is admitted: the operator may want to cut one off. */
+/**
+ * Loads the pre-shared key and the allowed networks. If they cannot be read, no server is accepted, because
+ * the operator may be trying to revoke a server's access.
+ */
 async function readAdmission(listener: KeyHostListener, read: () => Settings): Promise<void> {
   try {
     const { keyHostKey, keyHostAllow } = read();

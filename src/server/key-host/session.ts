@@ -28,9 +28,10 @@ export interface SessionParts {
 /** A client sends a heartbeat every second. Its engines must not outlive a machine that has lost power. */
 const SILENT_MS = 20_000;
 const MAX_HELLO = 4096;
-/** The longest list of families fits. */
+/** The maximum size of a message. The longest list of HSM families fits. */
 const MAX_FRAME = 512 * 1024;
 
+/** Answers the requests of one client, and stops the client's engines when the connection ends. */
 export class Session {
   readonly since: number = Date.now();
   readonly #parts: SessionParts;
@@ -85,9 +86,10 @@ export class Session {
   }
 
   /**
-   * Most handlers read files synchronously. If they ran as fast as a hostile server can send, the operator's
-   * cut-off would wait for minutes. So a session starts one request in each turn of the event loop, in order.
-   * Only `hello` runs at once, because it decides whether the next frame is admitted.
+   * Runs one request. Most handlers read files synchronously. If they ran as fast as a hostile server can
+   * send, the operator's command to revoke its access would wait for minutes. So a session starts one request
+   * in each turn of the event loop, in order. Only `hello` runs at once, because it decides whether the next
+   * frame is admitted.
    */
   async #serve(route: Route, request: unknown): Promise<unknown> {
     if (this.#client !== undefined) {
@@ -208,7 +210,10 @@ export class Session {
   }
 }
 
-/** The result needs no validation, because it is obeyed only if it equals a permit. Throws FrameError. */
+/**
+ * Parses a change of the seal. The result needs no validation, because it is applied only if it equals a
+ * change that the operator has permitted on this host. Throws FrameError.
+ */
 function readChange(json: string): SealChange {
   try {
     return { ...JSON.parse(json) };

@@ -1,7 +1,9 @@
 /**
- * A key host's record of which keys were used: docs/internals/formats/use-record.md. A hostile server decides
- * how many keys and uses there are, so both tables are bounded, and in a way that a flood cannot exploit: the
- * row of a key is never removed, and lines are taken from the key that has the most.
+ * A key host's record of which keys were used: docs/internals/formats/use-record.md.
+ *
+ * A compromised server controls how many keys and uses there are, so both tables are bounded. A flood must
+ * not erase the evidence for other keys. So the row of a key is never removed, and old entries (lines) are
+ * removed from the key that has the most.
  *
  * SQLite commits without a sync here, and the write-ahead log is then synced on the thread pool. A
  * synchronous sync would stop this process from relaying the calls of all other keys.
@@ -29,10 +31,13 @@ export type KeyRow = {
   readonly pruned_until: number | null;
 };
 
-/** A signature with its digest in hexadecimal, or a minute's total with an empty one. */
+/**
+ * A row of the table `line`: one signature with its digest in hexadecimal, or the total uses of one minute
+ * with an empty digest.
+ */
 export type LineRow = { readonly time: number; readonly digest: string; readonly count: number };
 
-/** An entry, and whether no server can have had the material of its key. */
+/** An entry, and whether its key's material is certain never to have been on a server. */
 export type JudgedEntry = UseEntry & { readonly isConfined: boolean };
 
 const LIMITS = { keys: 100_000, lines: 1_000_000 };
@@ -52,6 +57,7 @@ const SCHEMA = `
 
 export const useRecordPath = (data: string): string => join(data, 'uses.db');
 
+/** The SQLite database in which a key host durably records the uses of keys. */
 export class UseRecord {
   readonly #path: string;
   readonly #log: Log;
@@ -88,7 +94,7 @@ export class UseRecord {
     failing.move();
   }
 
-  /** Says what is wrong and what to do, if keys are refused or no longer get a row. */
+  /** Describes the problem and its remediation, if keys are refused or no longer get a row. */
   get problem(): string | undefined {
     if (this.#failure !== undefined)
       return `No key can be used, because ${this.#path} cannot be written: ${this.#failure}. Check its disk, and restart the key host.`;

@@ -1,4 +1,7 @@
-/** Answers from the record of uses whether a key was used during an intrusion. */
+/**
+ * Reports whether a key was used during a compromise of the server, from the key host's record of uses
+ * (use-record.ts).
+ */
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import type { KeyRow, UseRecord } from './use-record.ts';
 
@@ -16,7 +19,10 @@ export interface KeyUses {
   readonly Note?: string;
   readonly KeyUsage?: string;
   readonly FirstSeen?: string;
-  /** No use was later. Unless the last one was a signature with a line, this is the end of its minute. */
+  /**
+   * The latest possible time of the last use. It is exact for a recorded signature, and otherwise the end of
+   * that minute.
+   */
   readonly LastUse?: string;
   /** Signatures with their digests, and the totals of minutes. */
   readonly Lines?: readonly { readonly Time: string; readonly Count: number; readonly Digest?: string }[];
@@ -54,13 +60,19 @@ export function reportUses(record: UseRecord, { Since, Key }: UseQuestion): UseR
   return { Keys, ...(problem !== undefined && { RecordProblem: problem }) };
 }
 
-/** Aliases are rows of the server, which an intruder can change. */
+/**
+ * Explains why a key is not in the record. Aliases cannot be resolved: they are rows of the server, which an
+ * attacker can change.
+ */
 const whyNotFound = (given: string): string =>
   given.includes('alias/')
     ? 'a key host knows no aliases: give the key’s id or ARN'
     : 'this key host has no record of it';
 
-/** The name of a multi-Region key has `*` for the Region, because all its replicas have the same material. */
+/**
+ * Whether `given` is the id or ARN of the recorded key. The name of a multi-Region key has `*` for the
+ * Region, because all its replicas have the same material.
+ */
 const isNamedBy = (name: string, given: string): boolean =>
   name === given ||
   name.endsWith(`:key/${given}`) ||
@@ -74,7 +86,10 @@ const describeKey = (row: KeyRow, since: number | undefined): KeyUses => ({
   ...(row.last_use !== null && { LastUse: isoTime(row.last_use) }),
 });
 
-/** A key is unused only if the intruder could reach it through this key host alone, and did not. */
+/**
+ * Decides whether a key was used. It counts as unused only if the attacker could reach it solely through this
+ * key host, and did not.
+ */
 function judge(row: KeyRow, since: number | undefined): Pick<KeyUses, 'Answer' | 'Note'> {
   if (row.last_use !== null && row.last_use >= (since ?? 0)) return { Answer: 'used' };
   if (since === undefined) return { Answer: 'unknown', Note: 'the start of the intrusion is not given' };

@@ -2,8 +2,8 @@
  * Tests the services that the configuration names, by connecting to each with the server's own clients and
  * routes. It writes nothing.
  *
- * The database, key hosts, HSM hosts and volume hosts are not among them. A running server stays connected
- * to those, and reports their state in its status.
+ * The database, key hosts, HSM hosts and volume hosts are not tested. A running server stays connected to
+ * those, and reports their state in its status.
  */
 import { messageOf } from '../../base/errors.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
@@ -71,7 +71,7 @@ function testsFor(settings: Settings): readonly Test[] {
   ];
 }
 
-/** A listing needs the route, the CA, the credentials and the bucket. */
+/** Tests a bucket with a listing, which exercises the route, the CA, the credentials and the bucket. */
 async function testBucket(bucket: BucketSettings): Promise<void> {
   const client = new BucketClient(bucket, { attempts: 2, stallMs: 4000 });
   using _ = setTimeout(() => client.close(), TIMEOUT_MS);
@@ -105,7 +105,10 @@ async function testIssuer(settings: Settings, issuer: string): Promise<void> {
   if (!Array.isArray((await read(keys.href)).keys)) throw new Error(`${keys.href} has no keys`);
 }
 
-/** A witness refuses a GET, which shows that it is reachable. The status reports missing cosignatures. */
+/**
+ * Tests that a witness is reachable. It refuses a GET, but any such response is enough. The status reports
+ * missing cosignatures.
+ */
 async function testWitness(settings: Settings, url: string): Promise<void> {
   const { status } = await witnessFetch(settings)(submissionUrl(url), {
     signal: AbortSignal.timeout(TIMEOUT_MS),

@@ -1,6 +1,6 @@
 /**
- * This subsystem covers the whole server: its status, clock and settings, accounts, custodians and custody
- * reports.
+ * Registers the operator subsystem, whose operations cover the whole server: status, clock, settings,
+ * accounts, custodians and custody reports.
  */
 
 import { nodeHostTable } from '../custody/collect/machines/node-hosts.ts';
@@ -84,9 +84,12 @@ declare module '../platform/service/operator/api.ts' {
   interface OperatorApi extends ApiOf<typeof operatorOperations> {}
 }
 
-/** It starts with the listeners, when jobs are running already, and therefore cannot have any. */
+/**
+ * The subsystem's definition. It starts with the listeners, when the job runner is already running, so it
+ * cannot have jobs.
+ */
 export const operatorSubsystem: Omit<Subsystem<StartedOperator>, 'jobs'> = {
-  // The operator also answers for the tables of the platform.
+  // This subsystem also owns the tables of the platform.
   tables: [
     ...[settingTable, sharedSettingsTable, jobTable, nodeTable, leaderTable, countTable],
     ...[accountTable, accessKeyTable, iamTable, nameTable, consoleKeyTable],

@@ -83,7 +83,7 @@ export interface ServerFacts {
   readonly adminEndpoint: string | undefined;
   /** The URL and endpoint of the bucket that has the content of objects, if any. */
   readonly objectBucket?: string;
-  /** Present on one node of several. */
+  /** Present on a node of a high-availability cluster. */
   readonly node?: { readonly name: string; readonly election: Pick<Election, 'readRoster'> } | undefined;
   /** Present on a node. `name` is the URL without its password. */
   readonly database?:

@@ -1,5 +1,6 @@
 /**
- * The problems of the server as a whole: its machine, database, nodes, listeners, settings and custodians.
+ * Detects the health problems of the server as a whole, for `lockholm status` and the alerts: those of its
+ * machine, database, nodes, listeners, settings and custodians.
  */
 
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
@@ -39,14 +40,14 @@ export interface WatchedServer extends Pick<StartContext, 'live' | 'clock'> {
   readonly sharedSettings: Pick<SharedSettings, 'differing'>;
 }
 
-/** What can go wrong among nodes, and between a node and PostgreSQL. A single server has none of it. */
+/** The problems among nodes, and between a node and PostgreSQL. A single server has none of them. */
 export interface NodeHealth {
   databaseProblem(): string | undefined;
   /** Whether calls are waiting for the database, although they may not fail yet. */
   isWaitingForDatabase(): boolean;
   clockProblem(): string | undefined;
   leaderProblem(): string | undefined;
-  /** Returns the host and folder of each node that fell silent. */
+  /** Returns the host and folder of each node that has stopped sending heartbeats. */
   lostNodes(): readonly string[];
   /** Returns the database's name if its size is neither declared nor measured. */
   databaseOfUnknownSize(): string | undefined;

@@ -1,4 +1,4 @@
-/** The state of the front's sandbox: docs/deployment/sandbox.md. */
+/** Reports the state of the API process's sandbox: docs/deployment/sandbox.md. */
 
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { count, listOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
@@ -14,21 +14,24 @@ export const sandboxShape = structure({
   State: text,
   /** The version of Landlock, or 0. */
   Abi: count,
-  /** The seals that the front could read at its start. */
+  /** The seals that the API process could read at its start. */
   Readable: listOf(text),
   /** The seals, settings and programs that it could write. */
   Writable: listOf(text),
-  /** The folder of the server's HSMs, if there are any and the front can read or write their files. */
+  /** The folder of the server's HSMs, if there are any and the API process can read or write their files. */
   ExposedHsms: listOf(text),
   /** The paths that the settings name, and that the sandbox refuses now. */
   Refused: listOf(structure({ Setting: text, Path: text })),
 });
 export type SandboxStatus = ValueOf<typeof sandboxShape>;
 
-/** Their files are opened at the start, so a later replacement does not concern a running front. */
+/**
+ * The settings whose files are opened at startup, so that a later replacement does not affect a running API
+ * process.
+ */
 const OPENED_AT_START = ['data', 'init', 'attestation-roots'];
 
-/** Returns the needs that the sandbox refuses now. */
+/** Returns the paths that the settings need, but that the sandbox refuses now. */
 export async function findRefusedNeeds(settings: Settings): Promise<readonly Need[]> {
   const needs = frontNeeds(settings).filter(({ setting }) => !OPENED_AT_START.includes(setting));
   const isRefused = await Promise.all(needs.map(({ path }) => isRefusedBySandbox(path)));

@@ -1,7 +1,7 @@
 /**
- * The service behind the operator's socket. Its calls go through the same pipeline as all others, by a caller
- * of type Operator, and are journalled under OPERATOR_ACCOUNT. A second way to change accounts would bypass
- * validation and the journal.
+ * The service behind the operator's socket. Its calls go through the same pipeline as all others, with a
+ * caller of type Operator, and are journalled under OPERATOR_ACCOUNT. A second way to change accounts would
+ * bypass validation and the journal.
  */
 
 import type { Operation, Service } from '../../base/aws/call.ts';

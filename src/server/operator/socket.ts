@@ -59,8 +59,9 @@ export async function findOperatorSocket(data: string): Promise<string | undefin
 
 /**
  * Returns the folder for the socket: the data folder, or a private temporary one, which it creates. The name
- * follows from the data folder's path, so that the supervisor can allow it in the front's sandbox without
- * believing the pointer file, which the front writes. A name that another user has taken is skipped.
+ * follows from the data folder's path, so that the supervisor can allow it in the API process's sandbox
+ * without trusting the pointer file, which the API process writes. A name that another user has taken is
+ * skipped.
  */
 export function prepareSocketFolder(data: string): string {
   if (fits(join(data, SOCKET))) return data;

@@ -1,4 +1,6 @@
-/** The only list of the subsystems that are not services, and the tables and problems that follow from it. */
+/**
+ * The only list of the subsystems that are not AWS services, and the tables and problems that follow from it.
+ */
 
 import { backupSubsystem } from '../backup/index.ts';
 import { logSubsystem } from '../log-tree/index.ts';
@@ -52,5 +54,5 @@ export const tables: Tables = {
   },
 };
 
-/** Every kind of problem that a server can report, in the order in which it does. */
+/** Every kind of problem that a server can report, in the order in which they are reported. */
 export const allProblems = listProblems([...services, operatorSubsystem, ...Object.values(subsystems)]);

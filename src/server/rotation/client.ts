@@ -1,4 +1,4 @@
-/** The front's calls to the supervisor, which holds the seal. */
+/** The API process's calls to the supervisor, which holds the seal. */
 
 import { ServiceError } from '../../base/errors.ts';
 import { PendingCalls } from '../../base/wire/pending-calls.ts';

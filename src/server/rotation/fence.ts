@@ -32,6 +32,6 @@ export function fenceSeal(store: Store, generation: () => number | undefined): S
   });
 }
 
-/** MUST precede the replacement of a generation's keys. */
+/** Marks a generation of the seal as ended. This MUST precede the replacement of a generation's keys. */
 export const endGeneration = (rows: Rows, generation: number): Promise<void> =>
   rows.commit(endedSealTable.insert(String(generation), {})).catch(ignoreConflict);

@@ -1,4 +1,7 @@
-/** The seal, and the domain keys that it protects (docs/deployment/seal-and-auto-unseal.md). */
+/**
+ * Registers the seal subsystem: the operator operations, health problems and scheduled work for the seal and
+ * the domain keys that it protects (docs/deployment/seal-and-auto-unseal.md).
+ */
 
 import type { Clock } from '../../base/clock.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';

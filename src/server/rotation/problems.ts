@@ -1,4 +1,4 @@
-/** The problems of the seal. */
+/** Detects the health problems of the seal, for `lockholm status` and the alerts. */
 
 import type { Clock } from '../../base/clock.ts';
 import { type CallSeal, SEALED_SUMMARY, type SealState } from '../../keys/seal/state.ts';
@@ -25,7 +25,7 @@ export const sealProblems = {
       summary: SEALED_SUMMARY,
       advice:
         '`lockholm seal show` shows what the server is waiting for. Share holders send their shares with `lockholm seal unseal`.',
-      // A sealed server has no front, so the supervisor reports this (server/supervisor/sealed.ts).
+      // A sealed server has no API process, so the supervisor reports this (server/supervisor/sealed.ts).
       detect: () => undefined,
     },
     SealSlotFailing: {

@@ -4,10 +4,10 @@
  * A rotation of the seal only rewraps stored secrets. Without a renewal, an earlier copy of seal and data
  * would decrypt new data too, such as every later object under an account's S3 root.
  *
- * The rotation records that a renewal is due. Each front that finds this record renews all rows before it
- * serves clients. A renewed row names the seal's generation, so a repetition after a crash, or on another
+ * The rotation records that a renewal is due. Each API process that finds this record renews all rows before
+ * it serves clients. A renewed row names the seal's generation, so a repetition after a crash, or on another
  * node, changes nothing. A failure does not stop the start, because one damaged row or an unreachable backup
- * would keep all tenants out. Instead the record stays, and the leader retries until nothing is left.
+ * would lock all tenants out. Instead the record stays, and the leader retries until nothing is left.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -39,13 +39,15 @@ const ROWS_AT_ONCE = 64;
 const LOG_EVERY = 10_000;
 const pauseAfter = exponentialBackoff(100, 60_000);
 
-/** Returns the change that makes the next rotation's renewal assume a thief. */
+/**
+ * Returns the change that makes the next rotation's renewal assume that the seal and the data were stolen.
+ */
 export async function markStolen(rows: Rows): Promise<RowsChange> {
   const stored = await rows.get(renewalTable, RENEWAL_ROW);
   return renewalTable.upsert(RENEWAL_ROW, stored, { ...stored?.value, isStolen: true });
 }
 
-/** Records that a renewal is due once `sealGeneration` is in force. It takes over an incomplete one. */
+/** Records that a renewal is due once `sealGeneration` is in force. It supersedes an incomplete renewal. */
 export async function scheduleRenewal(rows: Rows, sealGeneration: number, time: number): Promise<void> {
   const stored = await rows.get(renewalTable, RENEWAL_ROW);
   const isStolen = stored?.value.isStolen ?? stored?.value.pending?.isStolen ?? false;
@@ -94,8 +96,9 @@ export const retryRenewal =
   };
 
 /**
- * Returns the reason why an old secret of the subsystem is still in use, if one is. Its tables count as done
- * together, because until then a new row of one may get its secret under an old secret of another.
+ * Renews a subsystem's secrets, and returns the reason if an old one is still in use. The subsystem's tables
+ * are marked as done together, because until all are renewed, a new row in one table may get its secret
+ * wrapped under an old secret from another.
  */
 async function renewSubsystem(
   { definition, started }: RunningSubsystem,
@@ -151,7 +154,7 @@ async function renewTable(
   return failure;
 }
 
-/** Does nothing if another node has completed the renewal. */
+/** Updates the record of the pending renewal. Does nothing if another node has completed the renewal. */
 const updatePending = (
   rows: Rows,
   update: (pending: PendingRenewal) => PendingRenewal | undefined,

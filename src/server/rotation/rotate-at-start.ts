@@ -1,4 +1,7 @@
-/** The start of a front that rotates the seal: docs/internals/decisions/seal-slots.md. */
+/**
+ * Performs a rotation of the seal when the API process starts. In a high-availability cluster, it first takes
+ * a lock, and checks that no node with the earlier seal is running (docs/internals/decisions/seal-slots.md).
+ */
 
 import { hostname } from 'node:os';
 import { ServiceError } from '../../base/errors.ts';
@@ -29,11 +32,11 @@ export interface RotatingNode {
   waitingFor(reason: string): Disposable & { pause(): Promise<void> };
 }
 
-/** Keeps other fronts from using the earlier seal during a rotation, and after it. */
+/** Keeps other API processes from using the earlier seal during a rotation, and after it. */
 export interface RotationGuard {
-  /** Rejects with StoreError if another front runs. */
+  /** Rejects with StoreError if another API process runs. */
   requireAlone(rows: Rows): Promise<void>;
-  /** Makes the commits of every front fail, unless it has this generation. */
+  /** Makes the commits of every API process fail, unless it has this generation. */
   endEarlierSeal(generation: number, openRows: () => Promise<Rows>): Promise<void>;
 }
 
@@ -51,7 +54,7 @@ interface RotatingStart
   dropSealedRows(rows: Rows): Promise<void>;
 }
 
-/** Journals which slot opened the seal, unless it was the file. */
+/** Writes an audit event that names the slot which unsealed the server, unless that was the file slot. */
 export async function recordOpening({ OpenedBy }: SealState, events: EventParts): Promise<void> {
   if (OpenedBy === undefined || OpenedBy.Slot === 'file') return;
   const facts = { slot: OpenedBy.Slot, custodians: [...OpenedBy.Custodians] };
@@ -63,7 +66,7 @@ const ROTATION_LOCK = 0x4c6b536c;
 const LOCK_HOLDER = `SELECT pid, application_name AS name FROM pg_locks JOIN pg_stat_activity USING (pid)
   WHERE locktype = 'advisory' AND objid = $1 AND granted AND datname = current_database()`;
 
-/** `pid` is that of its connection in PostgreSQL. */
+/** The node that holds the rotation lock. `pid` identifies its connection in PostgreSQL. */
 type LockHolder = { readonly pid: number; readonly name: string };
 
 const describeWait = (holder: LockHolder | undefined): string =>
@@ -80,7 +83,8 @@ export async function lockRotation(
 ): Promise<void> {
   if (!(await seal({ call: 'describe' })).Rotating) return;
   const transaction = closing.adopt(await postgres.database.begin(), (open) => open.rollback());
-  // This lock must not expire, because a node that thaws would continue its rotation beside the next one.
+  // This lock must not expire, because a frozen node could resume its rotation while the next node rotates
+  // too.
   await transaction.query('SET LOCAL idle_in_transaction_session_timeout = 0');
   const name = `lockholm process ${process.pid} on ${hostname()}`;
   await transaction.query("SELECT set_config('application_name', $1, true)", [name]);
@@ -97,8 +101,9 @@ export async function lockRotation(
 }
 
 /**
- * Running nodes have the earlier seal, and would fail all calls from the first step of the rotation. A killed
- * node leaves its row, so this waits for the next heartbeat or the end of the lease.
+ * Rejects if other nodes are running. Running nodes have the earlier seal, and would fail all calls from the
+ * first step of the rotation. A killed node leaves its row, so this waits for the next heartbeat or the end
+ * of the lease.
  */
 async function requireNoNodes(rows: Rows, { postgres, waitingFor }: RotatingNode): Promise<void> {
   const since = await postgres.now();
@@ -124,8 +129,8 @@ export const rotationAmongNodes = (node: RotatingNode): RotationGuard => ({
 });
 
 /**
- * Completes a rotation, and returns the HSM families. The front MUST exit afterwards, because its caches are
- * stale.
+ * Completes a rotation, and returns the HSM families. The API process MUST exit afterwards, because its
+ * caches are stale.
  */
 export async function rotateSeal(
   { Generation, Retired }: SealState,
@@ -157,6 +162,6 @@ export async function rotateSeal(
     await freshRows.log.save();
   };
   await replaceKeys(Generation, { ...front, finishAudit, journal: audit.journal });
-  // The seal may be a copy from the middle of a rotation that this data completed long ago.
+  // The seal may be a copy from the middle of a rotation that was completed on this data long ago.
   return assertDefined(await getRotationRecord(await open()), 'record of the rotation').families;
 }

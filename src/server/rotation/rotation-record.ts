@@ -26,7 +26,10 @@ export interface RotationRecord {
 const rotationTable = settingTable.as<RotationRecord>();
 const ROW_ID = 'seal-rotation';
 
-/** No table has this name, so the MAC cannot pass as that of a row. */
+/**
+ * Returns the pseudo-row whose MAC proves that a generation has ended. No table has this name, so the MAC
+ * cannot pass as that of a row.
+ */
 const proofRow = (generation: number) => ({
   table: 'seal-rotation-proof',
   id: String(generation),
@@ -50,7 +53,10 @@ export async function recordRotation(
   await rows.commit(rotationTable.upsert(ROW_ID, stored, { proofs, ...rotation }));
 }
 
-/** Whether a server with the current row key has rotated its seal. `proofs` is not authenticated. */
+/**
+ * Whether `proofs` show that a server with the current row key has rotated its seal. The argument is
+ * untrusted input.
+ */
 export async function provesRotation(
   proofs: RotationProofs | undefined,
   generation: number,

@@ -1,5 +1,5 @@
 /**
- * The front's part of `seal rotate`. It runs at startup, while nothing is served, and every step can be
+ * The API process's part of `seal rotate`. It runs at startup, while nothing is served, and every step can be
  * repeated after a crash: docs/internals/decisions/seal-slots.md.
  */
 
@@ -58,7 +58,10 @@ async function replaceMacs(parts: SealRotationParts): Promise<void> {
   await replacePage(page, parts);
 }
 
-/** A row that is not authentic keeps its MAC, so that a rotation never accepts a forgery. */
+/**
+ * Replaces the MACs of a page of rows. A row that is not authentic keeps its MAC, so that a rotation never
+ * accepts a forgery.
+ */
 async function replacePage(
   page: readonly Row[],
   { store, authenticator, log }: SealRotationParts,

@@ -1,4 +1,4 @@
-/** Tells which rows a wrong or missing MAC shows to be damaged. */
+/** Identifies the tables whose rows have MACs. Only in those does a wrong or missing MAC indicate damage. */
 
 import { derivedTable } from '../platform/audit/follower/snapshots.ts';
 import { domainRow } from './domain-keys/state-row.ts';

@@ -1,4 +1,7 @@
-/** Notes what a stolen seal opens besides rows, before the rotation ends it. */
+/**
+ * Records what else a stolen seal exposes besides rows, such as automatically unlocked HSMs and the local CA,
+ * before a rotation replaces that seal.
+ */
 
 import { accountTable } from '../platform/auth/accounts.ts';
 import { getAuthorityKeyHash } from '../platform/auth/stored-authority-row.ts';
@@ -8,7 +11,10 @@ import { scanAll, scanAllPastDamage } from '../platform/database/scan-all.ts';
 import { type ClusterRecord, clusterTable, hsmBackupTable } from '../services/cloudhsm/index.ts';
 import { hsmFamilies } from './rotation.ts';
 
-/** Does nothing unless a theft was reported. `rotated` is the present time, in ms since the epoch. */
+/**
+ * Adds these facts to the record of the compromise, if one was reported. `rotated` is the present time, in ms
+ * since the epoch.
+ */
 export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
   recordStolenSealEnded(rows, async (theft) => {
     const clusters = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
@@ -25,7 +31,10 @@ export const endStolenSeal = (rows: Rows, rotated: number): Promise<void> =>
     };
   });
 
-/** HSMs on another machine are under that machine's seal. */
+/**
+ * Returns the families of HSMs that this seal can unlock automatically. HSMs on another machine are under
+ * that machine's seal.
+ */
 async function findUnattendedFamilies(
   rows: Rows,
   clusters: readonly ClusterRecord[],

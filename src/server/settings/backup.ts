@@ -1,4 +1,7 @@
-/** The settings of the backup, and of the scrub that mends from it: docs/operations/backup-and-restore.md. */
+/**
+ * The settings of the backup, and of the scrub that repairs damage from the backup:
+ * docs/operations/backup-and-restore.md.
+ */
 
 import { proxiesIn } from '../../base/net/proxy.ts';
 import { type BucketSettings, isBucketUrl } from '../platform/bucket/settings.ts';

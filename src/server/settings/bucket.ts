@@ -1,4 +1,4 @@
-/** The settings that go with an `s3://` URL. */
+/** Parsers for the settings that describe an external S3 bucket: its `s3://` URL, endpoint and Region. */
 import { messageOf } from '../../base/errors.ts';
 import { isBucketUrl, isStoreRegion, parseBucketUrl, parseEndpoint } from '../platform/bucket/settings.ts';
 import { optionalPath, type Parser } from './parsers.ts';
@@ -20,7 +20,7 @@ export const optionalFolderOrBucket: Parser<string | null> = (raw, folder) =>
 export const optionalEndpoint: Parser<string | null> = (raw) =>
   raw === '' ? null : allowed(() => parseEndpoint(String(raw)));
 
-/** Returns null for an empty string. */
+/** Parses a Region name. Returns null for an empty string. */
 export const storeRegion: Parser<string | null> = (raw) => {
   if (raw === '') return null;
   if (!isStoreRegion(raw)) throw new NotAllowed('a name such as us-east-1');

@@ -9,7 +9,10 @@ import type { Settings } from './values.ts';
 
 export const CONSOLE_ADDRESS = { host: '127.0.0.1', port: 4567 } as const;
 
-/** Browsers offer the cryptography that signs requests only on HTTPS and on loopback. */
+/**
+ * Parses the console's URL. Browsers offer the cryptography that signs requests only on HTTPS and on
+ * loopback.
+ */
 const secureOrigin: Parser<string | null> = (raw) => {
   if (raw === '') return null;
   const url = URL.parse(String(raw));

@@ -1,6 +1,7 @@
 /**
- * Facts about the outside world that only people can know: who is under which law, who has root on which
- * host, who keeps which secret. The custody report reasons with them, naming who declared each and when.
+ * Parses the setting `facts`: statements about the outside world that the server cannot observe, such as
+ * which party is under which jurisdiction, who has root on which host, and who holds which secret. The
+ * custody report relies on them, and names who declared each and when.
  */
 import { parse } from 'yaml';
 import { didYouMean } from '../../base/text/did-you-mean.ts';

@@ -1,4 +1,4 @@
-/** The files and folders that the front's sandbox must allow, computed from its settings. */
+/** The files and folders that the API process's sandbox must allow, computed from its settings. */
 
 import { dirname, resolve } from 'node:path';
 import type { Access, Need } from '../../base/processes/confinement.ts';
@@ -17,14 +17,18 @@ type Needs = 'none' | ((settings: Settings) => readonly Place[]);
 const places = (access: Access, ...paths: readonly (string | null | undefined)[]): readonly Place[] =>
   paths.flatMap((path) => (path ? { path, access } : []));
 
-/** A new setting that could hold a path does not compile until it has a line here. */
+/**
+ * The paths that each setting needs. A new setting that could hold a path does not compile until it has a
+ * line here.
+ */
 const needs: Readonly<Record<TextSetting, Needs>> = {
   data: (settings) => places('write', ...dataFolders(settings).map(({ folder }) => folder)),
   backup: ({ backup }) => (backup === null || isBucketUrl(backup) ? [] : places('write', backup)),
   onDemandBackups: ({ onDemandBackups }) => places('write', onDemandBackups),
-  // The custody report looks whether the seal's copy is still on the machine.
+  // The custody report checks whether the seal's copy is still on the machine.
   recoveryFolder: ({ recoveryFolder }) => places('list', recoveryFolder),
-  // It also looks for the files of HSMs that a restore has replaced. The front sees only their names.
+  // The report also looks for the files of HSMs that a restore has replaced. The API process sees only their
+  // names.
   hsmFiles: (settings) => places('list', ...hsmHomeProbes(settings).map((probe) => dirname(probe))),
   store: ({ store }) => (store === null ? [] : databasePlaces(store)),
 
@@ -100,7 +104,7 @@ export const TRUST_VARIABLES = {
   SSL_CERT_DIR: 'read',
 } as const satisfies Record<string, Access>;
 
-/** Returns what the front needs besides its program and the system's folders. */
+/** Returns what the API process needs besides its program and the system's folders. */
 export function frontNeeds(settings: Settings): readonly Need[] {
   const named = (setting: string) => (place: Place) => ({ ...place, setting });
   return [

@@ -1,4 +1,4 @@
-/** The settings that say where HSMs run: docs/deployment/hosts.md. */
+/** The settings that specify where HSMs run: docs/deployment/hosts.md. */
 
 import { join } from 'node:path';
 import { parseRegion } from '../../base/ids.ts';

@@ -1,7 +1,7 @@
 /**
- * The setting `web-identity-keys` (docs/identity/workload-identity.md). The content of its files becomes part
- * of the setting's value. So all nodes obey the same keys, and custodians approve the keys and not just a
- * path.
+ * The settings for OIDC issuers, including `web-identity-keys` (docs/identity/workload-identity.md). The
+ * content of that setting's files becomes part of the setting's value. So all nodes use the same keys, and
+ * custodians approve the keys and not just a path.
  */
 
 import { createPublicKey, type webcrypto } from 'node:crypto';
@@ -76,8 +76,8 @@ export const issuerRows: readonly SettingRow[] = [
 ];
 
 /**
- * Refuses a second source of keys for one issuer in one account. A trust policy could not tell the two apart,
- * so the pods of one cluster would get the roles of the other.
+ * Refuses a second source of keys for one issuer in one account. A trust policy could not distinguish the
+ * two, so the pods of one cluster would get the roles of the other.
  */
 export function issuerFileProblems({ webIdentityKeys, webIdentityIssuers }: Settings): readonly string[] {
   const fetched = webIdentityIssuers.map(providerName);
@@ -120,7 +120,10 @@ function readKeySet(file: string): string {
   return content;
 }
 
-/** The message of a syntax error would quote the file, which may be a secret that was named by mistake. */
+/**
+ * Parses a key set, or returns undefined. The message of a syntax error would quote the file, which may be a
+ * secret that was named by mistake.
+ */
 function keysIn(content: string): unknown {
   try {
     return JSON.parse(content).keys;

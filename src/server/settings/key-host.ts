@@ -11,7 +11,7 @@ export const keyHostRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'none',
     parse: (raw, folder) => (raw === '' ? null : listenAddress(raw, folder)),
-    // Like another seal, another key host cannot open the data.
+    // No approval is needed: like another seal, another key host cannot decrypt the data.
     needsApproval: false,
     isShared: false,
     ifOutdated: 'fails',

@@ -1,6 +1,6 @@
 /**
- * Reloadable settings. The supervisor reads them, because only it has the flags and environment of
- * `lockholm serve`.
+ * The API process's view of the settings, which can change on a reload. The supervisor reads the new values,
+ * because only it has the flags and environment of `lockholm serve`.
  */
 
 import type { Log } from '../../base/log.ts';
@@ -8,19 +8,21 @@ import type { JsonObject } from '../../base/text/json.ts';
 import { reloadSettings } from './reload.ts';
 import { freezeSettings, type Settings } from './settings.ts';
 
-/** The result of a reload. `changed` and `needRestart` list settings by their names in the settings file. */
+/**
+ * The result of a reload. `changed` and `needRestart` list settings by their names in the configuration file.
+ */
 export type Reloaded =
   | {
       readonly settings: JsonObject;
       readonly changed: readonly string[];
       readonly needRestart: readonly string[];
-      /** The absolute path of the settings file, if there is one. */
+      /** The absolute path of the configuration file, if there is one. */
       readonly file?: string;
     }
   /** The settings are not valid, and nothing changed. */
   | { readonly problem: string };
 
-/** Holds the front's current settings as one frozen value, which a reload replaces as a whole. */
+/** Holds the API process's current settings as one frozen value, which a reload replaces as a whole. */
 export class LiveSettings {
   /** Called with each new value. A reload is complete when it resolves. */
   onChange: (settings: Settings) => Promise<void> = () => Promise.resolve();
@@ -84,7 +86,10 @@ export class LiveSettings {
     }
   }
 
-  /** The result also names the shared settings that changed because this node's values have replaced them. */
+  /**
+   * Applies reloaded settings. The result also names the shared settings that changed because this node's
+   * values have replaced them.
+   */
   async #apply({ settings, ...read }: Exclude<Reloaded, { problem: string }>, log: Log): Promise<Reloaded> {
     const before = this.given;
     this.#own = settings as unknown as Settings;

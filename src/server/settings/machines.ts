@@ -1,5 +1,5 @@
 /**
- * The settings `as` and `machines`, which say what this machine is and which others it works with:
+ * The settings `as` and `machines`, which specify what this machine is and which others it works with:
  * docs/deployment/hosts.md.
  *
  * `machines` is only the written form, and is not a member of `Settings`. It is expanded into members such as
@@ -57,7 +57,7 @@ const forms: Readonly<Record<KindName, KindForms>> = {
     },
     serverKeys: ['allow', 'address'],
   },
-  // Only the tenant's own call admits its machine, so that none of the checks of that call is bypassed.
+  // Only the tenant's own call enrolls its machine, so that none of the checks of that call is bypassed.
   'tenant-hsm-host': { onServer: null, serverKeys: ['profile', 'zones', 'address'] },
   'volume-host': {
     onServer: {

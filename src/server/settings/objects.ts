@@ -91,7 +91,7 @@ export function objectProblems(settings: Settings): readonly string[] {
   if (!objects) return objectsEndpoint ? ['objects-endpoint needs objects, such as s3://BUCKET/PREFIX'] : [];
   return [
     ...(objectsEndpoint === null ? ['objects needs objects-endpoint, the address of the store'] : []),
-    // Variables would reach the front's environment, and could not be replaced without a restart.
+    // Variables would reach the API process's environment, and could not be replaced without a restart.
     ...(objectsCredentials === null ? ['objects needs objects-credentials, an AWS credentials file'] : []),
     ...(dev || devOpen || (data === ':memory:' && store === null)
       ? ['objects cannot be combined with dev or a temporary data folder, which would leave content behind']

@@ -1,16 +1,22 @@
 /**
- * `lockholm init --restore` uses the copy of the settings in the recovery folder, which lies in a safe and so
- * lags behind. Each setting declares what an outdated value does to such a restore. The operator is asked to
- * renew the copy only if that is not harmless.
+ * Declares how an outdated value of each setting affects a restore.
+ *
+ * `lockholm init --restore` uses the copy of the settings in the recovery folder, which is stored offline and
+ * so may be outdated. The operator is asked to renew that copy only if the difference is not harmless.
  */
 
 /**
- * `fails`: the replacement cannot reach or open its data. `unsafe`: it admits more, keeps less, or gives
- * custody answers that are too good. `harmless`: at worst, the operator sets the value again.
+ * The effect of an outdated value:
+ * - `fails`: the restored server cannot reach or decrypt its data.
+ * - `unsafe`: it allows more access, retains less data, or understates access in custody reports.
+ * - `harmless`: at worst, the operator sets the value again.
  */
 export type Consequence = 'fails' | 'unsafe' | 'harmless';
 
-/** A function gets the value in the copy and the present one. It is called only if they differ. */
+/**
+ * A fixed consequence, or a function of the saved value and the present one. The function is called only if
+ * they differ.
+ */
 export type IfOutdated<T> = Consequence | { judge(saved: T, present: T): Consequence };
 
 /** Declares that a restore is less safe if `isWeaker` holds for the saved value, and otherwise unharmed. */
@@ -18,7 +24,7 @@ export const unsafeIf = <T>(isWeaker: (saved: T, present: T) => boolean): IfOutd
   judge: (saved, present) => (isWeaker(saved, present) ? 'unsafe' : 'harmless'),
 });
 
-/** For a number of days after which something expires, where 0 means never. */
+/** Whether the saved number of days expires something sooner than the present one. 0 means never. */
 export const isSooner = (saved: number, present: number): boolean =>
   (saved || Infinity) < (present || Infinity);
 

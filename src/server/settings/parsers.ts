@@ -10,7 +10,7 @@ import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { type Device, readDevices } from '../../keys/hsm-host/devices.ts';
 import { NotAllowed } from './problems.ts';
 
-/** `folder` is the base of a relative path. */
+/** Parses the raw value of a setting. `folder` is the base of a relative path. */
 export type Parser<T> = (raw: unknown, folder: string) => T;
 
 export interface ListenAddress {
@@ -42,7 +42,7 @@ export const path: Parser<string> = (raw, folder) => resolve(folder, text(raw, '
 /** Like `path`, but returns null for an empty string. */
 export const optionalPath: Parser<string | null> = (raw, folder) => (raw === '' ? null : path(raw, folder));
 
-/** Reads the file at a path, so that its content is the setting. An empty string means no devices. */
+/** Reads the file at a path, so that its content is the setting. An empty string means no hardware HSMs. */
 export const devices: Parser<readonly Device[]> = (raw, folder) => {
   const file = optionalPath(raw, folder);
   try {
@@ -124,7 +124,7 @@ export const loopbackNetwork: Parser<string> = (raw) => {
   return `127.${Number(second)}`;
 };
 
-/** A YAML list, or a text with items separated by commas. */
+/** Parses a YAML list, or a text with items separated by commas. */
 export function list(raw: unknown, allowed: string): readonly string[] {
   if (raw === '') return [];
   const items = typeof raw === 'string' ? raw.split(',').map((item) => item.trim()) : raw;
@@ -171,7 +171,7 @@ function yamlList(raw: unknown, allowed: string): readonly unknown[] {
   return items;
 }
 
-/** Parses the id of an account. It must be a string, because a number of YAML loses leading zeros. */
+/** Parses the id of an account. It must be a string, because a YAML number loses leading zeros. */
 export const accountId: Parser<string> = (raw) => {
   if (typeof raw === 'string' && parseAccountId(raw) !== undefined) return raw;
   throw new NotAllowed('the 12 digits of an account, in quotes');

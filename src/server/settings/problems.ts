@@ -1,4 +1,4 @@
-/** Errors in settings. Each names the setting, where it was set, and what is allowed. */
+/** The errors for invalid settings. Each names the setting, where it was set, and what is allowed. */
 
 /** Reports several problems at once, one on each line of its message. */
 export class SettingsError extends Error {

@@ -6,7 +6,7 @@ import { settingRows } from './table.ts';
 export interface Reload {
   /** The settings that apply from now on. */
   readonly settings: Settings;
-  /** Settings that took effect, by their names in the settings file. */
+  /** Settings that took effect, by their names in the configuration file. */
   readonly changed: readonly string[];
   /** Settings that have another value now, and need a restart. */
   readonly needRestart: readonly string[];

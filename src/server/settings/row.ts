@@ -1,4 +1,7 @@
-/** One setting, with its names, default and parser. */
+/**
+ * Defines `SettingRow`, which describes one setting: its names, default and parser, and how changes to it are
+ * handled. table.ts lists all rows.
+ */
 import type { IfOutdated } from './outdated.ts';
 import type { Parser } from './parsers.ts';
 import type { Settings } from './values.ts';
@@ -29,16 +32,16 @@ export interface SettingRow {
   readonly isObsolete?: true;
   /**
    * Its name in the row that nodes share, and among the settings that custodians have approved. A renamed
-   * setting keeps it, so that its approval stays in force and nodes of two releases obey one value.
+   * setting keeps it, so that its approval stays in force and nodes of two releases use one value.
    */
   readonly storedKey: string;
-  /** Whether all nodes of a database obey one value (shared.ts). */
+  /** Whether all nodes of a database use one value (shared.ts). */
   readonly isShared: boolean;
   /** The consequence for a restore if the recovery folder has an earlier value (outdated.ts). */
   readonly ifOutdated: IfOutdated<Settings[keyof Settings]>;
 }
 
-/** The description of a setting that users write. Each but `machines` is a `SettingRow` too. */
+/** The description of a setting that users write. Every one except `machines` is a `SettingRow` too. */
 export type WrittenRow = Omit<SettingRow, 'name' | 'parse' | 'ifOutdated' | 'storedKey'> & {
   readonly name: string;
 };
@@ -54,7 +57,10 @@ type RowFacts<N extends keyof Settings> = Pick<
   readonly ifOutdated: IfOutdated<Settings[N]>;
 };
 
-/** `drainTimeout` is `drain-timeout` in YAML, `--drain-timeout` and `LOCKHOLM_DRAIN_TIMEOUT`. */
+/**
+ * Returns a setting's names. For example, `drainTimeout` is `drain-timeout` in YAML, `--drain-timeout` and
+ * `LOCKHOLM_DRAIN_TIMEOUT`.
+ */
 export function namesOf<N extends string>(name: N) {
   const key = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   return { name, key, env: `LOCKHOLM_${key.toUpperCase().replaceAll('-', '_')}` };

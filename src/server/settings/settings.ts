@@ -1,6 +1,6 @@
 /**
  * Loads the settings of table.ts. A flag overrides a variable, which overrides the file, which overrides the
- * default. The result is one frozen value of plain data, because the front gets it as JSON.
+ * default. The result is one frozen value of plain data, because the API process gets it as JSON.
  */
 
 import { isLoopback } from '../../base/net/loopback.ts';
@@ -112,7 +112,10 @@ function inputsUnderAnyName(
   );
 }
 
-/** Overridden values must be valid too, because they apply once the overriding one is removed. */
+/**
+ * Parses all inputs of a setting, and returns the value with the highest precedence. Overridden values must
+ * be valid too, because they apply once the overriding one is removed.
+ */
 function parseFirst<T>(
   { parse, isSecret }: { readonly parse: Parser<T>; readonly isSecret?: true },
   inputs: readonly (SettingInput | undefined)[],

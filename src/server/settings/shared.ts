@@ -1,7 +1,7 @@
 /**
  * The settings that must be equal on all nodes, because they decide who gets access or what is deleted. They
- * are one row. A start adds the values that it lacks, and a reload replaces them. A node with other values
- * warns, and obeys the row.
+ * are stored in one database row. A starting node adds the values that the row lacks, and a reload replaces
+ * them. A node that is configured with other values logs a warning, and uses the row's values.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -18,6 +18,7 @@ const shared = settingRows.filter(({ isShared }) => isShared);
 /** This setting names a file, so the row has its content. */
 const ROOTS = 'attestation-roots';
 
+/** Keeps this node's settings in line with the row that all nodes share. */
 export class SharedSettings {
   readonly #live: LiveSettings;
   readonly #rows: FrontRows;
@@ -60,7 +61,10 @@ export class SharedSettings {
     return this.#stored === undefined ? {} : table.expect(this.#stored);
   }
 
-  /** Returns the names of the settings that this node was given otherwise, or that need its restart. */
+  /**
+   * Returns the names of the settings whose configured value on this node differs from the shared one, or
+   * that need a restart of this node.
+   */
   differing(): readonly string[] {
     const own = this.#own();
     const all = this.#stored?.value ?? {};
@@ -71,7 +75,7 @@ export class SharedSettings {
       .map(({ key }) => key);
   }
 
-  /** Makes the values of this node those of all. */
+  /** Stores this node's values as the shared values of all nodes. */
   async publish(): Promise<void> {
     // A node of a later release may have added settings.
     await this.#write((stored) => ({ ...stored, ...this.#own() }));
@@ -100,7 +104,7 @@ export class SharedSettings {
   }
 
   #own(): JsonObject {
-    // A node that lacks the size of the database must not take it from the others.
+    // A node without `store-size` must not clear the value that other nodes have set.
     const own = { ...this.#live.own, storeSize: this.#live.own.storeSize || undefined };
     const values = shared.map(({ storedKey: key, name }) => [
       key,

@@ -1,4 +1,4 @@
-/** The settings by which people sign in at the company's identity provider. */
+/** The settings for single sign-on (SSO) through the company's OIDC identity provider. */
 
 import { X509Certificate } from 'node:crypto';
 import { FIRST_ACCOUNT, parseAccountId } from '../../base/ids.ts';
@@ -32,7 +32,10 @@ const account: Parser<Settings['signInAccount']> = (raw) => {
   return id;
 };
 
-/** Each setting decides who can become whom, or where people send their tokens. */
+/**
+ * The properties that these settings share. Each needs approval, because it decides who can assume which
+ * identity, or where users send their tokens.
+ */
 const facts = {
   default: '',
   reloads: true,
@@ -86,7 +89,10 @@ export const signInRows: readonly SettingRow[] = [
   }),
 ];
 
-/** The values of a server without sign-in, which rules from before these settings have approved. */
+/**
+ * The values of a server without SSO. Custodians' rules from before these settings existed implicitly approve
+ * them.
+ */
 export const NO_SIGN_IN: SignInSettings = {
   signIn: null,
   signInClient: null,

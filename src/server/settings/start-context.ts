@@ -1,4 +1,4 @@
-/** The front gives these values to every step of its start. */
+/** The context that every step of the API process's startup receives. */
 
 import type { Clock } from '../../base/clock.ts';
 import type { Log } from '../../base/log.ts';
@@ -6,12 +6,12 @@ import type { LiveSettings } from './live.ts';
 import type { Settings } from './settings.ts';
 
 export interface StartContext {
-  /** The settings at the start of the front. */
+  /** The settings at the start of the API process. */
   readonly settings: Settings;
   /** For settings that can be reloaded. */
   readonly live: LiveSettings;
   readonly log: Log;
   readonly clock: Clock;
-  /** Closes everything that was opened, in reverse order, if a later step fails or the front stops. */
+  /** Closes everything that was opened, in reverse order, if a later step fails or the API process stops. */
   readonly closing: AsyncDisposableStack;
 }

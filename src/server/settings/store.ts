@@ -1,4 +1,7 @@
-/** The settings that make a server one node of several: docs/deployment/high-availability.md. */
+/**
+ * The settings that make a server a node of a high-availability cluster:
+ * docs/deployment/high-availability.md.
+ */
 import { resolve } from 'node:path';
 import { parsePostgresUrl } from '../platform/database/postgres/address.ts';
 import { integer, optionalPath, type Parser, size } from './parsers.ts';
@@ -22,7 +25,10 @@ const optionalDatabase: Parser<string | null> = (raw, folder) => {
   return url.href;
 };
 
-/** A smaller number lacks its unit, and would make the node refuse every upload. */
+/**
+ * Parses a size of at least 1 MiB, or 0. A smaller number must have lost its unit, and would make the node
+ * refuse every upload.
+ */
 const optionalSize: Parser<number> = (raw, folder) =>
   String(raw) === '0' ? 0 : size('1MiB', '1024TiB')(raw, folder);
 
@@ -81,7 +87,7 @@ export const storeRows: readonly SettingRow[] = [
   }),
 ];
 
-/** Returns why the settings cannot run several nodes on one port. */
+/** Returns the reasons why the settings cannot run several nodes on one port. */
 export function nodesProblems({ nodes, store, adminListen }: Settings): readonly string[] {
   if (!(nodes > 1)) return [];
   return [

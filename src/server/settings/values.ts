@@ -15,7 +15,7 @@ export interface Settings extends ServiceSettings {
   /** The URL of a PostgreSQL database, which may contain a password; null for SQLite. */
   readonly store: string | null;
   readonly storePasswordFile: string | null;
-  /** The bytes that the database has room for; 0 if that is not known. */
+  /** The disk space available to the database, in bytes; 0 if that is not known. */
   readonly storeSize: number;
   /** In seconds. */
   readonly storeWait: number;
@@ -55,7 +55,7 @@ export interface Settings extends ServiceSettings {
   readonly scrubDays: number;
   /** The bytes that the scrub may read from each bucket in a month. */
   readonly scrubBudget: number;
-  /** Absolute path of the only folder below which lone snapshots are written. */
+  /** Absolute path of the only folder below which on-demand backups are written. */
   readonly onDemandBackups: string | null;
   /** Absolute path of certificates in PEM; null: AWS's. */
   readonly attestationRoots: string | null;
@@ -71,7 +71,7 @@ export interface Settings extends ServiceSettings {
   readonly sealCommand: string | null;
   /** A PKCS#11 URI. */
   readonly sealPkcs11: string | null;
-  /** Absolute path of the folder with the seal's copy. The server never opens it. */
+  /** Absolute path of the recovery folder, which has a copy of the seal. The server only lists its files. */
   readonly recoveryFolder: string | null;
   /** The address of the key host; null if the seal and the engines are on this machine. */
   readonly keyHost: ListenAddress | null;
@@ -79,14 +79,14 @@ export interface Settings extends ServiceSettings {
   readonly keyHostKey: string;
   /** The addresses and networks from which a key host accepts servers. */
   readonly keyHostAllow: readonly string[];
-  /** Whether the kernel confines the front and the volume host, where it can. */
+  /** Whether the kernel confines the API process and the volume host, where it can. */
   readonly sandbox: 'on' | 'off';
   readonly logLevel: Level;
   /** Bytes. */
   readonly journalSegmentSize: number;
   /** Bytes a day, for each budget of an account (server/platform/api/journal-budget.ts). */
   readonly auditBudget: number;
-  /** 0: events are kept for ever. */
+  /** 0: events are kept forever. */
   readonly auditRetentionDays: number;
   readonly witnesses: readonly Witness[];
   /** 0: the domain key is only rotated manually. */
@@ -114,7 +114,7 @@ export interface ServersSetting {
   readonly allow: readonly string[] | null;
   /** A tenant's machine adds itself to the account of this AWS profile. */
   readonly profile: string | null;
-  /** The availability zones whose new HSMs a tenant's machine gets. Null means all. */
+  /** The availability zones whose new HSMs are placed on a tenant's machine. Null means all. */
   readonly zones: readonly string[] | null;
   /** The name or IP address by which they reach this machine, if not that of `listen`. */
   readonly address: string | null;
@@ -124,7 +124,9 @@ export interface HsmHostSetting {
   readonly address: ListenAddress;
   /** Absolute path of a copy of the host's pre-shared key. */
   readonly key: string;
-  /** The availability zones whose new HSMs it gets. Default: those that no other host names. */
+  /**
+   * The availability zones whose new HSMs are placed on this host. Default: those that no other host names.
+   */
   readonly zones?: readonly string[];
   /** The only account that may use it. */
   readonly account?: string;

@@ -1,4 +1,4 @@
-/** The settings that say where volumes are kept and served. */
+/** The settings that specify where volumes are kept and served. */
 import { join } from 'node:path';
 import { type ListenAddress, listenAddress, path } from './parsers.ts';
 import { row, type SettingRow } from './row.ts';
@@ -49,7 +49,10 @@ export const volumeProblems = ({ volumeHost, store }: Settings): readonly string
 /** IANA's port for NBD. */
 const NBD_PORT = 10_809;
 
-/** A server on any free port shares its machine with others, so its volumes take a free port too. */
+/**
+ * Returns the address for NBD clients. A server on any free port shares its machine with others, so its
+ * volumes take a free port too.
+ */
 export function volumeAddress({ volumeListen, listen }: Settings): ListenAddress {
   return volumeListen ?? { host: listen.host, port: listen.port === 0 ? 0 : NBD_PORT };
 }

@@ -1,4 +1,7 @@
-/** The witnesses of a server without custodians: docs/audit/verifying-the-audit-log.md. */
+/**
+ * The setting `witnesses`: the independent services that cosign the audit log's checkpoints, on a server
+ * without custodians: docs/audit/verifying-the-audit-log.md.
+ */
 import { messageOf } from '../../base/errors.ts';
 import { checkWitnesses, type Witness } from '../../verify/log/witnesses.ts';
 import { hasMore, unsafeIf } from './outdated.ts';

@@ -25,7 +25,10 @@ export type TextSetting = {
 /** `none`: the setting names no path, or one that the server only reads. */
 type Writes = 'none' | ((settings: Settings) => readonly NamedFolder[]);
 
-/** Each subfolder can be a mount or a link. A node's database is PostgreSQL, which is measured there. */
+/**
+ * Returns the data folder and its subfolders. Each subfolder can be a mount or a link. A node's database is
+ * PostgreSQL, which is measured there.
+ */
 export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] => [
   { id: store === null ? 'database' : 'data', folder: data },
   { id: 'journal', folder: journalPath(data) },
@@ -37,7 +40,10 @@ export const dataFolders = ({ data, store }: Settings): readonly NamedFolder[] =
   { id: 'hsm-backups', folder: hsmBackupsPath(data) },
 ];
 
-/** A new setting that could hold a path does not compile until it has a line here. */
+/**
+ * The folders that each setting makes the server write to. A new setting that could hold a path does not
+ * compile until it has a line here.
+ */
 const writes: Readonly<Record<TextSetting, Writes>> = {
   data: dataFolders,
   hsmFiles: (settings) => hsmFolders(settings.hsmFiles ?? findHsmHome(settings)),
@@ -98,7 +104,10 @@ const writes: Readonly<Record<TextSetting, Writes>> = {
   xksUrl: 'none',
 };
 
-/** The temporary folder can be removed while the server runs, which must not hide the other disks. */
+/**
+ * Returns the temporary folder, if there is one. It can be removed while the server runs, which must not hide
+ * the other disks.
+ */
 function temporaryFolders(): readonly NamedFolder[] {
   try {
     return [{ id: 'temporary', folder: findTemporaryFolder() }];

@@ -1,4 +1,7 @@
-/** The file of the setting `xks-allow-list`: docs/kms/external-key-stores.md. */
+/**
+ * Parses the file of the setting `xks-allow-list`, which lists the private addresses and CAs that external
+ * key stores may use: docs/kms/external-key-stores.md.
+ */
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parse } from 'yaml';

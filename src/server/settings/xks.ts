@@ -44,7 +44,7 @@ export const xksRows: readonly SettingRow[] = [
     default: '',
     defaultText: 'derived from --xks-listen',
     parse: httpsOrigin,
-    // Tenants send their provider to this address.
+    // Tenants point AWS KMS at this address.
     needsApproval: true,
     isShared: false,
     ifOutdated: 'unsafe',

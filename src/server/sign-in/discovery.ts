@@ -1,13 +1,14 @@
-/** Tells `lockholm login` where people sign in: docs/internals/formats/sign-in.md#discovery. */
+/**
+ * Serves the discovery document, from which `lockholm login` learns the server's SSO settings:
+ * docs/internals/formats/sign-in.md#discovery.
+ */
 import { X509Certificate } from 'node:crypto';
 import type { HttpHead } from '../../base/net/http-head.ts';
 import type { Reply } from '../platform/api/protocol.ts';
 import type { SignInSettings } from '../platform/service/platform.ts';
 import { DISCOVERY_PATH, type Discovery, type Refusal } from './documents.ts';
 
-/**
- * The request needs no credentials, so requests share one reading of the CA and the log's key for so long.
- */
+/** How long the CA and the log's key are cached. The request needs no credentials, so it must be cheap. */
 const SHARED_MS = 1000;
 
 export interface ServerKeys {

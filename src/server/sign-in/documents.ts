@@ -1,9 +1,9 @@
 /**
  * The documents that `lockholm login` reads from a server: docs/internals/formats/sign-in.md.
  *
- * The command copies their values to the terminal and into AWS's settings files, where a line break could add
- * a `credential_process`. So the schemas restrict every character. They allow unknown members, which a later
- * release may add.
+ * The command copies their values to the terminal and into AWS's configuration files, where a line break
+ * could add a `credential_process`. So the schemas restrict every character. They allow unknown members,
+ * which a later release may add.
  */
 import Type, { type Static } from 'typebox';
 

@@ -1,6 +1,6 @@
 /**
- * The call by which a client with an ID token finds its roles. AWS has no such operation, so it has a path of
- * its own. This protocol MUST come before S3's, or the owner of a bucket could answer in its place.
+ * Serves the call with which a client with an ID token finds its roles. AWS has no such operation, so it has
+ * a path of its own. This protocol MUST come before S3's, or the owner of a bucket could answer in its place.
  */
 import type { Call, Operation } from '../../base/aws/call.ts';
 import { structure } from '../../base/aws/operator-shapes.ts';
@@ -19,8 +19,9 @@ const BEARER = 'bearer ';
 const BODY_LIMIT = 1024;
 
 /**
- * With some providers anybody can get a token. So a token that no role admits counts as a refused call, which
- * the audit log limits. The client still gets the empty list.
+ * The error for a token that no role trusts. With some identity providers, any person can get a token. So
+ * this counts as a refused call, for which the audit log has a rate limit. The client still gets the empty
+ * list.
  */
 class NoRole extends ServiceError {
   readonly answer: Roles;

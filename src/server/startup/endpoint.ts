@@ -1,4 +1,7 @@
-/** The address that the server listens on: how clients reach it, and why listening fails. */
+/**
+ * Helpers for listen addresses: binding them, formatting the URL for clients, and explaining why listening
+ * failed.
+ */
 import { isIPv6, type ListenOptions } from 'node:net';
 import { listenOptions } from '../../base/net/dual-stack.ts';
 import type { ListenAddress } from '../settings/settings.ts';

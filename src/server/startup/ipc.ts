@@ -1,4 +1,7 @@
-/** The messages between supervisor and front over IPC. */
+/**
+ * Defines the IPC messages between the supervisor and the API process, and the API process's end of that
+ * channel.
+ */
 
 import type { Socket } from 'node:net';
 import type { JsonObject } from '../../base/text/json.ts';
@@ -11,25 +14,27 @@ import type { Reloaded } from '../settings/live.ts';
 export { exitWithParent } from '../../base/wire/parent.ts';
 export { FATAL_EXIT } from '../../keys/engine/protocol/ipc.ts';
 
-/** With this argument, the front listens nowhere. It reads all its data, and sends `drill`. */
+/** With this argument, the API process listens nowhere. It reads all its data, and sends `drill`. */
 export const DRILL_ARGUMENT = 'drill';
-/** With this one, it only serves reads of objects, on this socket in its data folder. */
+/**
+ * With this argument, the API process only serves reads of objects, on `RETRIEVAL_SOCKET` in its data folder.
+ */
 export const RETRIEVAL_ARGUMENT = 'retrieval';
 export const RETRIEVAL_SOCKET = 'retrieval.sock';
 
 /**
- * Messages to the front. A new socket replaces any older one to the same process.
- * - `settings`: always the first message. `wasReady` is true if an earlier front of this server has served
- *   clients.
+ * Messages to the API process. A new socket replaces any older one to the same process.
+ * - `settings`: always the first message. `wasReady` is true if an earlier API process of this server has
+ *   served clients.
  * - `engine`: carries a socket to that engine. `restarts` counts the engine's restarts.
  * - `silent`: whether the engine has stopped answering.
  * - `obstacle`: why the key host is unavailable, for health checks. Without a summary, it is available.
  * - `hsm-host`, `volume-host`: carries a socket to that host.
  * - `reloaded`: the result of reloading the settings.
- * - `seal`: the answer to the front's call with this id.
+ * - `seal`: the answer to the API process's call with this id.
  * - `ping`: answer with `pong` immediately.
- * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another
- *   front will follow.
+ * - `drain`: finish pending requests, accept no new ones, then exit with 0. `isStop` is false if another API
+ *   process will follow.
  */
 export type ToFront =
   | { readonly type: 'settings'; readonly settings: JsonObject; readonly wasReady: boolean }
@@ -51,10 +56,10 @@ export type ToFront =
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.
- * - `drill`: what the front of a drill has read so far.
- * - `refused`: the front cannot start until the operator fixes the problem in `message`.
- * - `stopped`: the front has closed everything. `problem` says why the backup is incomplete, and is empty if
- *   it is not.
+ * - `drill`: what the API process of a drill has read so far.
+ * - `refused`: the API process cannot start until the operator fixes the problem in `message`.
+ * - `stopped`: the API process has closed everything. `problem` describes why the backup is incomplete, and
+ *   is empty if it is not.
  */
 export type FromFront =
   | { readonly type: 'pair-lost'; readonly lane: Lane }
@@ -88,8 +93,8 @@ export interface FrontChannel {
 }
 
 /**
- * Handles the messages of the supervisor. MUST be called once, before the first await of the front's main
- * module.
+ * Handles the messages of the supervisor. MUST be called once, before the first await of the API process's
+ * main module.
  */
 export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
   const settings = Promise.withResolvers<JsonObject>();
@@ -130,7 +135,7 @@ export function listenToSupervisor(channel: FrontChannel): SupervisorChannel {
 
 export interface SupervisorChannel {
   readonly settings: Promise<JsonObject>;
-  /** Whether an earlier front has served clients. It is known once the settings are. */
+  /** Whether an earlier API process has served clients. It is known once the settings are. */
   wasReady(): boolean;
   pairLost(lane: Lane): void;
   hsmHostWanted(): void;
@@ -140,13 +145,16 @@ export interface SupervisorChannel {
   seal(id: number, request: SealRequest): void;
   ready(addresses: Addresses): void;
   drill(counts: DrillCounts, isComplete: boolean): void;
-  /** Resolves when it is sent. */
+  /** Reports that startup has failed. Resolves when the message is sent. */
   refused(message: string): Promise<void>;
-  /** Resolves when it is sent. */
+  /** Reports a completed stop. Resolves when the message is sent. */
   stopped(problem: string | undefined): Promise<void>;
 }
 
-/** Addresses are printed in lines that the operator pastes into a shell. */
+/**
+ * Whether a value is a URL without shell metacharacters. Addresses are printed in lines that the operator
+ * pastes into a shell.
+ */
 const isAddress = (value: unknown): boolean =>
   typeof value === 'string' && /^https?:\/\/[^\s\p{C}"'`\\;&|<>()$]+$/u.test(value);
 

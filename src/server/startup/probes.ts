@@ -1,4 +1,7 @@
-/** A server's answers while it waits for the operator, before it has its listeners. */
+/**
+ * A minimal HTTP server that answers health probes while the real listeners do not exist yet, for example
+ * while the server is sealed or in recovery mode.
+ */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { ListenAddress } from '../settings/settings.ts';
@@ -27,7 +30,7 @@ export async function answerProbes(
   problem: 'Sealed' | 'KeyHostUnavailable' | 'Starting' | 'RecoveryMode',
   reason: string | (() => string),
 ): Promise<() => void> {
-  // The alert rules of 0.5.0 know recovery mode as `Held`.
+  // The alert rules of 0.5.0 call recovery mode `Held`.
   const kinds = problem === 'RecoveryMode' ? [problem, 'Held'] : [problem];
   const samples = kinds.map((kind) => `lockholm_problem{kind="${kind}"} 1\n`);
   const metrics = `# TYPE lockholm_problem gauge\n${samples.join('')}`;

@@ -1,6 +1,6 @@
 /**
- * `lockholm serve --check`: reads the files that the settings name. It changes nothing, and so can run beside
- * the server.
+ * Implements `lockholm serve --check`, which finds problems that would stop a start. It reads the files that
+ * the settings name. It changes nothing, and so can run beside the server.
  */
 
 import { spawnSync } from 'node:child_process';
@@ -54,8 +54,8 @@ function requireSpaceForCopy(path: string): void {
 }
 
 /**
- * The option `uid` of `spawnSync` would drop the user's other groups, such as ssl-cert. A user without a name
- * has none.
+ * A script that tests whether a user can read a file. The option `uid` of `spawnSync` would drop the user's
+ * other groups, such as ssl-cert. A user without a name has none.
  */
 const READ_AS_USER = `const [uid, gid, path] = process.argv.slice(1);
 try { process.initgroups(+uid, +gid); } catch { process.setgroups([]); }
@@ -63,7 +63,10 @@ process.setgid(+gid);
 process.setuid(+uid);
 fs.accessSync(path, fs.constants.R_OK);`;
 
-/** Root can read every file, so it also tries as the server's user, who owns the data folder. */
+/**
+ * Throws unless the server's user can read the file. Root can read every file, so as root the check is
+ * repeated as the server's user, who owns the data folder.
+ */
 export function requireReadable(path: string, data: string): void {
   accessSync(path, constants.R_OK);
   const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;

@@ -1,4 +1,7 @@
-/** Keeps a server and the kinds of host out of each other's data folders. */
+/**
+ * Prevents a data folder from being used by the wrong kind of machine: a server, a key host, an HSM host or a
+ * volume host.
+ */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,20 +12,20 @@ import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 
 /**
- * Whether the folder has data. Then a missing seal must not be replaced by a new one, which could not open
- * the data.
+ * Whether the folder has a server's data. If so, a missing seal must not be replaced by a new one, which
+ * could not decrypt the data.
  */
 export const holdsData = (data: string): boolean =>
   ['lockholm.db', 'journal'].some((name) => existsSync(join(data, name)));
 
-/** Returns what has run on a data folder, or undefined if it is unused. */
+/** Returns the kind of machine that has used a data folder, or undefined if it is unused. */
 export function findFolderUser(data: string): HostKind | 'server' | undefined {
   if (holdsData(data)) return 'server';
   if (existsSync(hsmsPath(data))) return HSM_HOST;
   return [HSM_HOST, VOLUME_HOST, KEY_HOST].find(({ mark }) => existsSync(join(data, mark)));
 }
 
-/** Throws DataFolderError if something else than `claimant` has run on the folder. */
+/** Throws DataFolderError if another kind of machine than `claimant` has used the folder. */
 export function requireOwnFolder(data: string, claimant: HostKind | 'server'): void {
   const user = findFolderUser(data) ?? claimant;
   if (user === claimant) return;

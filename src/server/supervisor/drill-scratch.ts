@@ -1,7 +1,10 @@
 /**
- * The folder that a drill restores into. It is encrypted like the data folder, but a forgotten copy would
- * keep keys that are later destroyed. So the drill removes it; after a kill, a second process does; and after
- * a power cut, the next drill or start does, which finds it by the link `drill` in the data folder.
+ * Creates and removes the temporary folder that a restore drill restores into.
+ *
+ * The copy is encrypted like the data folder, but if it were forgotten, it would preserve keys that are later
+ * destroyed. So the drill removes it when it ends. If the drill is killed, a cleaner process removes it.
+ * After a power failure, the next drill or server start removes it, and finds it through the link `drill` in
+ * the data folder.
  */
 
 import { spawn } from 'node:child_process';
@@ -20,8 +23,8 @@ const linkPath = (data: string): string => join(data, 'drill');
 const hasLink = async (data: string) => (await lstat(linkPath(data)).catch(ignoreMissing))?.isSymbolicLink();
 
 /**
- * Its standard input ends when the drill does. The drill's children may write for a moment longer, so it
- * repeats.
+ * The script of the cleaner process. Its standard input closes when the drill ends. The drill's child
+ * processes may write for a moment longer, so the removal is repeated.
  */
 const CLEANER = `
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});

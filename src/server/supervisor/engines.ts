@@ -1,4 +1,7 @@
-/** Runs the two engines, and connects them to each other and to the front by socket pairs. */
+/**
+ * Runs and restarts the two engines, the processes that hold key material: one for fast operations and one
+ * for slow ones (the two lanes). Socket pairs connect them to each other and to the API process.
+ */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
@@ -24,11 +27,13 @@ import { encodeRootKeys } from '../../keys/seal/file/root-keys.ts';
 import type { EngineOptions, RunningEngines } from './key-backend.ts';
 
 export interface EnginesOptions extends EngineOptions {
-  /** Opens the seal. If it throws, the server ends. */
+  /** Returns the seal's root keys. If it throws, the server stops. */
   openSeal(): SealKeys;
   /** Whether the seal has a former root key. Engines do not pass that on, so each gets it from the seal. */
   readonly isRotating?: boolean;
-  /** With this, the engines answer a use of a key only once it is stored. */
+  /**
+   * If set, an engine responds to the use of a key only after this function has stored a record of the use.
+   */
   readonly storeUses?: StoreUses | undefined;
 }
 
@@ -41,7 +46,7 @@ interface EngineProcess {
   holdsRoot: boolean;
   /** It was started without the seal, so it gets the root key from its peer. */
   needsPeer: boolean;
-  /** A pair with the front is being made. */
+  /** A pair with the API process is being made. */
   pairing: boolean;
   onFlushed?: () => void;
 }
@@ -73,7 +78,7 @@ export class Engines implements RunningEngines {
     return engines;
   }
 
-  /** Creates a new socket pair between the front and the engine, unless one is already pending. */
+  /** Creates a new socket pair between the API process and the engine, unless one is already pending. */
   requestPair(lane: Lane): void {
     void this.#pairWithFront(lane);
   }
@@ -193,7 +198,8 @@ export class Engines implements RunningEngines {
   }
 
   /**
-   * The slow engine may be waiting for the root key of a fast one that just ended: restart it with the seal.
+   * Restarts the slow engine with the seal if it is still waiting for the root key from the fast engine,
+   * which has just ended.
    */
   #freeStrandedSlowLane(): void {
     const { slow } = this.#engines;

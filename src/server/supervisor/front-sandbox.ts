@@ -1,4 +1,7 @@
-/** Plans the sandbox of the front and of the volume host: docs/internals/decisions/confinement.md. */
+/**
+ * Computes the sandbox rules of the API process and of the volume host:
+ * docs/internals/decisions/confinement.md.
+ */
 
 import { homedir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -8,12 +11,12 @@ import { hsmHomeProbes } from '../../keys/hsm-host/home.ts';
 import { frontNeeds } from '../settings/front-needs.ts';
 import type { Settings } from '../settings/settings.ts';
 
-/** A server for tests has no real keys, and starts faster without the sandbox. */
+/** Whether to use the sandbox. A development server has no real keys, and starts faster without it. */
 export const isSandboxed = ({ sandbox, dev }: Settings): boolean => sandbox === 'on' && !dev;
 
 /**
- * Returns the front's plan. `more` has the needs that do not follow from the settings alone. Nothing in the
- * plan may come from a file that the front can write.
+ * Returns the API process's plan. `more` has the paths that do not follow from the settings alone. Nothing in
+ * the plan may come from a file that the API process can write.
  */
 export function frontPlan(settings: Settings, settingsFile?: string, more: readonly Need[] = []): LaunchPlan {
   const { seal, data, recoveryFolder, keyHost, keyHostKey } = settings;
@@ -24,12 +27,12 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
     ...besideFiles.map((folder) => join(folder, basename(seal))),
     ...[data, recoveryFolder ?? data].map((folder) => join(folder, 'seal')),
   ];
-  // With the pre-shared key, the front could fetch the host secrets of HSMs from the key host.
+  // With the pre-shared key, the API process could fetch the host secrets of HSMs from the key host.
   const own = keyHost === null ? [seal, join(dirname(seal), 'next-seal')] : [keyHostKey];
   return {
     needs,
     secrets: [...new Set([...own, ...copies, ...hsmHomeProbes(settings)])],
-    // Without a settings file, a reload reads one that appears in the working folder.
+    // Without a configuration file, a reload reads one that appears in the working folder.
     trusted: [
       resolve(settingsFile ?? 'lockholm.yaml'),
       programFile('main'),
@@ -40,7 +43,10 @@ export function frontPlan(settings: Settings, settingsFile?: string, more: reado
   };
 }
 
-/** Commands and shells of the server's user obey files in its home folder. A user may have none. */
+/**
+ * Returns the user's shell profile, which the sandbox must protect, because shells of that user execute it. A
+ * user may have no home folder.
+ */
 function profile(): readonly string[] {
   try {
     return [join(homedir(), '.profile')];
@@ -49,13 +55,19 @@ function profile(): readonly string[] {
   }
 }
 
-/** A saved profile names an HSM and the file whose content commands send to it as a password. */
+/**
+ * Returns the folder of saved HSM profiles, which the sandbox must protect. A saved profile names an HSM and
+ * the file whose content commands send to it as a password.
+ */
 function savedClusters(): readonly string[] {
   const { XDG_STATE_HOME: state } = process.env;
   return state ? [resolve(state, 'lockholm', 'clusters')] : [];
 }
 
-/** The volume host has a part of the front's rights, so the front's measurement covers it too. */
+/**
+ * Returns the volume host's plan. Its permissions are a subset of the API process's, so the check of that
+ * process's sandbox covers it too.
+ */
 export const volumeHostPlan = ({ needs, secrets }: LaunchPlan): LaunchPlan => ({
   needs: needs.filter(({ setting }) => setting === 'data' || setting === 'DNS'),
   secrets,

@@ -1,10 +1,12 @@
 /**
- * Moves the stores and rollback marks of HSMs to a new home, such as the one in the setting `hsm-files`.
+ * Moves the stores and rollback marks of HSMs to a new home folder, such as the one in the setting
+ * `hsm-files`.
  *
- * They are copied, not renamed, because an earlier front may have made hard links to them. The copy counts
- * once its folder `hsm` has that name, and only then are the originals erased. A note in that folder says
- * that this is still due, so it cannot exist without a whole copy. A move that is interrupted is repeated or
- * completed. After that, nothing is ever taken from the earlier home, where the front could plant files.
+ * The files are copied, not renamed, because an earlier API process may have made hard links to them. The
+ * copy takes effect when its folder is renamed to `hsm`, and only then are the originals erased. A marker
+ * file in that folder records that the erasure is still due, so the marker cannot exist without a complete
+ * copy. A move that is interrupted is repeated or completed. After that, nothing is ever taken from the
+ * earlier home, where the API process could plant files.
  */
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, open, readdir, rename, rm, rmdir } from 'node:fs/promises';
@@ -15,7 +17,7 @@ import { eraseHsmFiles, hsmMarksPath, hsmsPath } from '../../keys/hsm-host/files
 
 const NOTE = 'moved-from';
 
-/** No HSM may run. If `to` is a home already, this only completes an earlier move. */
+/** Moves the files. No HSM may be running. If `to` is a home already, this only completes an earlier move. */
 export async function moveHsmFiles(from: string, to: string): Promise<void> {
   if (!existsSync(hsmsPath(to))) await copyHome(from, to);
   const note = join(hsmsPath(to), NOTE);

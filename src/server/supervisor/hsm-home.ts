@@ -1,4 +1,7 @@
-/** Moves the files of the server's HSMs out of the front's reach, before any front runs, and locks them. */
+/**
+ * Moves the files of the server's own HSMs to a folder that the sandboxed API process cannot reach, and locks
+ * that folder. This runs before the API process starts.
+ */
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
@@ -17,9 +20,9 @@ export interface HsmHome extends Disposable {
 }
 
 /**
- * The caller MUST hold the lock of the data folder. If the default place cannot be used, the files stay in
- * the data folder, and `lockholm doctor` reports that. Otherwise a failure rejects, with advice for the
- * operator.
+ * Returns the locked folder of the HSMs' files. The caller MUST hold the lock of the data folder. If the
+ * default place cannot be used, the files stay in the data folder, and `lockholm doctor` reports that.
+ * Otherwise a failure rejects, with advice for the operator.
  */
 export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
   const { data } = settings;
@@ -42,8 +45,9 @@ export async function claimHsmHome(settings: Settings): Promise<HsmHome> {
 }
 
 /**
- * A second folder gains nothing if the front can read the seal. And it must be on the file system that has
- * the files now: beside a container's volume, it would be lost with the container.
+ * Whether the files should move to the default folder beside the data folder. A second folder gains nothing
+ * if the API process can read the seal. And it must be on the file system that has the files now: beside a
+ * container's volume, it would be lost with the container.
  */
 function canMoveBesideData(settings: Settings): boolean {
   const { data, seal, keyHost, keyHostKey } = settings;

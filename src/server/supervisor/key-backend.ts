@@ -1,7 +1,7 @@
 /**
- * The supervisor's only way to the seal and the engines: docs/internals/decisions/key-host.md. `LocalKeys`
- * serves it in this process, and `KeyHostClient` by calling a key host, which runs a `LocalKeys` in turn. No
- * member returns the root key, a domain key or key material.
+ * The supervisor's only interface to the seal and the engines: docs/internals/decisions/key-host.md.
+ * `LocalKeys` implements it in this process, and `KeyHostClient` implements it by calling a key host, which
+ * runs a `LocalKeys` in turn. No member returns the root key, a domain key or key material.
  */
 import type { Socket } from 'node:net';
 import type { BackoffOptions } from '../../base/processes/backoff.ts';
@@ -25,7 +25,7 @@ export interface KeyBackend {
   readonly obstacle: Obstacle | undefined;
   /**
    * Identifies the root keys that new engines get. It changes when a rotation begins, and when it ends. The
-   * front and the engines MUST then be restarted.
+   * API process and the engines MUST then be restarted.
    */
   readonly keysId: string;
   /**
@@ -39,13 +39,16 @@ export interface KeyBackend {
    */
   open(signal: AbortSignal, onWaiting?: (obstacle: Obstacle) => void): Promise<void>;
   /**
-   * The request may be that of a hostile front. Rejects with advice for the operator. If an obstacle appears
-   * meanwhile, a call that rejects may have taken effect.
+   * Performs an operation on the seal. The request may come from a compromised API process. Rejects with
+   * advice for the operator. If an obstacle appears meanwhile, a call that rejects may have taken effect.
    */
   call(request: SealRequest): Promise<SealReply>;
-  /** Resolves with the 32 bytes that open the unattended HSMs of a family. The caller erases them. */
+  /**
+   * Resolves with the 32 bytes that automatically unlock the HSMs of a family of clusters. The caller erases
+   * them.
+   */
   hostSecret(family: string): Promise<Buffer>;
-  /** Whether the seal opens a blob of docs/internals/formats/domain-state.md. */
+  /** Whether the seal can decrypt a domain state: see docs/internals/formats/domain-state.md. */
   opensDomainState(blob: Uint8Array): Promise<boolean>;
   /** Starts two engines that no other caller shares. It may throw SealError, and then starts nothing. */
   startEngines(options: EngineOptions): RunningEngines;
@@ -60,21 +63,25 @@ export type OpenKeyBackend = (settings: Settings, read: () => Settings) => Promi
 
 export interface EngineOptions {
   /**
-   * Takes the front's end of each new pair, which is paused, and the number of restarts of the engine so far.
+   * Receives the API process's end of each new socket pair, which is paused, and the number of the engine's
+   * restarts so far.
    */
   onPair(lane: Lane, socket: Socket, restarts: number): void;
   /** Called when an engine stops answering health checks, and when it resumes. */
   onSilent?(lane: Lane, silent: boolean): void;
-  /** An engine cannot run, or its seal was refused. */
+  /** Called if an engine cannot run, or its seal was refused. */
   onFatal(message: string): void;
   readonly log: Log;
   readonly backoff?: BackoffOptions;
   readonly liveness?: LivenessTimes;
 }
 
-/** The engines are restarted as needed. After a restart of both, they have no domain state. */
+/**
+ * A pair of running engines. The engines are restarted as needed. After a restart of both, they have no
+ * domain state.
+ */
 export interface RunningEngines {
-  /** Has `onPair` called with a new socket pair, as soon as the engine is ready. */
+  /** Requests a new socket pair, which is passed to `onPair` as soon as the engine is ready. */
   requestPair(lane: Lane): void;
   /** Undefined while the engine is not a process of this machine. */
   pid(lane: Lane): number | undefined;

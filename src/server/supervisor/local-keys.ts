@@ -1,4 +1,7 @@
-/** The seal and the engines on this machine, for a server without a key host and for a key host itself. */
+/**
+ * Implements `KeyBackend` with the seal and the engines on this machine. A server without a key host uses it,
+ * and so does a key host itself.
+ */
 
 import { existsSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -17,6 +20,7 @@ import { isNewServer } from './preflight.ts';
 
 const pauseAfter = exponentialBackoff(1000, 60_000);
 
+/** Unseals a local seal file, and starts engines with its root keys. */
 export class LocalKeys implements KeyBackend {
   readonly #seal: ServerSeal;
   readonly #opened = new AbortController();
@@ -37,14 +41,17 @@ export class LocalKeys implements KeyBackend {
     return this.#seal.keysId;
   }
 
-  /** An open seal stays open, and only calls change its keys. */
+  /**
+   * Calls `listener` on unseal. Nothing else needs watching: the seal is never sealed again, and only calls
+   * change its keys.
+   */
   watch(listener: () => void): () => void {
     const { signal } = this.#opened;
     signal.addEventListener('abort', listener);
     return () => signal.removeEventListener('abort', listener);
   }
 
-  /** Runs the programs of the slots, until one of them or a share that arrives meanwhile opens the seal. */
+  /** Retries the seal's automatic slots, until one of them or an arriving share unseals it. */
   async open(stop: AbortSignal, onWaiting?: (obstacle: Obstacle) => void): Promise<void> {
     const signal = AbortSignal.any([stop, this.#opened.signal]);
     for (let failures = 1; !this.#seal.isOpen && !signal.aborted; failures += 1) {
@@ -104,7 +111,7 @@ export const openLocalKeys: OpenKeyBackend = async (settings, read) => {
     );
   if (store === null) return new LocalKeys(new ServerSeal(seal, read));
   // A node's disk can be lost, so its database must depend only on a seal that the operator has given to a
-  // start. Version 0.3.0 wrote that file to the data folder, where the front could read it.
+  // start. Version 0.3.0 wrote that file to the data folder, where the API process could read it.
   for (const path of [nextSealPath(seal), join(data, 'next-seal')]) rmSync(path, { force: true });
   return new LocalKeys(new ServerSeal(seal, read, nextSealPath(seal)));
 };

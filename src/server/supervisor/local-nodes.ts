@@ -1,6 +1,6 @@
 /**
- * `--nodes`: several nodes in one `lockholm serve`. Each has its own supervisor, front and engines. They
- * share the open seal, and the kernel spreads connections over them (SO_REUSEPORT).
+ * Implements `--nodes`, which runs several nodes in one `lockholm serve`. Each has its own supervisor, API
+ * process and engines. They share one seal, and the kernel spreads connections over them (SO_REUSEPORT).
  */
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
@@ -17,8 +17,8 @@ import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
 export type NodePlace = Pick<Settings, 'data'> & Partial<Settings>;
 
 /**
- * Returns the place of each node. The first has the data folder itself, so commands reach it. Rejects with
- * ListenError.
+ * Returns the data folder and the addresses of each node. The first node uses the data folder itself, so that
+ * commands reach that node. Rejects with ListenError.
  */
 export async function placeNodes(settings: Settings, data: string): Promise<readonly NodePlace[]> {
   const { nodes, listen, xksListen, adminListen } = settings;
@@ -37,8 +37,8 @@ export async function placeNodes(settings: Settings, data: string): Promise<read
 }
 
 /**
- * Binds the address exclusively once, or the nodes could share it with those of another server. Resolves
- * port 0.
+ * Prepares an address for sharing, and replaces port 0 with a free port. It first binds the address
+ * exclusively. Otherwise the nodes could share it with the nodes of another server.
  */
 async function share(address: ListenAddress, flag: string): Promise<ListenAddress> {
   const port = await explainListenError(address, listenOn(address, listenOnce), flag);

@@ -1,4 +1,7 @@
-/** The operator's socket of a machine that is not a server. Only its user and root can open it. */
+/**
+ * Serves the operator's Unix socket on a key host, HSM host or volume host. Only the host's user and root can
+ * open it.
+ */
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -10,7 +13,7 @@ import { httpServer, type Reply } from '../startup/probes.ts';
 
 /** The answer to `DescribeMachine`. */
 export interface MachineState {
-  /** Where it listens for servers. */
+  /** The address at which the host listens for servers. */
   readonly Address: string;
   /** `Since` is in ISO 8601. */
   readonly Connections: readonly { readonly From: string; readonly Since: string }[];

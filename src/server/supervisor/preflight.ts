@@ -1,6 +1,7 @@
 /**
- * Checks before startup. A first start that fails them creates nothing. A later start fails if part of the
- * data folder is missing, because recreating that part would hide the loss.
+ * The checks that the supervisor runs before it starts a server. A first start that fails them creates
+ * nothing. A later start fails if part of the data folder is missing, because recreating that part would hide
+ * the loss.
  */
 
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
@@ -62,7 +63,7 @@ async function checkKeyHostFiles({ seal, keyHostKey }: Settings): Promise<void> 
 export const isNewServer = ({ store, data }: Settings): boolean =>
   store === null && !holdsData(data) && !isReplacing(data);
 
-/** Returns how the seal is about to be used, which a key host cannot see for itself. */
+/** Returns how the seal is about to be used, which a key host cannot detect itself. */
 export const roleOf = (settings: Settings): 'new' | 'server' | 'node' =>
   settings.store !== null ? 'node' : isNewServer(settings) ? 'new' : 'server';
 
@@ -91,7 +92,7 @@ export async function checkRepository({ backup }: Settings): Promise<void> {
   });
 }
 
-/** Throws unless the certificates and keys can be read. Only the front opens them and checks them. */
+/** Throws unless the certificates and keys can be read. Only the API process opens them and checks them. */
 export function requireTlsFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Settings): void {
   const files = {
     'tls-cert': tlsCert,
@@ -118,8 +119,8 @@ export function checkSeal({ seal, data, keyHost }: Settings): void {
 }
 
 /**
- * Throws unless a node of several can start. It never creates a seal: the database may need another one, and
- * the only copy would be lost with the node.
+ * Throws unless a node of a high-availability cluster can start. It never creates a seal: the database may
+ * need another one, and the only copy would be lost with the node.
  */
 function checkNodeStart({ data, seal, keyHost }: Settings): void {
   if (existsSync(storePath(data)) || existsSync(hsmsPath(data)))
@@ -156,7 +157,7 @@ const RESTORE =
 
 /**
  * Throws DataFolderError `foreign` if the database, the journal or the node's name has been lost. A first
- * start creates them in that order, so a later one proves that the earlier ones existed.
+ * start creates them in that order, so each proves that those before it existed.
  */
 export function requireWholeFolder(data: string): void {
   const store = storePath(data);

@@ -1,4 +1,4 @@
-/** What the command that started a server learns about it. */
+/** The handle of a running server, which `serve` returns to the command that started it. */
 
 export interface RunningServer {
   /** Resolves when clients can connect, for the first time. */
@@ -25,6 +25,6 @@ export interface ServerSummary {
   readonly dev: boolean;
   /** Certificate authority that clients have to trust. */
   readonly caBundle?: string;
-  /** The command by which people sign in, if they can. */
+  /** The command with which users sign in, if single sign-on is configured. */
   readonly login?: string;
 }

@@ -1,6 +1,6 @@
 /**
- * A server without keys, because it is sealed or its key host is unavailable. It is alive but not ready, says
- * what it waits for, and takes the shares of share holders.
+ * Runs while the server cannot use keys, because it is sealed or its key host is unavailable. The server
+ * reports itself as alive but not ready, with the reason, and accepts unseal shares on the operator's socket.
  */
 
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ export async function waitUntilOpen(
   await using closing = new AsyncDisposableStack();
   if (adminListen !== null)
     closing.defer(await answerProbes(adminListen, first.problem, () => obstacle().summary));
-  // The share that opens the seal must get its answer before the socket closes.
+  // The share that completes the unseal must get its answer before the socket closes.
   const answered = new Set<Promise<unknown>>();
   const operator = closing.adopt(
     httpServer(

@@ -1,6 +1,6 @@
 /**
- * Runs HSMs on a machine of their own, for a server on another machine. The owner of this machine
- * owns the HSMs.
+ * Runs an HSM host: a separate machine that runs HSMs for a server. The owner of this machine controls the
+ * HSMs.
  */
 
 import { existsSync } from 'node:fs';

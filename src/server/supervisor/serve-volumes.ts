@@ -1,4 +1,7 @@
-/** Runs a volume host, which keeps the volumes and snapshots of several nodes (docs/deployment/hosts.md). */
+/**
+ * Runs a volume host, which keeps the volumes and snapshots of a high-availability cluster
+ * (docs/deployment/hosts.md).
+ */
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
@@ -40,8 +43,8 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
     log,
     backoff: defaultBackoff,
   });
-  // The owner outlasts restarts, because a restored copy of its database would remove volumes that are in
-  // use.
+  // The host stores which server owns it across restarts. A restored copy of that server's database would
+  // otherwise remove volumes that are in use.
   const ownerFile = join(data, 'volume-host-owner');
   const owner = (await readFileIfExists(ownerFile))?.trim();
   let recorded = owner === undefined ? undefined : Promise.resolve();
@@ -80,7 +83,7 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
 
 export interface ServedVolumes {
   readonly version: string;
-  /** Where it listens for nodes. */
+  /** The address at which the host listens for nodes. */
   readonly address: string;
   /** Absolute paths. */
   readonly data: string;

@@ -1,4 +1,7 @@
-/** `lockholm serve`: locks the data folder, waits until keys can be used, and starts the supervisor. */
+/**
+ * Implements `lockholm serve` for a server: locks the data folder, waits until keys can be used, and starts
+ * the supervisor.
+ */
 
 import { dirname, resolve } from 'node:path';
 import { isatty } from 'node:tty';
@@ -40,17 +43,23 @@ const frontEnvironment = {
   ...childEnvironment(),
   // Each disk write blocks one thread. With the default of four, writes of different objects would queue.
   UV_THREADPOOL_SIZE: '16',
-  // The front gets no proxy variables. Its proxies are in the settings.
+  // The API process gets no proxy variables. Its proxies are in the settings.
   ...Object.fromEntries(Object.keys(TRUST_VARIABLES).map((name) => [name, process.env[name]])),
 };
 
-/** The front gets the variables with AWS credentials only if the backup's bucket has no credentials file. */
+/**
+ * The API process gets the variables with AWS credentials only if the backup's bucket has no credentials
+ * file.
+ */
 const bucketCredentials = (bucket: BucketSettings | undefined): NodeJS.ProcessEnv =>
   bucket?.credentials === null
     ? Object.fromEntries(CREDENTIAL_VARIABLES.map((name) => [name, process.env[name]]))
     : {};
 
-/** Returns how a supervisor starts a front with these settings. The front only reports `settingsFile`. */
+/**
+ * Returns the program, environment and sandbox with which the supervisor starts the API process. That process
+ * reports the path `settingsFile`, but does not read it.
+ */
 export const frontProgram = (
   settings: Settings,
   plan: (current: Settings) => LaunchPlan = frontPlan,
@@ -159,7 +168,7 @@ export async function serve(
   };
 }
 
-/** Returns false if the server was stopped before keys could be used. */
+/** Waits until keys can be used. Returns false if the server was stopped first. */
 async function unseal(keys: KeyBackend, settings: Settings): Promise<boolean> {
   const stopping = new AbortController();
   const stop = (): void => stopping.abort();

@@ -1,4 +1,4 @@
-/** What the command that started a host of HSMs learns about it. */
+/** The handle of a running HSM host, which `serveHsms` returns to the command that started it. */
 import type { BackupTarget } from '../../keys/hsm-host/backup-target.ts';
 import type { Stopped } from './running-server.ts';
 
@@ -11,7 +11,7 @@ export interface HostFolder {
 }
 
 export interface RunningHost {
-  /** Where it listens. */
+  /** The address at which the host listens. */
   readonly address: string;
   readonly hostId: string;
   /** The pre-shared key. */

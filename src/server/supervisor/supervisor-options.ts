@@ -1,4 +1,7 @@
-/** What a supervisor is given, and what it offers. supervisor.ts implements it. */
+/**
+ * The options and the interface of the supervisor, the main process that starts and restarts the others.
+ * supervisor.ts implements the interface.
+ */
 import type { BackoffOptions } from '../../base/processes/backoff.ts';
 import type { LaunchPlan } from '../../base/processes/confinement.ts';
 import type { LivenessTimes } from '../../base/processes/liveness.ts';
@@ -22,7 +25,9 @@ export interface SupervisorOptions {
      */
     readonly settings: JsonObject;
     readonly env: Readonly<NodeJS.ProcessEnv>;
-    /** Called at each start, with the settings that the front gets. Without a plan, it is not confined. */
+    /**
+     * Called at each start, with the settings that the API process gets. Without a plan, it is not confined.
+     */
     readonly sandbox?: (settings: JsonObject) => LaunchPlan | undefined;
     /** The program that enters the sandbox. Default: base/processes/launcher.ts. */
     readonly launcher?: string;
@@ -35,32 +40,32 @@ export interface SupervisorOptions {
   readonly volumeListen?: VolumeProcessOptions['listen'];
   /** The setting `devices`, for the host of the HSMs. */
   readonly devices?: HostProcessOptions['devices'];
-  /** It MUST have been opened. The caller closes it. */
+  /** The seal and the engines. The backend MUST have been opened, and the caller closes it. */
   readonly keys: KeyBackend;
   /**
-   * Called in place of starting a front while `keys` has an obstacle. Resolves when that is gone, or when
-   * `stop` aborts. Without it, a front that cannot start for lack of keys ends the supervisor.
+   * Called in place of starting an API process while `keys` has an obstacle. Resolves when that is gone, or
+   * when `stop` aborts. Without it, an API process that cannot start for lack of keys ends the supervisor.
    */
   readonly waitForKeys?: (stop: AbortSignal) => Promise<void>;
-  /** Other supervisors use the same seal, so it must not change. */
+  /** Set if other supervisors use the same seal, which then must not change. */
   readonly isSealShared?: boolean;
-  /** Milliseconds that the front may take to drain. Default 10,000. */
+  /** Milliseconds that the API process may take to drain. Default 10,000. */
   readonly drainMs?: number;
   /** Further milliseconds that a stop may take to complete the backup. It is absent without a repository. */
   readonly backupMs?: number;
   readonly backoff?: BackoffOptions;
-  /** How to detect that the front or an engine hangs. */
+  /** How to detect that the API process or an engine hangs. */
   readonly liveness?: LivenessTimes;
   readonly log?: Log;
-  /** Reads the settings again after a SIGHUP or a request of the front. */
+  /** Reads the settings again after a SIGHUP or a request of the API process. */
   readonly reload?: () => Reloaded;
-  /** Called instead of `reload` when the front requests one. */
+  /** Called instead of `reload` when the API process requests one. */
   readonly onReloadWanted?: () => void;
-  /** Called when clients can connect, after each start of the front. */
+  /** Called when clients can connect, after each start of the API process. */
   readonly onReady?: (addresses: Addresses) => void;
   /** Called with the progress and the result of a drill. */
   readonly onDrill?: (counts: DrillCounts, isComplete: boolean) => void;
-  /** Called with advice for the operator if the front cannot start. The server then stops. */
+  /** Called with advice for the operator if the API process cannot start. The server then stops. */
   readonly onRefused?: (message: string) => void;
   /** Called with the cause whenever the server stops because of an error. */
   readonly onFatal?: (message: string) => void;
@@ -75,7 +80,7 @@ export interface Supervisor {
   /** Answers pending requests, then stops, as for SIGTERM and SIGINT. A second call stops at once. */
   stop(): void;
   readonly isStopping: boolean;
-  /** Reads the settings again, as for SIGHUP. The front logs the result. */
+  /** Reads the settings again, as for SIGHUP. The API process logs the result. */
   reload(): void;
   /** For status and tests; undefined while that child is being restarted. */
   pid(child: Lane | 'front' | 'hsm-host'): number | undefined;

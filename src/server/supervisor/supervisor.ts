@@ -1,10 +1,12 @@
 /**
- * The main process of `lockholm serve`. It has the root key, or the pre-shared key of a key host. Both must
- * stay out of the process that parses clients' requests, so it parses none.
+ * The supervisor: the main process of `lockholm serve`. It has the root key, or the pre-shared key of a key
+ * host. Both must stay out of the process that parses clients' requests, so the supervisor parses no such
+ * request.
  *
- * It starts the front and the engines as separate processes, and the hosts of HSMs and volumes when the front
- * asks for them. It connects them with pairs of sockets, and restarts any that ends. On a stop, the front
- * goes first, because it needs the others to answer its pending requests and to complete the backup.
+ * It starts the API process and the engines as separate processes, and the hosts of HSMs and volumes when the
+ * API process asks for them. It connects them with pairs of sockets, and restarts any that ends. On a stop,
+ * the API process stops first, because it needs the others to answer its pending requests and to complete the
+ * backup.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
@@ -27,16 +29,16 @@ import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
 
 const DRAIN_MS = 10_000;
 /**
- * The front enforces the limits for requests and for the backup. This time lets it close and report
- * afterwards.
+ * The API process enforces the limits for requests and for the backup. This additional time lets it close and
+ * report afterwards.
  */
 const CLOSE_MS = 7_000;
 const GRACE_MS = 1_000;
 const signals = ['SIGTERM', 'SIGINT'] as const;
 
 export const FRONT_FLAGS = [
-  // Under load, V8's own limit can stay so close to the front's 40 MiB that it marks the whole heap every two
-  // seconds.
+  // Under load, V8's own limit can stay so close to the API process's 40 MiB that it marks the whole heap
+  // every two seconds.
   '--initial-old-space-size=128',
   // On a large machine, V8 lets the heap grow to four times what is live, and gives each thread 128 MiB for
   // new objects.
@@ -49,7 +51,10 @@ export const FRONT_FLAGS = [
   '--no-allocation-site-pretenuring',
 ];
 
-/** Starts the engines and the front. Throws SealError, before starting either, if the seal cannot be used. */
+/**
+ * Starts the engines and the API process. Throws SealError, before starting either, if the seal cannot be
+ * used.
+ */
 export function startSupervisor(options: SupervisorOptions): Supervisor {
   return new Running(options);
 }
@@ -69,22 +74,25 @@ class Running implements Supervisor {
    * SIGHUP reloads the settings. On a terminal it means that the terminal was closed, so it stops the server.
    */
   readonly #onHangup: () => void = isatty(0) ? this.#onSignal : () => this.reload();
-  /** The settings for the next start of the front. */
+  /** The settings for the next start of the API process. */
   #settings: JsonObject;
-  /** The plan of the present front. */
+  /** The plan of the present API process. */
   #sandbox: LaunchPlan | undefined;
   readonly #stop = new AbortController();
-  /** Pending while the front and the engines are restarted, with other root keys or after an outage. */
+  /** Pending while the API process and the engines are restarted, with other root keys or after an outage. */
   #restart: Promise<void> | undefined;
-  /** The root keys for which the present front and engines were started. */
+  /** The root keys for which the present API process and engines were started. */
   #keysId = '';
   readonly #unwatchKeys: () => void;
   /** The last obstacle that was logged. */
   #obstacle: string | undefined;
-  /** `disturbed`: keys were unavailable during its start, so a refusal says nothing about the data. */
+  /**
+   * `disturbed`: keys were unavailable during its start, so a failed start does not imply a problem with the
+   * data.
+   */
   #frontState: 'starting' | 'disturbed' | 'ready' = 'starting';
   #wasReady = false;
-  /** Why the backup is incomplete, until the front reports that it is not. */
+  /** Why the backup is incomplete, until the API process reports that it is not. */
   #backupProblem = 'the stop was cut short';
   /** Set to 0 if children must be killed at once. */
   #graceMs: 0 | undefined;
@@ -215,8 +223,9 @@ class Running implements Supervisor {
   }
 
   /**
-   * A rotation of the seal begins and ends with a restart. That follows from the state of the seal and not
-   * from the answer to a call, because a key host may carry out a call whose answer is then lost.
+   * Restarts the API process and the engines when a rotation of the seal begins or ends. The decision follows
+   * from the state of the seal and not from the answer to a call, because a key host may carry out a call
+   * whose answer is then lost.
    */
   #followRotation(): void {
     const { keys, isSealShared } = this.#options;
@@ -225,7 +234,7 @@ class Running implements Supervisor {
     else this.#restartWithKeys();
   }
 
-  /** HSMs keep running, so attended ones stay unlocked. */
+  /** Restarts the API process and the engines. HSMs keep running, so manually unlocked ones stay unlocked. */
   #restartWithKeys(): void {
     const { drainMs = DRAIN_MS, waitForKeys } = this.#options;
     const restart = async (): Promise<void> => {
@@ -247,7 +256,7 @@ class Running implements Supervisor {
     const program = { flags: FRONT_FLAGS, argv: [main, ...argv], env, stdout: 'inherit' } as const;
     const front = spawnConfined(this.#sandbox, program, launcher);
     const first: ToFront = { type: 'settings', settings: this.#settings, wasReady: this.#wasReady };
-    // Sending to a front that just ended fails here, before its `exit` event.
+    // Sending to an API process that just ended fails here, before its `exit` event.
     front.send(first, undefined, {}, () => undefined);
     this.#liveness.watch();
     this.#frontState = 'starting';
@@ -300,7 +309,10 @@ class Running implements Supervisor {
     void this.#shutDown(async () => 1);
   }
 
-  /** Returns the exit code. A server that was never ready has acknowledged nothing. */
+  /**
+   * Stops the API process, and returns the exit code. A server that was never ready has acknowledged nothing,
+   * so its backup cannot be incomplete.
+   */
   async #stopFront(): Promise<number> {
     const { drainMs = DRAIN_MS, backupMs, onFatal, keys } = this.#options;
     if (backupMs === undefined) await this.#drain(drainMs, true);
@@ -313,7 +325,7 @@ class Running implements Supervisor {
     return 1;
   }
 
-  /** `first` returns the exit code. */
+  /** Runs `first`, which returns the exit code, and then stops all child processes. */
   async #shutDown(first: () => Promise<number>): Promise<void> {
     this.#stop.abort();
     const code = await first();
@@ -327,7 +339,7 @@ class Running implements Supervisor {
     this.#finished(code);
   }
 
-  /** Waits until the front has answered all accepted requests, and kills it after `drainMs`. */
+  /** Waits until the API process has answered all accepted requests, and kills it after `drainMs`. */
   async #drain(drainMs: number, isStop: boolean): Promise<void> {
     this.#sendToFront({ type: 'drain', isStop });
     const tooLong = setTimeout(() => {

@@ -1,6 +1,6 @@
 /**
- * `--data :memory:`: a data folder that lasts for one run. It is created in /dev/shm if that has enough
- * space, so that commits do not wait for a disk, and otherwise in the system's temporary folder.
+ * Implements `--data :memory:`, a data folder that lasts for one run. It is created in /dev/shm if that has
+ * enough space, so that commits do not wait for a disk, and otherwise in the system's temporary folder.
  */
 import { accessSync, constants, mkdtempSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';

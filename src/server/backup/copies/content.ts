@@ -1,4 +1,7 @@
-/** Reads content out of a repository. The checksums in its rows decide whether a copy is good. */
+/**
+ * Reads the content of objects and files from a backup repository, for repairs. A copy is accepted only if it
+ * matches the checksum in the database row that refers to it.
+ */
 
 import { createHash } from 'node:crypto';
 import { Gmac } from '../../../base/crypto/gcm.ts';
@@ -12,7 +15,9 @@ import { salvageRecords } from '../repository/salvage.ts';
 export const matchesGmac = ({ gmac }: FileRef, bytes: Buffer): boolean =>
   gmac !== undefined && new Gmac(gmac).update(bytes).digest() === gmac;
 
-/** See `GoodCopies.readRanges`. Content never changes, so any archive will do, also a damaged one. */
+/**
+ * Implements `GoodCopies.readRanges`. Content never changes, so any archive can be used, even a damaged one.
+ */
 export async function readRanges(
   repository: Repository,
   refs: readonly FileRef[],
@@ -33,7 +38,10 @@ export async function readRanges(
   return refs.map((ref) => found.get(placeOf(ref)));
 }
 
-/** See `GoodCopies.readFile`. Anyone who can write to a repository can forge a copy's own checksum. */
+/**
+ * Implements `GoodCopies.readFile`. It uses the row's checksum, because an attacker who can write to the
+ * repository can forge the checksum that is stored with the copy.
+ */
 export async function readFile(
   repository: Repository,
   { path, gmac, sha256 }: FileRef,

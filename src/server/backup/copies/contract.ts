@@ -1,9 +1,10 @@
 /**
- * The repository's side of the scrub: it gives out good copies, checks its own files, and mends them from the
- * server (docs/internals/decisions/damaged-backups.md).
+ * The interface between the backup repository and the scrub, the background check that finds and repairs
+ * damage. It reads intact copies from the repository, checks the repository's files, and repairs them from
+ * the server (docs/internals/decisions/damaged-backups.md).
  *
- * An outage or an I/O error is not damage, so every method rejects for one. Each call that reads starts a
- * process, so that a hung disk blocks nothing else. Callers SHOULD therefore ask for many things at once.
+ * An outage or an I/O error is not damage, so every method rejects if one occurs. Each call that reads starts
+ * a process, so that a hung disk blocks nothing else. Callers SHOULD therefore ask for many things at once.
  */
 
 import type { LogFrame } from '../../platform/audit/journal/backup-frames.ts';
@@ -18,11 +19,14 @@ export interface WantedRow extends RowRef {
   readonly state?: string;
 }
 
-/** Looks up good copies. It writes nothing, and works on any node, also while the server is held. */
+/**
+ * Reads intact copies of rows, content and audit log entries from the repository. It writes nothing, and
+ * works on any node, even in recovery mode.
+ */
 export interface GoodCopies {
   /**
    * Returns the newest record with a valid MAC of each row. A row is left out if there is none, or if it was
-   * deleted since. The backup may lag, so a record MUST NOT be used without a second witness.
+   * deleted since. The backup may lag, so a record MUST NOT be used without corroborating evidence.
    */
   findRows(refs: readonly WantedRow[]): Promise<readonly Row[]>;
   /** Returns the bytes of each range, or undefined if no copy matches its `gmac`. */
@@ -33,27 +37,30 @@ export interface GoodCopies {
    */
   readFile(ref: FileRef, take: (chunk: Buffer, at: number) => unknown): Promise<boolean>;
   /**
-   * Yields the frames that have the entries from `first` on, in order. `end` is exclusive. They come from
-   * archives with valid MACs. It ends early at an entry that none of those has.
+   * Yields the audit log frames that contain the entries from `first` up to, but excluding, `end`, in order.
+   * Only archives with valid MACs are read. Ends early at the first entry that no such archive contains.
    */
   readBlocks(first: number, end: number): AsyncGenerator<LogFrame>;
 }
 
 /**
- * It is awaited before each read and listing, with the bytes to be read. It may wait, count them, or reject.
+ * A rate limiter, which is awaited before each read and listing with the number of bytes to be read. It may
+ * wait, count the bytes, or reject.
  */
 export type Pace = (bytes: number) => Promise<void> | void;
 
 export interface CheckedFile {
   readonly name: string;
   readonly isIntact: boolean;
-  /** A later walk continues after this file if it is given this. */
+  /** The position after this file. Pass it to `checkFiles` to resume the walk. */
   readonly cursor: string;
 }
 
 /**
+ * The outcome of repairing one file of the repository:
  * - `mended`: the file was replaced.
- * - `superseded`: a new snapshot stands in for it. Only earlier times need it, and pruning will remove it.
+ * - `superseded`: a new snapshot makes the file unnecessary. Only earlier recovery points need the file, and
+ *   pruning will remove it.
  * - `lost`: the server's own copy is damaged or missing too.
  */
 export interface MendedFile {
@@ -61,7 +68,9 @@ export interface MendedFile {
   readonly outcome: 'mended' | 'superseded' | 'lost';
 }
 
-/** Damage that a writer has met: `row` and `content` on the server, and `file` in the repository. */
+/**
+ * Damage that the backup writer has found: `row` and `content` on the server, and `file` in the repository.
+ */
 export type Finding =
   | ({ readonly kind: 'row' } & RowRef)
   /** `row` has the table and the id of the row that names the content, or the id of a volume. */
@@ -77,23 +86,28 @@ export interface BackupCopies extends GoodCopies {
   /** Reads the files after `cursor`, each once. An empty cursor is the beginning. */
   checkFiles(cursor: string, pace: Pace): AsyncGenerator<CheckedFile>;
   /**
-   * Mends files from the server. That takes one snapshot, unless only earlier times need them. It also takes
-   * one if the last snapshot lacks something, so call it without names after a repair of the server. Rejects
-   * with BackupError `unavailable` unless this process writes the repository.
+   * Repairs the named files from the server's data. This takes one snapshot, unless only earlier recovery
+   * points need the files. It also takes a snapshot if the last one is incomplete, so call it without names
+   * after the server's own data was repaired.
+   *
+   * @throws BackupError `unavailable` unless this process writes the repository.
    */
   mend(names: readonly string[]): Promise<readonly MendedFile[]>;
-  /** Calls `listener` for what the writer in this process finds, and for each file that `mend` deals with. */
+  /** Calls `listener` for what the writer in this process finds, and for each file that `mend` handles. */
   onFinding(listener: (finding: Finding) => void): void;
-  /** Says why damage keeps old points from being pruned. Deleted keys stay in the backup meanwhile. */
+  /**
+   * The reason why damage prevents the pruning of old recovery points, if it does. Deleted keys stay in the
+   * backup meanwhile.
+   */
   readonly pruningStopped: string | undefined;
   /**
    * Whether pruning has stopped only because the newest snapshot is the first to lack something. The item may
-   * have been repaired since that snapshot read it. Another is taken after an hour, and shows that.
+   * have been repaired since that snapshot read it. Another snapshot is taken after an hour to find out.
    */
   readonly awaitsRetry: boolean;
   /**
    * Set if the newest point depends on a snapshot of a damaged database, and earlier points do not. It is the
-   * latest time that restores one of those, in milliseconds since the epoch.
+   * latest time that selects one of those earlier points for a restore, in milliseconds since the epoch.
    */
   readonly lastGoodTime: number | undefined;
 }

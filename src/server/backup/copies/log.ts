@@ -1,4 +1,7 @@
-/** Reads the journal's blocks out of a repository: from log files, or else from the points that have them. */
+/**
+ * Reads audit log blocks from a backup repository, for repairs and restores. The blocks come from the log
+ * files that snapshots refer to, or else from the recovery points that first stored them.
+ */
 
 import { createHash, hash } from 'node:crypto';
 import {
@@ -54,8 +57,9 @@ async function listLogFiles(repository: Repository, isAuthentic: IsAuthentic): P
 }
 
 /**
- * A hash is known only at the end of a file, which can be too large for memory. So a file is read twice. This
- * wrapper rejects if the second read differs from the one that was checked.
+ * Wraps a repository so that a read rejects if it returns other bytes than an earlier read of the same range.
+ * A file can be too large for memory, and its hash is known only at the end. So the file is read twice, and
+ * the second read must return the bytes that the first one verified.
  */
 function pinned(repository: Repository): Repository {
   const hashes = new Map<string, string>();

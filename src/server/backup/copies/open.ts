@@ -1,4 +1,7 @@
-/** Implements contract.ts. */
+/**
+ * Implements the interfaces in contract.ts, through which the scrub reads intact copies from the backup
+ * repository and checks the repository's own files.
+ */
 
 import { isMissingFile } from '../../../base/files/missing-files.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
@@ -14,10 +17,13 @@ import { readBlocks } from './log.ts';
 import { findRows } from './rows.ts';
 import { checkFiles, findMissing } from './walk.ts';
 
-/** Returns a repository, until it is disposed of. */
+/** Opens a repository, which is usable until the result is disposed of. */
 export type OpenRepository = () => { readonly repository: Repository } & Disposable;
 
-/** Each use has a process of its own. In the writer's process, its reads would hide that a write hangs. */
+/**
+ * Returns an opener that starts a separate process for each use. If these reads shared the writer's process,
+ * their progress would hide a hung write.
+ */
 export const inOwnProcess =
   (place: RepositoryPlace): OpenRepository =>
   () => {
@@ -28,7 +34,10 @@ export const inOwnProcess =
     };
   };
 
-/** Runs `work`, and then checks that the repository is still there. Otherwise it may have missed anything. */
+/**
+ * Runs `work`, and then checks that the repository is still there. If the repository has disappeared, `work`
+ * may have mistaken any file for missing.
+ */
 async function use<T>(open: OpenRepository, work: (repository: Repository) => Promise<T>): Promise<T> {
   using opened = open();
   const result = await work(opened.repository);
@@ -43,7 +52,7 @@ async function* stream<T>(open: OpenRepository, work: (repository: Repository) =
   await requireRepository(opened.repository);
 }
 
-/** Opens the lookups. They need no writer, and read no row of the server. */
+/** Creates a `GoodCopies`, which needs no backup writer and reads none of the server's rows. */
 export const openGoodCopies = (open: OpenRepository, authenticator: RowAuthenticator): GoodCopies => ({
   findRows: (refs) =>
     use(open, (repository) =>

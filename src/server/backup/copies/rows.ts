@@ -1,4 +1,4 @@
-/** Finds the last good copies of rows. */
+/** Searches the archives of a backup repository for the newest intact copies of database rows. */
 
 import { stateOf } from '../../platform/audit/fresh-rows/state-map.ts';
 import type { Row, RowRef } from '../../platform/database/contract.ts';

@@ -1,9 +1,10 @@
 /**
- * Walks the files of a repository for the scrub, while its server writes and prunes it.
+ * Checks the files of a backup repository for the scrub, while the server writes to the repository and prunes
+ * it.
  *
  * `backup verify` follows each point to its files, and cannot be interrupted. This walk instead takes the
  * files in the order of their listings, so it can stop anywhere and reads each of them once. Listings do not
- * show what is gone, so `findMissing` does that part.
+ * show missing files, so `findMissing` looks for those separately.
  */
 
 import { ignoreDamage } from '../errors.ts';
@@ -34,13 +35,16 @@ import type { CheckedFile } from './contract.ts';
 /** The folders in the order of the walk. The rows come before the content. */
 const NUMBERED = ['points', 'snapshots', 'clusters', 'content', 'ranges'];
 
-/** See `BackupCopies.checkFiles`. A cursor has the place of a folder in the walk, and the name of a file. */
+/**
+ * Implements `BackupCopies.checkFiles`. A cursor consists of a folder's position in the walk, and the name of
+ * a file.
+ */
 export async function* checkFiles(repository: Repository, after: string): AsyncGenerator<CheckedFile> {
   await requireRepository(repository);
   if (after === '')
     yield { name: IDENTITY_FILE, isIntact: !(await hasWrongIdentity(repository)), cursor: '0' };
   const first = await firstReadable(repository);
-  // The image of a cluster keeps the number of the point that first had it.
+  // The image of a cluster keeps the number of the recovery point that first had it.
   const images = (await findNewestPoint(repository)).head?.summary.clusters.map(({ copy }) => copy) ?? [];
   for (const folder of [...NUMBERED, ...(await listShards(repository))]) {
     const isNumbered = NUMBERED.includes(folder);
@@ -74,7 +78,10 @@ async function hasWrongIdentity(repository: Repository): Promise<boolean> {
   return Boolean(id && (await findIdentityDamage(repository, id)));
 }
 
-/** In a bucket, the files of an earlier seal cannot be read. The first point of each seal has a snapshot. */
+/**
+ * Returns the number of the first point that the current seal can decrypt. In a bucket, the files of an
+ * earlier seal cannot be read. The first point of each seal has a snapshot.
+ */
 async function firstReadable(repository: Repository): Promise<number> {
   let first = Number.POSITIVE_INFINITY;
   for (const number of (await listNumbered(repository, 'snapshots')).map(pointNumberOf).reverse()) {
@@ -113,7 +120,8 @@ export async function* findMissing(repository: Repository, scratch: string): Asy
 }
 
 /**
- * Yields the archives that the names of others show to have existed. For a gap, it yields its first point.
+ * Yields the names of archives that should exist, judging by the names of the other files. For a gap in the
+ * point numbers, it yields the first missing point.
  */
 async function* absentArchives(repository: Repository, head: Point): AsyncGenerator<string> {
   let expected = await firstRetained(repository);
@@ -133,8 +141,8 @@ async function* absentArchives(repository: Repository, head: Point): AsyncGenera
 }
 
 /**
- * Yields the content indexes that were written before the point `head`, and are gone. Their ranges show that,
- * unless they are left from a failed attempt.
+ * Yields the content indexes that were written before the point `head`, and are gone. An archive of ranges
+ * proves that its index existed, unless the archive is left over from a failed attempt.
  */
 export async function* findAbsentIndexes(repository: Repository, head: Point): AsyncGenerator<string> {
   const indexes = new Set(await listNumbered(repository, 'content'));

@@ -1,4 +1,7 @@
-/** Writes the repository during one term of the leader, and publishes its progress for the other nodes. */
+/**
+ * Runs the continuous backup on the leader of a high-availability cluster, for one term of leadership. It
+ * publishes its progress in a database row, which the other nodes poll (shared-backup.ts).
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -12,7 +15,10 @@ import { ContinuousBackup } from '../write/continuous.ts';
 import { PROGRESS_ROW, PRUNE_ROW, progressTable, pruneTable, unsavedKeyTable } from './records.ts';
 
 export interface SharedBackupParts extends BackupWriterParts {
-  /** Returns the ids of the rows that list unsaved keys. All of them have been committed. */
+  /**
+   * Returns the ids of the rows that list keys which are not backed up yet. All of these rows have been
+   * committed.
+   */
   readonly unsavedKeyRows: () => readonly string[];
 }
 
@@ -22,11 +28,14 @@ export const POLL_MS = 25;
 const PUBLISH_MS = 5000;
 const RETRY_MS = 1000;
 
+/** Runs a `ContinuousBackup` on the leader, and serves the other nodes' requests to save and to prune. */
 export class LeaderBackup {
   readonly continuous: ContinuousBackup;
   readonly #parts: SharedBackupParts;
   readonly #running: Promise<void>;
-  /** The position that this node has caught up with. Any later cut includes it. */
+  /**
+   * The position in the change feed that this node has caught up with. Any later read snapshot includes it.
+   */
   #seen = '0';
   #saved: { readonly position: string; readonly keys: readonly string[] } | undefined;
   #hasGivenUp = false;
@@ -37,8 +46,8 @@ export class LeaderBackup {
   #published: { readonly facts: object; readonly at: number } | undefined;
 
   /**
-   * It MUST be created in the term. `isSaved` returns whether the published position covers all `sync`
-   * tables.
+   * Starts the backup. MUST be called during the term. `isSaved` returns whether the published position
+   * covers all `sync` tables.
    */
   constructor(parts: SharedBackupParts, term: Term, isSaved: () => boolean) {
     this.#parts = parts;
@@ -60,7 +69,7 @@ export class LeaderBackup {
     this.#running = this.#run(term.signal, isSaved);
   }
 
-  /** The term's signal MUST have aborted. */
+  /** Stops the backup. The term's signal MUST have aborted. */
   async stop(): Promise<void> {
     await this.#running;
     await this.continuous.stop();
@@ -76,7 +85,8 @@ export class LeaderBackup {
       let pause = POLL_MS;
       try {
         this.#seen = await rows.refresh();
-        // After an outage of the database, the state of an ended term would tell calls not to wait.
+        // The term may have ended during a database outage. Publishing its state would make calls stop
+        // waiting.
         if (signal.aborted) break;
         if (!isSaved()) this.#saving ??= this.#save();
         if (this.#hasPruneRequest) this.#pruning ??= this.#prune();

@@ -1,4 +1,7 @@
-/** The rows by which the nodes of one database share a backup: docs/internals/formats/nodes.md. */
+/**
+ * The database rows through which the nodes of a high-availability cluster coordinate their backup:
+ * docs/internals/formats/nodes.md.
+ */
 
 import { ofRunningNodes } from '../../platform/database/nodes.ts';
 import { defineTable } from '../../platform/database/table.ts';
@@ -11,7 +14,7 @@ export interface Progress {
   readonly position: string;
   /** Whether calls should stop waiting. */
   readonly isDown: boolean;
-  /** Whether the repository has a point that this database never had. */
+  /** Whether the repository has a recovery point whose state this database never had. */
   readonly isBehind: boolean;
   /** On the leader's clock, in milliseconds since the epoch. */
   readonly time: number;
@@ -21,7 +24,7 @@ export interface Progress {
 export const progressTable = defineTable<Progress>({ name: 'backup-progress', ...ofRunningNodes });
 export const PROGRESS_ROW = 'progress';
 
-/** Any node asks the leader to prune by writing this row without an outcome. */
+/** A request to prune. Any node writes this row without an outcome, and the leader adds the outcome. */
 export interface PruneRequest {
   readonly allowsIncomplete?: boolean;
   readonly outcome?: { readonly oldest: number } | { readonly problem: string };
@@ -41,7 +44,7 @@ export interface HandOverRecord {
   readonly deadline: number;
   /** The names of the nodes that have begun to refuse calls. */
   readonly paused: readonly string[];
-  /** Describes the work that is left, or why it has failed. */
+  /** Describes the work that is left, or why the hand-over has failed. */
   readonly detail: string;
   /** Each line names something that the last point lacks. */
   readonly losses: readonly string[];

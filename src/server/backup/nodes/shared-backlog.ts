@@ -1,4 +1,7 @@
-/** The backlog of a store that nodes share. It lists new keys in rows, so that every node sees them. */
+/**
+ * Implements `Backlog` for a high-availability cluster. The backlog tracks the commits and new keys that are
+ * not backed up yet. Here the new keys are listed in database rows, so that every node sees them.
+ */
 
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -12,6 +15,9 @@ import type { Backup } from '../write/backup.ts';
 import { unsavedKeyTable } from './records.ts';
 import { SharedBackup } from './shared-backup.ts';
 
+/**
+ * Stores the list of new keys in the same commit as the keys, and reloads it when another node changes it.
+ */
 export class SharedBacklog implements Backlog {
   readonly store: Store;
   keys: ReadonlySet<string> = new Set();

@@ -1,7 +1,7 @@
 /**
- * The continuous backup of several nodes. Only the leader writes the repository (leader-backup.ts), and it
- * publishes the position up to which commits are backed up. A call on any node waits for that position to
- * reach its own commit.
+ * The continuous backup of a high-availability cluster. Only the leader writes the repository
+ * (leader-backup.ts), and it publishes the position up to which commits are backed up. A call on any node
+ * waits for that position to reach its own commit.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -28,10 +28,13 @@ import { PROGRESS_ROW, PRUNE_ROW, type Progress, progressTable, pruneTable } fro
 /** A hung repository delays the start of a node by this much. */
 const CHECK_MS = 10_000;
 const FEED = 1000;
-/** If no node sends a heartbeat for this long, the database is away. */
+/** If no node sends a heartbeat for this long, the database counts as unavailable. */
 const OUTAGE_MS = LEASE_MS / 2;
 const NO_STATE: BackupState = { incomplete: 0 };
 
+/**
+ * The `Backup` of one node. It waits for the leader's progress, and runs the writer while this node leads.
+ */
 export class SharedBackup implements Backup {
   readonly #parts: SharedBackupParts;
   readonly #late = new LateChanges();
@@ -68,7 +71,10 @@ export class SharedBackup implements Backup {
     return this.#late.exist || this.#writer?.continuous.hasLateChanges === true;
   }
 
-  /** An outage of the database does not count, or the calls that have outlasted it would find no backup. */
+  /**
+   * Whether the leader has stopped publishing its progress. Time during a database outage does not count.
+   * Otherwise the calls that waited out the outage would treat the backup as down.
+   */
   get #isSilent(): boolean {
     const now = Math.min(performance.now(), this.#lastHeartbeatAt + OUTAGE_MS);
     return now - this.#lastPublishedAt > LEADER_WAIT_MS;
@@ -133,12 +139,15 @@ export class SharedBackup implements Backup {
     return this.#isAvailable;
   }
 
-  /** Each new leader compares again, because the database may have lost its predecessor's last commits. */
+  /**
+   * See `BackupView.isCompared`. Each new leader compares again, because the database may have lost its
+   * predecessor's last commits.
+   */
   async isCompared(): Promise<boolean> {
     return (await this.#writer?.continuous.isCompared()) ?? false;
   }
 
-  /** Only the leader removes content. */
+  /** See `BackupView.mayRemove`. Only the leader removes content. */
   async mayRemove(): Promise<boolean> {
     return (await this.#writer?.continuous.mayRemove()) ?? false;
   }
@@ -242,7 +251,10 @@ export class SharedBackup implements Backup {
     return read(accessThrough(child, new AbortController().signal)).finally(() => child.kill());
   }
 
-  /** All waiting calls share one poll. It rejects if the database stays away. */
+  /**
+   * Waits for one poll interval, and reads the change feed. All waiting calls share one poll. Rejects if the
+   * database stays unavailable.
+   */
   readonly #poll = coalesceRuns(async () => {
     await delay(POLL_MS);
     await this.#parts.rows.refresh();

@@ -7,7 +7,7 @@ import type { BackupParts } from '../status.ts';
 
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
-/** Begins a lone snapshot, which is written in the background. DescribeBackup returns its progress. */
+/** Begins an on-demand backup, which is written in the background. DescribeBackup returns its progress. */
 export const createBackup = ({ lone, loneBounds }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',

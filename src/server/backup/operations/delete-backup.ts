@@ -8,7 +8,8 @@ import type { BackupParts } from '../status.ts';
 import { backupId, backupShape, requireBackup, shownBackup } from './describe-backup.ts';
 
 /**
- * Deletes a backup's files but keeps its record, because the custody report needs to list what it contained.
+ * Deletes a backup's files but keeps its record, because the custody report needs to list what the backup
+ * contained.
  */
 export const deleteBackup = ({ rows, path, continuous, suspension }: BackupParts) =>
   operatorOperation({

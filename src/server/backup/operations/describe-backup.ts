@@ -1,3 +1,8 @@
+/**
+ * The operator operation DescribeBackup, and the description of a backup that the other backup operations
+ * also return.
+ */
+
 import {
   count,
   isoTime,
@@ -21,7 +26,7 @@ export const backupShape = structure(
     BackupId: text,
     Path: text,
     Kind: oneOf('snapshot', 'repository', 'unknown'),
-    /** It covers the time from `Created` to `Completed`, or to the present. */
+    /** The backup covers the time from `Created` to `Completed`, or to the present. */
     Created: text,
     Completed: text,
     Status: oneOf('Running', 'Complete', 'Failed', 'Deleted'),
@@ -61,7 +66,7 @@ export async function requireBackup(rows: Rows, id: string): Promise<Stored<Back
   throw new ServiceError('NotFoundException', `There is no backup ${id}. To see all: lockholm backup list`);
 }
 
-/** Like `shownBackup`, with a lone snapshot's progress, or a repository's incomplete points. */
+/** Like `shownBackup`, with an on-demand backup's progress, or a repository's incomplete recovery points. */
 export function currentBackup(record: BackupRecord, { lone, continuous }: BackupParts): BackupDescription {
   const shown = shownBackup(record, lone.progress(record.id));
   const { id, shortfall } = continuous?.state ?? {};

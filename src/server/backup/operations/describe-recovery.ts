@@ -21,9 +21,12 @@ export const describeRecovery = ({ suspension }: Pick<BackupParts, 'suspension'>
     },
   });
 
-/** A promotion that was interrupted has not resumed the accounts. No promotion resumes an unsecured one. */
+/**
+ * Whether the restore has left suspended accounts that a promotion would resume, as after an interrupted
+ * promotion. Accounts that must first be secured after a compromise do not count.
+ */
 async function hasAccountsToResume(suspension: BackupParts['suspension'], restore: string): Promise<boolean> {
-  // `lockholm recover` calls this before it gives up damaged rows, so one of those must not make it fail.
+  // `lockholm recover` calls this before it discards damaged rows, so a damaged row must not make it fail.
   const unsecured = await suspension
     .findUnsecured()
     .catch((error: unknown) => (error instanceof RowError ? new Set<string>() : Promise.reject(error)));

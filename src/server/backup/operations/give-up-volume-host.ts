@@ -1,4 +1,7 @@
-/** The operations that give up a volume host. ../volumes/replacement-host.ts fills the next one. */
+/**
+ * The operator operations that mark a volume host as lost. ../volumes/replacement-host.ts then restores the
+ * volumes from the backup onto the next host that connects.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -22,7 +25,7 @@ const EFFECTS = [
   'Volumes and snapshots that are not completely in the backup fail.',
 ];
 
-/** Returns what would be lost by giving up the volume host. */
+/** Returns what would be lost if the volume host were marked as lost. */
 export const describeVolumeHost = (parts: Parts) =>
   operatorOperation({
     name: 'DescribeVolumeHost',
@@ -46,7 +49,7 @@ export const describeVolumeHost = (parts: Parts) =>
     }),
   });
 
-/** Ends the wait for a volume host that is lost. It can be repeated. */
+/** Marks the volume host as lost, so that nodes stop waiting for it. The call is idempotent. */
 export const giveUpVolumeHost = (parts: Parts) =>
   operatorOperation({
     name: 'GiveUpVolumeHost',

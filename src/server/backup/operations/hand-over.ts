@@ -1,9 +1,10 @@
 /**
- * The operations of `lockholm backup hand-over`.
+ * The operations of `lockholm backup hand-over`, which pauses the server and completes its backup, so that a
+ * successor can take over without losing a change (../stop/hand-over.ts).
  *
- * They need no approval, because a hand-over has the same effect as switching the server off. No timer runs
- * meanwhile, and afterwards the clock guard delays whatever has become due. Promoting the successor does need
- * approval.
+ * The operations need no approval, because a hand-over has the same effect as switching the server off. No
+ * timer runs meanwhile, and afterwards the clock guard delays whatever has become due. Promoting the
+ * successor does need approval.
  */
 
 import { count, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
@@ -20,7 +21,7 @@ export const beginHandOver = ({ handOver, path, suspension, clock }: WatchedBack
   operatorOperation({
     name: 'BeginHandOver',
     input: structure({
-      /** If the backup is not complete after this time, the server serves again. */
+      /** If the backup is not complete after this time, the server resumes serving. */
       Seconds: count,
     }),
     output: structure({}),
@@ -72,8 +73,8 @@ export const describeHandOver = ({ handOver }: WatchedBackup) =>
   });
 
 /**
- * Cancels a hand-over. If a last point may have been written, the server first writes another one, so that no
- * successor can be promoted from the outdated point.
+ * Cancels a hand-over. If a last recovery point may have been written, the server first writes another one,
+ * so that no successor can be promoted from the outdated point.
  */
 export const cancelHandOver = ({ handOver, path }: WatchedBackup) =>
   operatorOperation({

@@ -1,3 +1,12 @@
+/**
+ * The operator operation behind `lockholm backup promote`.
+ *
+ * A restored server starts as a restore drill: its accounts are suspended, and it writes no backups.
+ * Promotion makes it the production server. With `UpToDate`, it continues the old server's repository, and
+ * resumes the accounts. Otherwise the restore was a rollback: the server needs a new repository, and each
+ * account stays suspended until the operator resumes it.
+ */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { messageOf, validationError } from '../../../base/errors.ts';
@@ -16,7 +25,10 @@ const FIRST_POINT_MS = 120_000;
 const REPAIR_MS = 3000;
 const RETRY_MS = 250;
 
-/** Makes a restored server the real one. If it is interrupted, it can be called again. */
+/**
+ * Promotes a restored server to production: it starts to write backups and run background work. An
+ * interrupted call can be repeated.
+ */
 export const promoteServer = (parts: BackupParts) =>
   operatorOperation({
     name: 'PromoteServer',
@@ -28,10 +40,11 @@ export const promoteServer = (parts: BackupParts) =>
       RestoredTo: text,
       SuspendedAccounts: listOf(text),
       /**
-       * The suspended accounts that cannot be resumed before they are secured, because a theft is recorded.
+       * The suspended accounts that cannot be resumed before they are secured, because a compromise is
+       * recorded.
        */
       UnsecuredAccounts: listOf(text),
-      /** Whether an off-site copy was restored, and no theft has been recorded since. */
+      /** Whether an off-site copy was restored, and no compromise has been recorded since. */
       MayBeCompromised: flag,
     }),
     readOnly: false,
@@ -71,7 +84,7 @@ export const promoteServer = (parts: BackupParts) =>
       } else if (restore.value.promoted !== promoted)
         throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
       await parts.goLive();
-      // This point stops the old server, so it must be durable before any account is resumed.
+      // This recovery point stops the old server, so it must be durable before any account is resumed.
       if (continuous !== undefined && !(await saveFirstPoint(continuous)))
         throw validationError(
           `The repository cannot be written: ${continuous.state.problem ?? POINT_IS_WAITING}. Repair that, and run this command again.`,

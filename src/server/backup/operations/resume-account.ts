@@ -1,3 +1,7 @@
+/**
+ * The operator operation that resumes an account after a restore has suspended it (../restore/suspension.ts).
+ */
+
 import type { ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { accountId, flag, isoTime, listOf, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { ServiceError, validationError } from '../../../base/errors.ts';
@@ -17,13 +21,13 @@ const output = structure({
    * `RestoredTo`.
    */
   SuspendedEarlier: flag,
-  /** What runs as soon as the account is resumed. */
+  /** The overdue jobs and lifecycle rules, which run as soon as the account is resumed. */
   Overdue: listOf(text),
 });
 
 export type ResumeFacts = ValueOf<typeof output>;
 
-/** Lets the credentials and timers of a restored account work again. */
+/** Resumes an account that a restore has suspended, so that its credentials and scheduled jobs work again. */
 export const resumeAccount = ({ rows, suspension }: BackupParts) =>
   operatorOperation({
     name: 'ResumeAccount',
@@ -60,7 +64,10 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
     },
   });
 
-/** Rejects with AccountNotSecuredException if stolen credentials would work again. */
+/**
+ * Prepares the change that resumes the account. Rejects with AccountNotSecuredException if stolen credentials
+ * would work again.
+ */
 async function planResume(rows: Rows, suspension: BackupParts['suspension'], AccountId: string) {
   await suspension.load();
   const account = suspension.accounts.find(({ id }) => id === AccountId);

@@ -1,3 +1,8 @@
+/**
+ * The operator operation behind `lockholm backup retrieve`, which copies objects from the backup into a
+ * bucket of the running server.
+ */
+
 import { hash } from 'node:crypto';
 import {
   accountId,
@@ -18,7 +23,7 @@ import { operatorOperation } from '../../platform/service/operator/operation.ts'
 import { getBucket, isBucketName, retrievalRowId, retrievalTable } from '../../services/s3/index.ts';
 import type { BackupParts } from '../status.ts';
 
-/** A large bucket takes days. */
+/** How long the token is valid. Retrieving a large bucket takes days. */
 const TOKEN_DAYS = 7;
 
 const input = structure({
@@ -26,7 +31,7 @@ const input = structure({
   Bucket: text,
   /** The key of one object, a prefix that ends with a slash, or empty for the whole bucket. */
   Path: { type: 'string', max: 1024 },
-  /** The versions are those of the last point up to this time, in ISO 8601. */
+  /** The versions are those of the last recovery point up to this time, in ISO 8601. */
   Time: { type: 'string', max: 40 },
   ToBucket: text,
   Overwrite: flag,
@@ -35,8 +40,8 @@ const input = structure({
 export type RetrievalInput = ValueOf<typeof input>;
 
 /**
- * Records that objects return from the backup, and returns the token that their writes need. The command
- * reads and writes them itself (docs/internals/decisions/retrieval.md).
+ * Records a retrieval of objects from the backup, and returns the token that the writes of those objects must
+ * present. The CLI reads and writes the objects itself (docs/internals/decisions/retrieval.md).
  */
 export const retrieveObjects = ({ rows }: Pick<BackupParts, 'rows'>) =>
   operatorOperation({

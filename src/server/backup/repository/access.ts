@@ -1,4 +1,7 @@
-/** A server's access to a repository, through the process in main.ts. */
+/**
+ * The server's client for a backup repository. All I/O runs in a child process (main.ts), so that a hung disk
+ * or bucket cannot block the server.
+ */
 
 import { CallProcess } from '../../../base/processes/call-process.ts';
 import { programFile } from '../../../base/program-file.ts';
@@ -30,7 +33,10 @@ export async function removeRepository(path: string): Promise<void> {
   await child.call('removeFolder' satisfies keyof RepositoryCalls, []).finally(() => child.kill());
 }
 
-/** The calls that need a confirmation. `copy` needs none, because it only adds content that never changes. */
+/**
+ * The calls before which the leader must confirm that it still leads. `copy` needs none, because it only adds
+ * content that never changes.
+ */
 const CONFIRMED: ReadonlySet<keyof UnguardedAccess> = new Set(['publish', 'remove', 'removeEarlierCopies']);
 
 /**

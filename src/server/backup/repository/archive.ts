@@ -1,6 +1,7 @@
 /**
- * Archives: records, followed by an authenticated summary (docs/internals/formats/backup-repository.md,
- * "Archives").
+ * Reads and writes archives, the file format of recovery points, snapshots and content indexes. An archive is
+ * a sequence of records, followed by a summary that has their hash and is authenticated by a MAC
+ * (docs/internals/formats/backup-repository.md, "Archives").
  */
 
 import { createHash, hash } from 'node:crypto';
@@ -88,7 +89,10 @@ export class ArchiveWriter {
     this.#written = this.#size;
   }
 
-  /** Resolves when the archive is durable. Rejects if the name is taken. Only a point has an outline. */
+  /**
+   * Appends the summary, and publishes the archive under its name. Resolves when the archive is durable.
+   * Rejects if the name is taken. Only a point has an outline.
+   */
   async publish<Summary extends object>(
     facts: Summary,
     authenticator: Pick<RowAuthenticator, 'authenticate'>,

@@ -1,6 +1,6 @@
 /**
- * A repository in a bucket of another S3 store, which gets only ciphertext:
- * docs/internals/formats/backup-bucket.md.
+ * Stores a backup repository in an S3 bucket. Files, and the names of copies, are encrypted first
+ * (cipher.ts), so that the provider sees only ciphertext: docs/internals/formats/backup-bucket.md.
  */
 
 import { buffer } from 'node:stream/consumers';
@@ -35,7 +35,7 @@ const SMALL_BYTES = 128 * 1024;
 const READ_AHEAD_CHUNKS = 128;
 /** Bounds the memory that a hostile listing can take. */
 const MAX_LISTED = 2_000_000;
-/** This object occupies the reserve. Content is copied only while it exists (reserve.ts). */
+/** An object that occupies reserved space. Content is copied only while the object exists (reserve.ts). */
 const RESERVE_KEY = 'probe/reserve';
 const RESERVE_BYTES = 8 * 1024 * 1024;
 /**
@@ -53,7 +53,7 @@ const GROUPS = new Map(
 );
 /** Up to this many copies are listed as one group, because each group costs a request. */
 const FEW_COPIES = 1000;
-/** The name of that group, which none of the others has. */
+/** The name of that single group. It differs from all names in `GROUPS`. */
 const ALL_COPIES = 'files/ff';
 
 async function listGroups(client: ObjectStore, copies: string): Promise<string[]> {
@@ -208,7 +208,10 @@ export function bucketRepository(
     return `${copies}/0${encrypted.toString('hex', 0, 1)[0]}/${encrypted.toString('base64url')}`;
   }
 
-  /** Bypasses the cache, because callers use this to check whether a file still exists. */
+  /**
+   * Opens a file, or returns undefined if it is missing. Bypasses the cache, because callers use this to
+   * check whether a file still exists.
+   */
   async function open(name: string): Promise<StoredFile | undefined> {
     const key = keyOf(name);
     files.delete(name);

@@ -70,6 +70,7 @@ export async function matchesHash(objectKey: string, object: AsyncIterable<Buffe
 
 export const generationIn = (header: Buffer): number => header.readUInt32BE(MAGIC.length);
 
+/** Encrypts and decrypts a repository's files and names with the backup key of one seal generation. */
 export class RepositoryCipher {
   readonly generation: number;
   readonly #key: KeyObject;
@@ -88,7 +89,10 @@ export class RepositoryCipher {
     return this.#start.equals(header.subarray(0, SALT_AT));
   }
 
-  /** Equal names give equal results, so that a file can be found without an index. */
+  /**
+   * Encrypts a file name deterministically. Equal names give equal results, so that a file can be found
+   * without an index.
+   */
   encryptName(name: string): Buffer {
     const iv = this.#ivOf(name);
     const { ciphertext, tag } = gcmEncrypt(

@@ -1,4 +1,7 @@
-/** Copies of whole files. Each ends with the SHA-256 of its name and content. */
+/**
+ * Writes and reads copies: the repository files that each contain one whole file of the server, such as a
+ * large object or a volume block. Each copy ends with the SHA-256 of its name and content.
+ */
 
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
@@ -12,7 +15,7 @@ import { aliasName, listIds, newUpload, RETIRED } from './repository.ts';
 export const COPY_CHUNK = 1024 * 1024;
 const HASH_SIZE = 32;
 
-/** A handler for `catch` that returns undefined if a local file is gone or unreadable for good. */
+/** A handler for `catch` that returns undefined if a local file is gone or permanently unreadable. */
 export function ignoreLost(error: NodeJS.ErrnoException): undefined {
   if (!['ENOENT', 'EIO', 'EACCES', 'EISDIR'].includes(error.code ?? '')) throw error;
 }

@@ -1,4 +1,7 @@
-/** Reads a repository in a folder. The supervisor loads this, and not the code that writes one. */
+/**
+ * Read-only access to a backup repository in a folder. It is separate from folder.ts, so that the supervisor
+ * does not have to load the code that writes repositories.
+ */
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
@@ -35,7 +38,7 @@ export function folderReader(root: string): Pick<Repository, 'size' | 'read'> {
   return {
     async size(name) {
       const found = await stat(pathOf(name)).catch(ignoreMissing).catch(explainReadError(name));
-      // Opening a named pipe would block for ever.
+      // Opening a named pipe would block forever.
       if (found?.isFile() === false) throw damagedFile(name);
       return found?.size;
     },

@@ -100,7 +100,7 @@ export function folderRepository(root: string): WritableRepository {
 
 /**
  * Removes a folder with all its content, one file at a time, and calls `progress` after each. Symbolic links
- * in it are not followed. The identity goes last, so that an interrupted removal can be repeated.
+ * in it are not followed. The identity file is removed last, so that an interrupted removal can be repeated.
  */
 export async function removeFolder(folder: string, progress: () => void): Promise<void> {
   const entries = await readdir(folder, { withFileTypes: true });

@@ -1,4 +1,7 @@
-/** The file that makes a folder a repository. The supervisor loads this, and not the names of the others. */
+/**
+ * Reads repository.json, the identity file that marks a folder or bucket as a backup repository. This module
+ * is separate from repository.ts, so that the supervisor loads less code.
+ */
 
 import { BackupError, damagedFile } from '../errors.ts';
 

@@ -1,4 +1,7 @@
-/** The process through which a server reaches a repository. A hung mount then blocks only this process. */
+/**
+ * The entry point of the child process that performs the server's I/O on a backup repository (access.ts is
+ * its client). A hung mount then blocks only this process.
+ */
 
 import {
   authoritiesFile,

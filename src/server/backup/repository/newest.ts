@@ -1,4 +1,7 @@
-/** Finds what a server is compared with, also if the newest points are damaged. */
+/**
+ * Finds the newest readable recovery point of a repository, and any damaged points after it. The server
+ * compares its own state with that point to detect a rollback.
+ */
 
 import { ignoreDamage } from '../errors.ts';
 import { type Archive, openArchive, openPoint } from './archive.ts';

@@ -1,4 +1,8 @@
-/** Defines what the archives of a repository contain: docs/internals/formats/backup-repository.md. */
+/**
+ * Defines the summaries and records in a backup repository's archives. A recovery point has the rows and
+ * audit log entries that changed since the previous point, and a snapshot has all of them. Format:
+ * docs/internals/formats/backup-repository.md.
+ */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import type { Row } from '../../platform/database/contract.ts';
@@ -17,7 +21,10 @@ export interface JournalExtent {
 
 export type BytesByAccount = Readonly<Record<string, number>>;
 
-/** The content that was skipped. It includes content that was overwritten or deleted afterwards. */
+/**
+ * The content that was not backed up, because the repository was full. It includes content that was
+ * overwritten or deleted afterwards.
+ */
 export interface Shortfall {
   /** The time of the first point that lacks some of it, in milliseconds since the epoch. */
   readonly since: number;
@@ -47,7 +54,7 @@ export interface Point {
   readonly repository: string;
   readonly lockholm: string;
   readonly node: string;
-  /** The name of the node whose front wrote it. It is absent before schema 11. */
+  /** The name of the node that wrote it. It is absent before schema 11. */
   readonly writer?: string;
   /** The data folder of the single server that wrote it. */
   readonly folder?: string;
@@ -55,11 +62,11 @@ export interface Point {
   readonly timeline: string;
   readonly schema: number;
   readonly position: string;
-  /** The generation of the seal that opens it. It is absent before the first rotation. */
+  /** The generation of the seal that can decrypt the point. It is absent before the first rotation. */
   readonly seal?: number;
   /**
-   * A server with an earlier generation of the seal cannot verify this point. These proofs let it detect that
-   * it was replaced.
+   * A server with an earlier generation of the seal cannot verify this point. These proofs let such a server
+   * detect that it was replaced.
    */
   readonly rotations?: RotationProofs;
   readonly domainKeys: readonly number[];
@@ -98,7 +105,7 @@ export const snapshotWarnings = ({ isVerified, time }: Point): readonly string[]
 /** A running server writes a point every minute. After this time, pending content is no longer expected. */
 export const ABANDONED_MS = 120_000;
 
-/** Completes a summary. A point that lacks anything is not final. */
+/** Adds the pending and the skipped content to a summary. A point that lacks anything is not final. */
 export function withPending(
   { isFinal, ...point }: Point,
   pending: ReadonlySet<string>,
@@ -168,7 +175,7 @@ export const needsOtherSeal = (
     ].join('; '),
   );
 
-/** The summary of a content index. */
+/** The summary of a content index, the archive that lists the content which was copied for a point. */
 export interface ContentSummary {
   /** The number of rows, files and ranges that the server no longer had, or that were damaged. */
   readonly lost: number;
@@ -182,7 +189,7 @@ export interface ContentSummary {
 export const isComplete = (index?: Omit<ContentSummary, 'lost'> & { lost: number | undefined }): boolean =>
   index?.lost === 0 && index.skipped === undefined;
 
-/** The head of a record. Paths are relative to the data folder, and MACs are in base64. */
+/** The header of a record. Paths are relative to the data folder, and MACs are in base64. */
 export type RecordHead =
   | readonly [kind: 'row', table: string, id: string, version: number, mac: string, fault?: 'damaged']
   | readonly [kind: 'unnumbered']
@@ -196,7 +203,7 @@ export type RecordHead =
 /** Returns the offset that identifies content within its file, or -1 for a whole file. */
 export const offsetOf = ({ range }: FileRef): number => (range === 'whole' ? -1 : range.at);
 
-/** A row as a backup copies it. If it is damaged, nothing in it may be used. */
+/** A row as it is stored in a backup. If it is damaged, nothing in it may be used. */
 export type CopiedRow = Row & { readonly isDamaged?: true };
 
 export const rowOfRecord = (

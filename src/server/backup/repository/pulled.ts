@@ -1,6 +1,8 @@
 /**
- * Reads the runs of packaging/lockholm-pull.sh: docs/internals/decisions/pulled-copy.md. The run of a folder
- * is an ordinary repository. The run of a bucket has each encrypted object as a file, under its key.
+ * Reads off-site backups that packaging/lockholm-pull.sh has made (docs/internals/decisions/pulled-copy.md).
+ * Each run of the script produces one folder, here called a run. If the source was a folder, the run is an
+ * ordinary repository. If the source was a bucket, the run has one file for each encrypted object, named
+ * after its key.
  */
 
 import { existsSync } from 'node:fs';
@@ -18,13 +20,13 @@ import { folderReader } from './folder-reader.ts';
 import type { Point } from './point.ts';
 import { listNumbered, type Repository } from './repository.ts';
 
-/** Whether a folder is a run. No server may write there, because runs share their files. */
+/** Whether a folder is a run. No server may write there, because runs share files through hard links. */
 export const isPulledRun = (folder: string): boolean => existsSync(join(folder, 'pulled'));
 
 /**
  * Returns the time of the oldest state in a run, in milliseconds since the epoch, or undefined if its first
- * point is missing or damaged. That may precede the first point that verifies: the server may have pruned
- * during the pull, the first points may need an earlier seal, and a locked HSM keeps its old image.
+ * recovery point is missing or damaged. That may precede the first point that verifies: the server may have
+ * pruned during the pull, the first points may need an earlier seal, and a locked HSM keeps its old image.
  */
 export async function oldestTimeIn(repository: Repository): Promise<number | undefined> {
   const [name] = (await listNumbered(repository, 'points')).toSorted();

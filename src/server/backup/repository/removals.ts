@@ -1,13 +1,14 @@
 /**
- * Every removal from a repository goes through this file. A leader can freeze just before a removal, and
- * carry it out much later, when another leader has taken over. That must never destroy a file that the new
- * leader relies on. So all writers follow one rule:
+ * Makes removals from a backup repository safe when its writer changes. Every removal goes through this file.
+ *
+ * A leader can freeze just before a removal, and carry it out much later, when another leader has taken over.
+ * That must never destroy a file that the new leader relies on. So all writers follow one rule:
  *
  * **A name that a writer may have decided to remove is never needed again.**
  *
  * Most names are unique, and so meet the rule anyway. The name of a copy is not: the same block can be
  * written again. So a writer first stores a list of the copies that it is about to remove, and deletes the
- * list afterwards. A later writer that finds such a list retires those names for good, and uses aliases
+ * list afterwards. A later writer that finds such a list retires those names permanently, and uses aliases
  * instead.
  */
 
@@ -30,7 +31,7 @@ import {
 } from './repository.ts';
 import { isRefusedWrite } from './reserve.ts';
 
-/** The process of a repository offers these calls. */
+/** The calls that the repository's child process offers, without the protection of `guardRemovals`. */
 export interface UnguardedAccess extends WritableRepository {
   /** See `writeCopy`. */
   copy(name: string, source: CopySource, replaces?: boolean): Promise<boolean>;
@@ -39,7 +40,9 @@ export interface UnguardedAccess extends WritableRepository {
 export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   /** See `writeCopy`. If an unfinished removal has listed the name, it uses an alias instead. */
   copy(name: string, source: CopySource | ReadChunk): Promise<boolean>;
-  /** Like `copy`, for one that is damaged. It stays as it is unless the source passes its check. */
+  /**
+   * Like `copy`, but replaces a damaged copy. The damaged copy stays unless the source matches its checksum.
+   */
   replaceCopy(name: string, source: CopySource | ReadChunk): Promise<boolean>;
   /** Removes unfinished uploads. Their names are random, so none is needed again. */
   removeUploads(): Promise<void>;
@@ -48,8 +51,8 @@ export interface RepositoryAccess extends Omit<WritableRepository, 'remove'> {
   /** Removes earlier end markers. Point `number` MUST exist, so that later writers use higher numbers. */
   removeEndsBefore(number: number): Promise<void>;
   /**
-   * Removes earlier points. The start marker of `kept` MUST be written first, so that readers ignore them
-   * already, unless the repository refuses it. `afterEach` runs after each removal.
+   * Removes earlier recovery points. Unless the repository refuses the write, the start marker of `kept` MUST
+   * be written first, so that readers already ignore those points. `afterEach` runs after each removal.
    */
   removePointsBefore(kept: Point, afterEach?: () => Promise<void>): Promise<void>;
   /** Removes copies. Their names can be needed again, so they are first listed for later writers. */
@@ -83,8 +86,8 @@ export const fingerprintOf = (data: string | Buffer): number =>
   hash('sha256', data, 'buffer').readUIntBE(0, FINGERPRINT_SIZE);
 
 /**
- * Wraps the access, so that it removes files only by the rule above. On several nodes, `access.remove` MUST
- * confirm the term. That ensures that a list was stored before any successor began.
+ * Wraps the access, so that it removes files only by the rule above. In a high-availability cluster,
+ * `access.remove` MUST confirm the term. That ensures that a list was stored before any successor began.
  */
 export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
   const { remove, ...rest } = access;
@@ -148,7 +151,8 @@ export function guardRemovals(access: UnguardedAccess): RepositoryAccess {
         ? writeCopy(access, name, source, () => undefined, true)
         : access.copy(name, source, true));
       if (!isReplaced) return false;
-      // Readers take the first name that exists. Those before the usable one are retired, and so may go.
+      // Readers take the first name that exists. Those before the usable one are retired, and so can be
+      // removed.
       const { fingerprints } = await retired();
       for await (const stored of storedCopies(access, wanted))
         if (fingerprints.has(fingerprintOf(stored.name))) await remove(stored.name);
@@ -209,8 +213,9 @@ function encodeList(fingerprints: readonly number[]): Buffer {
 }
 
 /**
- * Returns nothing for a missing list, because its removal has finished. In a bucket, a list of an earlier
- * seal cannot be read. It is skipped too, because it names only copies of that seal.
+ * Returns the fingerprints in a removal list. Returns none for a missing list, because its removal has
+ * finished. In a bucket, a list of an earlier seal cannot be read. It is skipped too, because it names only
+ * copies of that seal.
  */
 async function readList(access: UnguardedAccess, name: string): Promise<readonly number[]> {
   let bytes: Buffer = Buffer.alloc(0);

@@ -1,4 +1,7 @@
-/** All access to the files of a repository, and their names (docs/internals/formats/backup-repository.md). */
+/**
+ * Defines the storage interface of a backup repository, which folder.ts and bucket.ts implement, and the
+ * names of the repository's files (docs/internals/formats/backup-repository.md).
+ */
 
 import { hash } from 'node:crypto';
 import { basename } from 'node:path';
@@ -19,8 +22,8 @@ export interface Repository {
   /** Returns fewer bytes only at the end of the file. */
   read(name: string, at: number, size: number): Promise<Buffer>;
   /**
-   * If a point is encrypted for another seal, returns that seal's generation and the outline given to
-   * `publish`.
+   * If a recovery point is encrypted for another seal, returns that seal's generation and the outline given
+   * to `publish`.
    */
   outline(name: string): Promise<{ readonly seal: number; readonly text: string } | undefined>;
   /** Appends to an upload, which has `at` bytes so far. */
@@ -32,7 +35,7 @@ export interface Repository {
   publish(upload: Upload, outline?: string): Promise<boolean>;
 }
 
-/** The parts that only a server needs. */
+/** A repository with the additional operations that a server needs to maintain it. */
 export interface WritableRepository extends Repository {
   /** Ignores a missing file. Writers reach it only through removals.ts. */
   remove(name: string): Promise<void>;
@@ -45,7 +48,7 @@ export interface WritableRepository extends Repository {
   spaceForContent(isBulk?: boolean): Promise<number>;
   /** Whether the store is known to keep removed files as earlier versions. */
   keepsVersions(): Promise<boolean>;
-  /** Removes the copies that only an earlier seal can open. No later writer has that seal. */
+  /** Removes the copies that only an earlier seal can decrypt. No later writer has that seal. */
   removeEarlierCopies(): Promise<void>;
 }
 
@@ -56,7 +59,7 @@ export interface WritableRepository extends Repository {
 export interface Upload {
   readonly id: string;
   readonly name: string;
-  /** Whether it takes the place of a damaged file. The name MUST be one whose content never changes. */
+  /** Whether the upload replaces a damaged file. The name MUST be one whose content never changes. */
   readonly replaces?: boolean;
 }
 
@@ -115,7 +118,7 @@ export const withoutAlias = (name: string): string =>
 export const listShards = async (repository: Listing): Promise<readonly string[]> =>
   (await repository.list('files')).filter((name) => /^files\/[0-9a-f]{2}$/.test(name));
 
-/** Whether a file of such a folder is a copy, or the alias of one. */
+/** Whether a file in a folder from `listShards` is a copy, or the alias of one. */
 export function isCopy(stored: string): boolean {
   const name = withoutAlias(stored);
   return name.includes('+') && name === copyName(basename(name).replaceAll('+', '/'));
@@ -131,7 +134,7 @@ export async function* listCopies(repository: Repository): AsyncGenerator<string
 export const copyName = (path: string): string =>
   `files/${hash('sha256', path, 'hex').slice(0, 2)}/${path.replaceAll('/', '+')}`;
 
-/** Whether a copy is that of an object, whose name is random and so never returns. */
+/** Whether a copy is that of an object, whose name is random and so is never reused. */
 export const isObjectCopy = (name: string): boolean => name.startsWith('objects+', 'files/00/'.length);
 
 /** Returns the number of the oldest retained point. Files of earlier points are left over from pruning. */
@@ -169,7 +172,7 @@ export async function requireRepository(repository: Pick<Repository, 'size' | 'l
   if ((await listNumbered(repository, 'points')).length === 0) throw noRepository();
 }
 
-/** Returns what is wrong with the identity file, if anything is. `id` comes from a point. */
+/** Returns a message if the identity file is missing or damaged. `id` comes from a point. */
 export async function findIdentityDamage(repository: Repository, id: string): Promise<string | undefined> {
   if ((await repository.size(IDENTITY_FILE)) === undefined) {
     await requireRepository(repository);

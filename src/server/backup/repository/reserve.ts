@@ -17,7 +17,10 @@ const MAX_PAUSE_MS = 3_600_000;
 export const backupReserveOf = (total: number): number =>
   Math.min(Math.max(total / 20, 64 * MIB), 4096 * MIB, total / 3);
 
-/** Bulk work leaves this many reserves free, so that ordinary uploads are still backed up. */
+/**
+ * Bulk work (re-encryption and migration) leaves this multiple of the reserve free, so that ordinary uploads
+ * are still backed up.
+ */
 export const BULK_RESERVES = 1.5;
 
 /** Whether a disk is full, or a store has refused a request. Stores have no common error for a quota. */
@@ -31,6 +34,7 @@ export const putMarker = (repository: Repository, name: string): Promise<boolean
     (error: unknown) => (isRefusedWrite(error) ? false : Promise.reject(error)),
   );
 
+/** Admits writes of content only while they fit outside the repository's reserve. */
 export class Reserve {
   readonly #repository: Pick<WritableRepository, 'spaceForContent'>;
   /** The bytes of the copies in progress, which a measurement may not include yet. */
@@ -62,7 +66,10 @@ export class Reserve {
     });
   }
 
-  /** Stops content after a refused write, for longer each time, because a quota cannot be measured. */
+  /**
+   * Pauses the copying of content after a refused write. Each pause is longer, because a quota cannot be
+   * measured.
+   */
   pause(): void {
     if (performance.now() < this.#pausedUntil) return;
     this.#pausedUntil = performance.now() + this.#pauseMs;

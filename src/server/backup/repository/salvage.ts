@@ -2,8 +2,9 @@
  * Finds the records of an archive that may be damaged.
  *
  * An archive has one hash, so `readRecords` refuses all of it for one wrong bit. And each record's sizes lead
- * to the next, so a wrong size hides the rest. This file instead searches for the start of each head. Nothing
- * vouches for what it finds: the caller MUST check each record, by a row's MAC or a range's checksum.
+ * to the next, so a wrong size hides the rest. This file instead searches for the start of each record
+ * header. What it finds is not authenticated: the caller MUST check each record, by a row's MAC or a range's
+ * checksum.
  */
 
 import { ignoreDamage } from '../errors.ts';
@@ -14,7 +15,7 @@ import type { Repository } from './repository.ts';
 
 type HeadOf<Kind> = Extract<RecordHead, { 0: Kind }>;
 
-/** The size of an encrypted chunk, as in cipher.ts, which the front must not load. */
+/** The size of an encrypted chunk, as in cipher.ts, which the API process must not load. */
 const CHUNK_SIZE = 64 * 1024;
 
 /** The types of the members that follow the kind. */
@@ -24,7 +25,10 @@ const MEMBERS = {
   list: ['string', 'number', 'object'],
 } as const;
 
-/** Yields all that look like records of one kind. A missing archive has none. Rejects only for an outage. */
+/**
+ * Yields everything in an archive that parses as a record of the given kind. A missing archive yields
+ * nothing. Rejects only for an outage.
+ */
 export async function* salvageRecords<Kind extends keyof typeof MEMBERS>(
   repository: Repository,
   name: string,

@@ -1,6 +1,7 @@
 /**
- * The records of the events that had no index at a point's instant. The next point has these events again, in
- * its blocks. A busy server always has some, so they are compressed like blocks.
+ * Writes and reads the records of unnumbered events: audit events that were committed, but had no index in
+ * the audit log yet when a recovery point was taken. The next point has these events again, in its log
+ * blocks. A busy server always has some, so they are compressed like blocks.
  */
 
 import type { EncodedEvent } from '../../platform/audit/contract.ts';

@@ -1,10 +1,11 @@
 /**
- * Decides when a front begins to act outside its data folder: to write backups, open hosts, run background
- * work and remove content.
+ * Decides when an API process begins to act outside its data folder: to write backups, connect to HSM and
+ * volume hosts, run background work and remove content.
  *
- * Normally that is as soon as its services have started. But a restored server is only a drill until it is
- * promoted, and must not disturb the real one. And a server that started on refused rows is held until its
- * next start. So services do not start such work themselves. They register it with this class.
+ * Normally that happens as soon as the services have started. There are two exceptions. A restored server
+ * must not disturb the production server until it is promoted. And a server whose rows contradict its audit
+ * log stays in recovery mode until its next start. So services do not start such work themselves. They
+ * register it with `Activation`.
  */
 
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
@@ -29,6 +30,9 @@ interface ExternalParts {
   openHosts(): void;
 }
 
+/**
+ * Collects the work that services register, and starts it once the server may act outside its data folder.
+ */
 export class Activation {
   readonly #parts: ActivationParts;
   readonly #work: (() => void)[] = [];
@@ -65,7 +69,7 @@ export class Activation {
     });
   };
 
-  /** Activates the front now, or when it is promoted. */
+  /** Activates the API process now, or when it is promoted. */
   async begin(
     external: ExternalParts,
     { othersMayPromote }: Pick<BackupDeployment, 'othersMayPromote'>,
@@ -82,7 +86,10 @@ export class Activation {
     if (freshRows.mode !== 'held') this.#backup.resolve(external.backup);
   }
 
-  /** It may be called repeatedly. Rejects with BackupError if the server is behind its repository. */
+  /**
+   * Starts the backup, the host connections and the registered work. It may be called repeatedly. Rejects
+   * with BackupError if the server is behind its repository.
+   */
   async activate({ backup, openHosts }: ExternalParts): Promise<void> {
     if (this.#parts.freshRows.mode === 'held') return;
     await backup.start();

@@ -1,4 +1,7 @@
-/** Reads the rows and the journal of a point out of the archives that lead to it. */
+/**
+ * Applies a restore plan (plan.ts): reads the rows and the audit log of a recovery point from its snapshot
+ * and the points that follow the snapshot.
+ */
 
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,4 +1,7 @@
-/** Restores the content that the restored rows name, and no other. */
+/**
+ * Restores the content (objects and other files) that the restored rows refer to. Other content in the
+ * repository is skipped.
+ */
 
 import { storePath } from '../../../base/files/data-files.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -22,7 +25,7 @@ export interface WantedRef extends FileRef {
   readonly row: string;
 }
 
-/** Content that is still missing. Keys begin with `file`, `range` or `list`. */
+/** The content that has yet to be restored. The map's keys begin with `file`, `range` or `list`. */
 export type WantedContent = ReturnType<typeof openDiskMap<WantedRef>>;
 
 function want(wanted: WantedContent, ref: FileRef, row: string): void {
@@ -31,7 +34,7 @@ function want(wanted: WantedContent, ref: FileRef, row: string): void {
   if (ref.isList) wanted.set(`list ${place}`, { ...ref, row });
 }
 
-/** Adds everything that the rows of a data folder name. */
+/** Adds all content that the rows of a data folder refer to. */
 export async function findWanted(
   wanted: WantedContent,
   data: string,
@@ -46,9 +49,10 @@ export async function findWanted(
 }
 
 /**
- * Copies the wanted content, and returns a message for each damaged archive that it has used. Content never
- * changes, so it can come from any archive. The archives up to the restored point are searched first, and the
- * damaged ones last. If `isSelection`, little is wanted, and it goes into `files`.
+ * Copies the content in `wanted`, and returns a message for each damaged archive that it has used. Content
+ * never changes, so it can come from any archive. The archives up to the restored recovery point are searched
+ * first, and the damaged ones last. With `isSelection`, only a few objects are needed, and they are written
+ * to `files`.
  */
 export async function restoreContent(
   repository: Repository,
@@ -117,8 +121,8 @@ export async function restoreContent(
 }
 
 /**
- * Content indexes are never authenticated during a restore. So a list may only name files in its own folder,
- * or a forged one could overwrite the journal.
+ * Whether a list of parts is safe to use. Content indexes are never authenticated during a restore. So a list
+ * may only name files in its own folder, or a forged one could overwrite the journal.
  */
 const isListOf = (list: FileRef, files: readonly Partial<FileRef>[]): boolean =>
   Array.isArray(files) &&

@@ -1,4 +1,7 @@
-/** Completes a restore at the first start, in one commit, before any request is served. */
+/**
+ * Completes a restore when the restored server first starts. It suspends the accounts and updates the rows in
+ * one commit, before any request is served.
+ */
 
 import { rm } from 'node:fs/promises';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -45,7 +48,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
     const { id, time, newestPoint } = pendingRestore;
     const started = clock.now();
     const postdatedKeys: string[] = [];
-    // A damaged key may be repaired later, and must not count as new then.
+    // A damaged key may be repaired later, and must not then count as created after the restore.
     for await (const key of scanAllPastDamage(rows, accessKeyTable, ''))
       if (isDamaged(key) || key.value.created >= started) postdatedKeys.push(key.id);
     const accounts = await Array.fromAsync(scanAllPastDamage(rows, accountTable, ''));
@@ -104,8 +107,9 @@ export async function endRestore({ id }: PendingRestore, data: string, database?
 }
 
 /**
- * Withdraws the announcements of new recipients. An account may have objected to one after the restored time,
- * and that objection is lost. It rejects for a damaged row, whose repair would bring the announcement back.
+ * Withdraws the announcements of new key recipients that are still pending. An account may have objected to
+ * one after the restored time, and that objection is lost. Rejects for a damaged row, whose repair would
+ * bring the announcement back.
  */
 async function* withdrawAnnouncements(rows: Rows, time: number): AsyncGenerator<RowsChange> {
   const trusted = await trustedTimeOfPoint(rows, time);

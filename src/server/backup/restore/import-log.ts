@@ -1,10 +1,10 @@
 /**
- * Imports the journal that a restore has left, at the start of a server, which has the seal:
- * docs/internals/formats/backup-repository.md, "Restored folder".
+ * Imports the audit log files that a restore has left in the data folder. This runs when the server starts,
+ * because it needs the seal: docs/internals/formats/backup-repository.md, "Restored folder".
  *
- * Every entry keeps its index and its bytes, so the tree and all checkpoints stay valid. The head records how
- * far the import has come, so the next start continues after a kill. The files are deleted only when it
- * is complete.
+ * Every entry keeps its index and its bytes, so the Merkle tree and all checkpoints stay valid. The journal's
+ * head records the progress, so the next start continues after a kill. The files are deleted only when the
+ * import is complete.
  */
 
 import { rm } from 'node:fs/promises';
@@ -34,8 +34,8 @@ export interface Leaves {
 export interface JournalImport extends LogParts {
   readonly folder: string;
   /**
-   * Whether a verified restore wrote the files. It begins a new tree, so its entries need not match the
-   * stored one. The entries of any other files must match it.
+   * Whether a verified restore wrote the files. Such a restore begins a new tree, so its entries need not
+   * match the stored tree. The entries of any other files must match that tree.
    */
   readonly isRestored: boolean;
   readonly openTree: () => Promise<Leaves | undefined>;
@@ -47,8 +47,8 @@ const NAMED_LOSSES = 10;
 const PROGRESS_EVERY = 100_000;
 
 /**
- * Does nothing if the folder has no such files. Rejects with JournalError, RowError, StoreError or
- * TlogError.
+ * Imports the restored files, and deletes them. Does nothing if the folder has no such files. Rejects with
+ * JournalError, RowError, StoreError or TlogError.
  */
 export async function importJournal(parts: JournalImport): Promise<void> {
   const { folder, store } = parts;

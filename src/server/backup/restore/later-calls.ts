@@ -10,7 +10,7 @@ export interface LaterCall extends Pick<Envelope, 'account' | 'time' | 'name' | 
   readonly parameters?: JsonObject | undefined;
 }
 
-/** These are only counted, because a list of them would hide the revocations. */
+/** The calls on objects. They are only counted, because listing them would bury the revocations. */
 const CONTENT_CALLS: ReadonlySet<string> = new Set([
   'AbortMultipartUpload',
   'AdoptCiphertext',
@@ -28,7 +28,10 @@ const CONTENT_CALLS: ReadonlySet<string> = new Set([
   'UploadPartCopy',
 ]);
 
-/** Returns undefined for reads, failed calls, and the server's events about itself. */
+/**
+ * Converts an audit event to a `LaterCall`. Returns undefined for reads, failed calls, and the server's
+ * events about itself.
+ */
 export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): LaterCall | undefined {
   const { readOnly, errorCode, account, time, name, resources } = parseEnvelope(event);
   if (readOnly || errorCode !== undefined) return undefined;

@@ -1,7 +1,9 @@
 /**
- * A restore fills a folder beside its target, and renames it when it is complete. It holds a lock that ends
- * with its process. If the folder exists but is not locked, its restore was killed, and the same command can
- * be run again.
+ * Names and locks the temporary folder of a restore.
+ *
+ * A restore fills a folder beside its target, and renames it when it is complete. The restore holds a lock
+ * that ends with its process. If the folder exists but is not locked, its restore was killed, and the same
+ * command can be run again.
  */
 
 import { rmSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
- * The file that marks a restored data folder until its first start:
- * docs/internals/formats/backup-repository.md.
+ * The file that marks a restored data folder until its first start, which authenticates the restored data and
+ * completes the restore (finish.ts). Format: docs/internals/formats/backup-repository.md.
  */
 
 import { pendingRestorePath } from '../../../base/files/data-files.ts';
@@ -14,14 +14,14 @@ export interface PendingRestore {
   readonly format: 2;
   /** Unique for this restore. */
   readonly id: string;
-  /** The id and the path of the repository or lone snapshot. */
+  /** The id and the path of the repository or on-demand backup. */
   readonly backup: string;
   readonly path: string;
   /** The time of the restored state, in milliseconds since the epoch. */
   readonly time: number;
   /**
-   * The hash of the restored point. It is null after a rollback, because the server may have had later
-   * states.
+   * The hash of the restored recovery point. It is null after a rollback, because the server may have had
+   * later states.
    */
   readonly newestPoint: string | null;
   /** Set by `lockholm recover`, which also promotes the server. */
@@ -31,7 +31,7 @@ export interface PendingRestore {
   /** See `Point.seal`. */
   readonly seal?: number;
   /**
-   * `filled` and `in-place` mean that the rows are in PostgreSQL. `kept` is a single server that keeps its
+   * Where the rows are. `filled` and `in-place` mean PostgreSQL. `kept` means that a single server keeps its
    * own data.
    */
   readonly store?: 'filled' | 'in-place' | 'kept';
@@ -61,7 +61,10 @@ export const restoreProof = (row: Row): PendingRestore['proofs'][number] => ({
   mac: Buffer.from(row.mac).toString('hex'),
 });
 
-/** Returns undefined unless this is the first start after a restore. Rejects with BackupError `damaged`. */
+/**
+ * Reads the pending restore. Returns undefined unless this is the first start after a restore. Rejects with
+ * BackupError `damaged`.
+ */
 export async function readPendingRestore(data: string): Promise<PendingRestore | undefined> {
   const path = pendingRestorePath(data);
   const content = await readFileIfExists(path);

@@ -1,4 +1,7 @@
-/** Chooses the point to restore, and the archives that lead to it. */
+/**
+ * Plans a restore: chooses the recovery point, the snapshot to start from, and the points to apply in
+ * between.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -31,7 +34,7 @@ export interface RestorePlan {
   readonly target: Archive<Point>;
   /** Damage that makes a later point unusable. */
   readonly damage: readonly string[];
-  /** Damage to files that the restore does without. */
+  /** Damage to files that the restore does not need. */
   readonly otherDamage: readonly string[];
 }
 
@@ -83,7 +86,7 @@ export async function planRestore(
           damage: [...damage],
           otherDamage: identity === undefined ? [...otherDamage] : [...otherDamage, identity],
         };
-        // A snapshot of 0.5.0 has no verdict, and may be younger than the damage.
+        // Version 0.5.0 did not verify its snapshots, so one may have been taken after the damage occurred.
         const isDamageKnown = fallback !== undefined || chain.target.summary.isDatabaseCorrupt;
         if (snapshot.summary.isVerified ?? !isDamageKnown) return plan;
         fallback = plan;

@@ -1,5 +1,6 @@
 /**
- * Restores one point into a new data folder, without a server. Only a repository in a bucket needs the seal.
+ * Restores one recovery point into a new data folder, without a server. Only a repository in a bucket needs
+ * the seal.
  *
  * A server must never start on half a restore, so the work is done in a temporary folder, which is renamed at
  * the end. The steps are:
@@ -64,7 +65,10 @@ import { TargetRows } from './target-rows.ts';
 import { findLoadedRestore, moveRows, requireNoLocalData } from './target-store.ts';
 import { TargetVolumes } from './target-volumes.ts';
 
-/** The part of a point that a retrieval needs. It has no volumes and no HSMs, so it can never be promoted. */
+/**
+ * The part of a point that `lockholm backup retrieve` needs. The result has no volumes and no HSMs, so it can
+ * never be promoted.
+ */
 export interface Selection {
   /** Only the content of these tables is restored. */
   readonly tables: readonly Table<object>[];
@@ -78,13 +82,16 @@ export interface RestoreOptions {
   readonly backup: string;
   /** Default: the folder `backup`. */
   readonly repository?: Repository | undefined;
-  /** It must be empty or not exist. */
+  /** The data folder to create. It must be empty or not exist. */
   readonly data: string;
   readonly tables: readonly Table<object>[];
   /** Milliseconds since the epoch. Default: the newest point. */
   readonly at?: number | undefined;
   readonly selection?: Selection;
-  /** Set for a copy of a repository. Its newest point is not the server's, so this goes back in time. */
+  /**
+   * Set for a copy of a repository. Its newest point is not the server's, so the restore counts as a
+   * rollback.
+   */
   readonly isCopy?: boolean;
   /** Rejects if damage hides the newest point, instead of restoring an earlier one. */
   readonly needsNewest?: boolean;
@@ -185,7 +192,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRes
   }
 }
 
-/** Renames the folder. rename(2) replaces an empty target, but fails if the target has any files. */
+/** Renames the folder durably. rename(2) replaces an empty target, but fails if the target has any files. */
 async function renameDurably(partial: string, data: string): Promise<void> {
   await rename(partial, data);
   await syncFolder(dirname(data));
@@ -335,7 +342,7 @@ async function restorePoint(
   };
   // If the repository's disk has dropped out, intact files were counted as missing.
   await requireRepository(repository);
-  // Nothing above may read these.
+  // The damaged rows are added last, because none of the steps above may read them.
   addDamagedRows(files.folder, rows.damaged, point);
   return result;
 }

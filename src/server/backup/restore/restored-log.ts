@@ -1,6 +1,7 @@
 /**
- * Reads the journal that a restore leaves for the first start: docs/internals/formats/backup-repository.md,
- * "Restored folder". It is one file of frames.
+ * Reads the audit log that a restore leaves in the data folder for the first start to import:
+ * docs/internals/formats/backup-repository.md, "Restored folder". The log is one file of frames, each with
+ * one compressed block of entries.
  */
 
 import { createReadStream, existsSync } from 'node:fs';
@@ -10,7 +11,7 @@ import type { JournalEntry } from '../../platform/audit/contract.ts';
 import { entriesOfBlock, type LogFrame, readLogFrames } from '../../platform/audit/journal/backup-frames.ts';
 
 export const RESTORED_FRAMES = 'restored.frames';
-/** It has a `RestoredLog`. */
+/** The JSON file that contains a `RestoredLog`. */
 export const RESTORED_LOG = 'restored.json';
 
 export interface RestoredLog {
@@ -20,7 +21,7 @@ export interface RestoredLog {
   readonly first: number;
 }
 
-/** Returns undefined if the folder has no such journal. */
+/** Reads the description of the restored log. Returns undefined if the folder has none. */
 export async function findRestoredLog(folder: string): Promise<RestoredLog | undefined> {
   const text = await readFileIfExists(join(folder, RESTORED_LOG));
   return text === undefined ? undefined : JSON.parse(text);

@@ -1,7 +1,10 @@
 /**
- * Restores a few small objects without reading the archives that have all the others. A content index has a
- * `span` for each run of ranges in its archive. Nothing vouches for a span, so each range must match the
- * checksum in its row. Whatever is not found here stays wanted.
+ * Restores a few small objects without reading the whole archives that contain them.
+ *
+ * Small objects are stored as byte ranges in an archive. For each run of consecutive ranges, the content
+ * index has a `span` record with the run's position in the archive. Spans are not authenticated, so each
+ * range must match the checksum in its row. Ranges that are not found here stay in `wanted`, for the full
+ * search.
  */
 
 import type { openDiskMap } from '../../platform/database/sqlite/loader.ts';
@@ -15,7 +18,10 @@ import type { TargetFiles } from './target-files.ts';
 
 type Span = Extract<RecordHead, { 0: 'span' }>;
 
-/** `indexes` are the names of the content indexes, in the order in which to search them. */
+/**
+ * Restores the ranges in `wanted` that spans point to. `indexes` are the names of the content indexes, in the
+ * order in which to search them.
+ */
 export async function restoreFromSpans<Ref extends FileRef>(
   repository: Repository,
   indexes: readonly string[],

@@ -1,8 +1,11 @@
 /**
- * The state of a restored server. A backup may predate revocations, so every account is suspended until the
- * operator vouches for it. Until it is promoted, the server is a drill and touches nothing outside its
- * folder. An account whose row is damaged or refused may have been suspended, so it counts as suspended too.
- * After a recorded theft, an account stays suspended until its owner has secured it.
+ * Suspends the accounts of a restored server.
+ *
+ * A backup may predate revocations, so every account is suspended until the operator resumes it. Until the
+ * server is promoted, it counts as a restore drill and touches nothing outside its folder.
+ *
+ * An account whose row is damaged, or contradicts the audit log, may have been suspended, so it counts as
+ * suspended too. If a compromise is recorded, an account stays suspended until its owner has secured it.
  */
 
 import type { Call, Caller } from '../../../base/aws/call.ts';
@@ -25,8 +28,8 @@ export interface RestoreRecord
   /** Restored access keys that look newer than `started`, because a clock was wrong. */
   readonly postdatedKeys: readonly string[];
   /**
-   * The suspended accounts whose own rows cannot say so, because those were damaged at the first start. Each
-   * has the id of the restore that suspended it.
+   * The suspended accounts whose own rows could not be marked, because the rows were damaged at the first
+   * start. Each has the id of the restore that suspended it.
    */
   readonly unmarkedAccounts?: Readonly<Record<string, string>>;
   readonly promoted: 'no' | 'up-to-date' | 'rolled-back';
@@ -81,6 +84,7 @@ function endSuspension(accounts: readonly Stored<Account>[], restore: Stored<Res
   );
 }
 
+/** Caches which accounts are suspended, and refuses the calls that act in them. */
 export class Suspension {
   readonly #rows: Rows;
   readonly #loads = new TaskQueue();
@@ -177,8 +181,8 @@ export class Suspension {
 
   /**
    * Rejects unless the caller's access key was created in the suspended account after the restore, and after
-   * the rotation that followed the latest theft. A new key of another account is not enough: that account can
-   * create keys at will, and its access may have been revoked.
+   * the rotation that followed the latest compromise. A new key of another account is not enough: that
+   * account can create keys at will, and its access may have been revoked.
    */
   async #requireNewKey({ account, accessKeyId, session }: Caller, suspended: string): Promise<void> {
     const restore = this.#restore?.value;

@@ -25,6 +25,7 @@ import type { TargetFiles } from './target-files.ts';
 const UPLOADS_AT_ONCE = 8;
 const MAX_MARKER_BYTES = 4096;
 
+/** The bucket prefix that a restore fills. It runs several uploads at a time. */
 export class TargetBucket implements Disposable {
   readonly #bucket: ContentBucket;
   readonly #uploads = new Set<Promise<void>>();
@@ -56,7 +57,7 @@ export class TargetBucket implements Disposable {
     if (marker !== undefined && claimed.equals(marker)) await this.#empty();
   }
 
-  /** Removes the marker last, so that an interrupted attempt can be retried. */
+  /** Empties the prefix. The marker is removed last, so that an interrupted attempt can be retried. */
   async #empty(): Promise<void> {
     const { client } = this.#bucket;
     for await (const { key } of client.list('content/')) await client.remove(key);

@@ -1,5 +1,6 @@
 /**
- * Writes the files of a folder that is being restored. It blocks, because the command has nothing else to do.
+ * Writes the files of a folder that is being restored. The writes are synchronous, because the command has
+ * nothing else to do.
  */
 
 import { createHash } from 'node:crypto';
@@ -16,6 +17,7 @@ import { copyName } from '../repository/repository.ts';
 
 const MAX_OPEN = 128;
 
+/** Writes files below one folder, and rejects paths that a backup must not contain. */
 export class TargetFiles implements Disposable {
   readonly folder: string;
   readonly #open = new Map<string, number>();

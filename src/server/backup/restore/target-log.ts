@@ -1,4 +1,7 @@
-/** Writes the journal of a restore, as restored-log.ts reads it. */
+/**
+ * Writes the audit log of a restored server, in the format that restored-log.ts reads. Entries that the
+ * backup has lost are replaced by placeholders, so that later entries keep their indexes.
+ */
 
 import { createHash } from 'node:crypto';
 import { truncateSync } from 'node:fs';
@@ -28,7 +31,7 @@ import type { TargetFiles } from './target-files.ts';
 const FRAMES_PATH = `${JOURNAL_FOLDER}/${RESTORED_FRAMES}`;
 const PLACEHOLDERS_PER_BLOCK = 500;
 
-/** Passes the frames of a log file to `take`, as far as points still have them. */
+/** Passes the frames of a log file to `take`, as far as recovery points still have them. */
 async function readFromPoints(
   repository: Repository,
   { first, end }: LogFile,
@@ -55,7 +58,10 @@ function requireLogFile(path: string): LogFile {
   throw new BackupError('damaged', `the backup names the invalid path ${path}`);
 }
 
-/** The parts MUST be added in the order of their entries. Methods fail with BackupError `damaged`. */
+/**
+ * Assembles the restored log. The parts MUST be added in the order of their entries. Methods fail with
+ * BackupError `damaged`.
+ */
 export class TargetLog {
   /** One message for each log file that is missing or damaged. */
   readonly losses: string[] = [];
@@ -89,7 +95,8 @@ export class TargetLog {
   }
 
   /**
-   * Anyone who can write to the repository can forge the checksum of a copy, but not the hash in its name.
+   * Adds a log file if its content matches the hash in its name, and returns whether it did. An attacker who
+   * can write to the repository can forge the checksum of a copy, but not that hash.
    */
   async #addIfExact(
     { sha256 }: LogFile,
@@ -107,7 +114,10 @@ export class TargetLog {
     return false;
   }
 
-  /** `time` is no earlier than the lost entries, so that retention does not remove the evidence too soon. */
+  /**
+   * Adds a placeholder for each entry of a lost file. `time` is no earlier than the lost entries, so that
+   * retention does not remove the evidence too soon.
+   */
   #addPlaceholders(node: string, { first, end }: LogFile, time: number): void {
     const encode = createEncoder(node);
     const placeholder = () =>

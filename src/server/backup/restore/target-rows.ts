@@ -2,8 +2,8 @@
  * Loads the rows of a restore, and keeps the damaged ones apart.
  *
  * A damaged row must not be left out, because a missing Deny or lock would grant something. Nor may the
- * restore act on what it says. So it is added after the content has been restored, unless the repository has
- * the row as it was before the damage.
+ * restore act on the row's content. So it is added after the content has been restored, unless the repository
+ * has the row as it was before the damage.
  */
 
 import type { Row } from '../../platform/database/contract.ts';
@@ -19,8 +19,9 @@ import type { Repository } from '../repository/repository.ts';
 const isSame = (a: Uint8Array, b: Uint8Array): boolean => Buffer.compare(a, b) === 0;
 
 /**
- * Damage spares either the MAC, or the version and the content. So an older state never passes. The restored
- * server checks the MAC, as it does for every row. The domain state has none.
+ * Whether the second row is the damaged row as it was before the damage. Damage leaves either the MAC intact,
+ * or the version and the content, so an older state of the row never passes. The restored server checks the
+ * MAC, as it does for every row. The row of the domain state has no MAC.
  */
 function isOriginalOf(damaged: Row, { version, content, mac }: Row): boolean {
   const hasSameValue = version === damaged.version && isSame(content, damaged.content);
@@ -28,6 +29,7 @@ function isOriginalOf(damaged: Row, { version, content, mac }: Row): boolean {
   return hasSameValue !== hasSameMac;
 }
 
+/** Passes intact rows to the new database, and collects the damaged ones. */
 export class TargetRows {
   readonly #put: StoreLoader['put'];
   readonly #files: ReadonlyMap<string, Table<object>['files']>;
@@ -43,7 +45,7 @@ export class TargetRows {
     return [...this.#damaged.values()];
   }
 
-  /** The states of a row MUST be added in order. */
+  /** Adds one state of a row. The states of a row MUST be added in order. */
   readonly add = (row: CopiedRow): void => {
     const isDamaged = row.isDamaged === true || !this.#canListFiles(row);
     if (isDamaged) this.#damaged.set(rowKey(row), { ...row, content: Buffer.from(row.content) });
@@ -85,7 +87,10 @@ export class TargetRows {
     return [...used].flatMap((name) => opened.get(name) ?? []);
   }
 
-  /** A restore cannot check MACs, so it treats a row that cannot be parsed as damaged. */
+  /**
+   * Whether the row can be parsed to list its files. A restore cannot check MACs, so it treats a row that
+   * cannot be parsed as damaged.
+   */
   #canListFiles(row: Row): boolean {
     const files = this.#files.get(row.table) ?? 'none';
     try {

@@ -1,5 +1,6 @@
 /**
- * The data folder of a new volume host. It is filled in place, because it is often a mount point.
+ * Prepares the data folder of a new volume host during a restore. The folder is filled in place, because it
+ * is often a mount point.
  */
 
 import { mkdir, readdir, rm } from 'node:fs/promises';
@@ -14,8 +15,9 @@ import { BackupError } from '../errors.ts';
 const filesIn = async (folder: string): Promise<readonly string[]> =>
   ((await readdir(folder).catch(ignoreMissing)) ?? []).filter((name) => name !== 'lost+found');
 
+/** The folder into which a restore writes the volumes of a high-availability cluster. */
 export class TargetVolumes {
-  /** The host gets a new id, so that the restored nodes and the earlier ones refuse each other's hosts. */
+  /** The host gets a new id, so that the restored nodes and the original nodes refuse each other's hosts. */
   readonly id = randomUUID();
   readonly folder: string;
 
@@ -23,7 +25,10 @@ export class TargetVolumes {
     this.folder = folder;
   }
 
-  /** Rejects with BackupError or DataFolderError unless the folder is empty or new, and outside `data`. */
+  /**
+   * Claims the folder. Rejects with BackupError or DataFolderError unless the folder is empty or new, and
+   * outside `data`.
+   */
   static async open(folder: string, data: string): Promise<TargetVolumes> {
     if (relative(data, folder).split(sep)[0] !== '..')
       throw new BackupError(

@@ -5,8 +5,8 @@
  * therefore copies as much as it can while it still serves them. It copies the rest after the listeners,
  * volumes and local HSMs have closed.
  *
- * On several nodes, a stopping leader copies what is pending, but the other nodes and the volume host keep
- * serving. Only a hand-over ends their writes too.
+ * In a high-availability cluster, a stopping leader copies what is pending, but the other nodes and the
+ * volume host keep serving. Only a hand-over ends their writes too.
  */
 
 import { messageOf } from '../../../base/errors.ts';
@@ -23,7 +23,7 @@ import type { HandOver } from './hand-over.ts';
 export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
   readonly handOver: HandOver;
   readonly attachments: Pick<Attachments, 'pause' | 'disconnect' | 'resume'>;
-  /** The host of the HSMs on this machine. HSMs on other machines are not paused. */
+  /** The client of the HSM host on this machine. HSMs on other machines are not paused. */
   readonly localHsms: Pick<HostClient, 'pauseClients'> | undefined;
   /** See `Backup.writer`. */
   readonly writer: () => BackupWriter | undefined;
@@ -31,13 +31,14 @@ export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
 
 const PROGRESS_MS = 2000;
 
+/** Completes the backup in two steps, `begin` and `finish`, within the setting `backup-stop-timeout`. */
 export class CleanStop {
   /** Why the backup is incomplete. It is known after `finish`. */
   problem: string | undefined;
   readonly #parts: DrainingParts & Pick<BackupDeployment, 'stopsClients'>;
   /**
-   * The time that is left for `finish`. It is undefined unless the server is stopping: a front also closes
-   * after a failed start, and for a rotation of the seal.
+   * The time that is left for `finish`. It is undefined unless the server is stopping: an API process also
+   * closes after a failed start, and for a rotation of the seal.
    */
   #leftMs: number | undefined;
 
@@ -45,7 +46,10 @@ export class CleanStop {
     this.#parts = parts;
   }
 
-  /** Call it before the listeners close. It uses at most half of the time, and never rejects. */
+  /**
+   * Copies what it can while the server still serves. Call it before the listeners close. It uses at most
+   * half of the time, and never rejects.
+   */
   async begin(): Promise<void> {
     const { live, stopsClients } = this.#parts;
     const began = performance.now();
@@ -58,7 +62,10 @@ export class CleanStop {
     this.#leftMs = Math.max(0, Math.round(limitMs - (performance.now() - began)));
   }
 
-  /** Call it after all calls and jobs have ended, but before the backup stops. It never rejects. */
+  /**
+   * Copies the rest, and sets `problem` if that fails. Call it after all calls and jobs have ended, but
+   * before the backup stops. It never rejects.
+   */
   async finish(): Promise<void> {
     const { stopsClients, log } = this.#parts;
     if (this.#leftMs === undefined) return;

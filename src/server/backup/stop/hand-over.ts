@@ -1,6 +1,6 @@
 /**
- * A hand-over stops all nodes from serving, and writes a last point that lacks nothing. Another server can
- * then continue from that point without losing a change.
+ * A hand-over stops all nodes from serving, and writes a last recovery point that lacks nothing. Another
+ * server can then continue from that point without losing a change.
  *
  * The state is one row, which is in no backup. It therefore survives restarts with any settings, but the
  * successor does not inherit it. The stages are:
@@ -25,9 +25,13 @@ import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { FrontRows, Stored } from '../../platform/database/rows-contract.ts';
 import { HAND_OVER_ROW, type HandOverRecord, handOverTable } from '../nodes/records.ts';
 
-/** The events of these calls are in no backup, so the calls must not change or reveal any tenant's data. */
+/**
+ * The operator calls that work during a hand-over. Their audit events are in no backup, so they must not
+ * change or reveal any tenant's data.
+ */
 const ALLOWED_WHILE_PAUSED = ['GetStatus', 'BeginHandOver', 'DescribeHandOver', 'CancelHandOver'];
 
+/** This node's view of the hand-over row. */
 export class HandOver {
   readonly #rows: FrontRows;
   readonly #listeners = new Set<() => void>();

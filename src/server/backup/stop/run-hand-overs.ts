@@ -27,7 +27,10 @@ interface HandOverParts extends DrainingParts {
 const TICK_MS = 250;
 const PROGRESS_MS = 1000;
 
-/** Call it before the attachments are first exported. Returns a function that stops the work. */
+/**
+ * Starts the loops that carry out hand-overs. Call it before the volume host first serves the attached
+ * volumes. Returns a function that stops the work.
+ */
 export function runHandOvers(parts: HandOverParts): () => Promise<void> {
   const report = (error: Error) => parts.log.warn('the hand-over is delayed', { error });
   const loop = { tickMs: TICK_MS, report };
@@ -71,8 +74,8 @@ function hostPauser({ handOver, attachments, localHsms }: HandOverParts): () => 
 }
 
 /**
- * Runs on every node: pauses its hosts, and adds its name to the row. It has refused calls since it loaded
- * the row.
+ * Runs on every node: pauses its hosts, and adds its name to the row. The node has been refusing calls since
+ * it loaded the row.
  */
 async function follow({ handOver, node }: HandOverParts, applyToHosts: () => Promise<unknown>) {
   const { record } = handOver;
@@ -100,7 +103,7 @@ async function lead(parts: HandOverParts, term: AbortSignal): Promise<void> {
   } catch (error) {
     if (term.aborted) return;
     const detail = messageOf(error);
-    // Once a last point may exist, only another point lets the server serve again.
+    // Once a last recovery point may exist, only another point lets the server resume serving.
     if (record.stage === 'draining') await handOver.update(record, () => ({ stage: 'failed', detail }));
     else if (detail !== record.detail) await handOver.update(record, () => ({ detail }));
     throw error;

@@ -1,5 +1,6 @@
 /**
- * A capture is the content of a volume or snapshot at one instant, for backups:
+ * Defines captures, and their manifests. A capture is a frozen image of a volume or snapshot, which a backup
+ * can copy while clients keep writing. Its manifest lists the hash of each block. Format:
  * docs/internals/formats/volume-capture.md.
  */
 
@@ -123,7 +124,10 @@ export class Manifest {
     this.bytes = bytes;
   }
 
-  /** Returns undefined if the manifest is missing or differs from what the row says. */
+  /**
+   * Reads a manifest from the volume host. Returns undefined if it is missing or does not match the hash in
+   * the row.
+   */
   static async readFromHost(host: VolumeCalls, capture: Capture): Promise<Manifest | undefined> {
     const parts: Uint8Array[] = [];
     for (let at = 0; at <= maxSizeOf(capture); at += BLOCK_SIZE) {
@@ -135,7 +139,7 @@ export class Manifest {
     return Manifest.#verify(parts, capture);
   }
 
-  /** Like `readFromHost`. */
+  /** Like `readFromHost`, but reads from the backup repository. */
   static async readFromRepository(repository: Repository, capture: Capture): Promise<Manifest | undefined> {
     const parts: Uint8Array[] = [];
     await readCopy(repository, manifestCopy(capture), (chunk, at) => {

@@ -84,6 +84,7 @@ interface Pass {
 export const isHostDown = (error: unknown): boolean =>
   error instanceof VolumeError && error.code === 'unavailable';
 
+/** Takes, lists and drops the captures of all volumes and snapshots, which are together called disks. */
 export class Captures {
   readonly #parts: CapturesParts;
   /**
@@ -159,7 +160,8 @@ export class Captures {
   }
 
   /**
-   * Returns whether the earlier captures of the disk are obsolete, because it has a new one or was deleted.
+   * Takes a full capture if `isDue`. Returns whether the earlier captures of the disk are obsolete, because
+   * it has a new one or was deleted.
    */
   async #takeIfDue(
     pass: Pass,
@@ -244,7 +246,10 @@ export class Captures {
     this.#removeUnused().catch((error: unknown) => log.warn('a capture was not removed', { error }));
   }
 
-  /** Returns undefined if the manifest is gone or damaged. Rejects if the volume host does not answer. */
+  /**
+   * Reads a capture's manifest. Returns undefined if it is missing or damaged. Rejects if the volume host
+   * does not answer.
+   */
   readManifest(capture: Capture): Promise<Manifest | undefined> {
     return Manifest.readFromHost(this.#parts.host, capture);
   }
@@ -256,8 +261,8 @@ export class Captures {
   }
 
   /**
-   * Reads the pools' rows before the captures. If another node adds a capture in between, the commit
-   * conflicts.
+   * Deletes the rows of captures. It reads the pools' rows before the captures. If another node adds a
+   * capture in between, the commit conflicts.
    */
   async #deleteRows(captures: readonly Capture[]): Promise<void> {
     const { rows, clock } = this.#parts;
@@ -311,7 +316,10 @@ export class Captures {
     return finished.filter((id) => !kept.has(id));
   }
 
-  /** If the disk has no capture yet, hashes are reused from `related`, a capture in the same pool. */
+  /**
+   * Takes a full capture. If the disk has no capture yet, hashes are reused from `related`, a capture in the
+   * same pool.
+   */
   #takeFull(disk: Disk, own: readonly Capture[], related: Capture | undefined): Promise<Capture> {
     const last = own.at(-1) ?? related;
     const known = last ? [last, ...own.filter(({ id }) => id === last.base)] : [];
@@ -386,7 +394,7 @@ export async function capturedTimes(rows: Rows): Promise<readonly CapturedDisk[]
   );
 }
 
-/** Returns infinity if no volume has a capture. */
+/** Returns the time of the oldest volume capture, or Infinity if no volume has a capture. */
 export const oldestVolumeCapture = (disks: readonly CapturedDisk[]): number =>
   disks.reduce(
     (oldest, { kind, captured = Infinity }) => (kind === 'volume' ? Math.min(oldest, captured) : oldest),

@@ -1,12 +1,13 @@
 /**
- * Keeps the repository's copy of each volume a few minutes old at most.
+ * Backs up the changes of volumes, so that the repository's copy of each volume is at most a few minutes old.
  *
- * A full capture costs work for every block, and its blocks stay for the whole retention. So a volume gets
- * only one a day. In between, it has one differential capture: the blocks that differ from the full one. A
- * new differential capture replaces the previous one in three steps:
+ * A capture is a frozen image of a volume (captures.ts). A full capture costs work for every block, and its
+ * blocks stay for the whole retention. So a volume gets only one a day. In between, it has one differential
+ * capture: the blocks that differ from the full one. A new differential capture replaces the previous one in
+ * three steps:
  *
  * 1. Its new blocks are copied, and then its manifest. A manifest therefore proves that its blocks are there.
- * 2. One commit adds the new row and deletes the previous one, and a point is written.
+ * 2. One commit adds the new row and deletes the previous one, and a recovery point is written.
  * 3. The previous manifest is removed, and then the blocks that only it needed.
  *
  * The newest point therefore always names a complete capture. A crash leaves only unused copies, which
@@ -53,10 +54,13 @@ const VOLUMES_AT_ONCE = 4;
 const BLOCKS_AT_ONCE = 4;
 const MAX_REPORTED = 10;
 
-/** Use an instance for one session only, because it caches what the repository contains. */
+/**
+ * Takes differential captures, and copies them to the repository. Use an instance for one session only,
+ * because it caches what the repository contains.
+ */
 export class VolumeChanges {
   readonly #parts: ChangesParts;
-  /** Work on one volume does not overlap. */
+  /** Serializes the work on each volume. */
   readonly #queue = new TaskQueue();
   readonly #busy = new Set<string>();
   readonly #asOf = new Map<string, number>();
@@ -69,7 +73,7 @@ export class VolumeChanges {
    * `byVolume` has its value at each volume's last such change.
    */
   readonly #revisions = { count: 0, byVolume: new Map<string, number>() };
-  /** The changes that found no space, by volume. Each round tries them again. */
+  /** The changes that did not fit into the repository, by volume. Each round retries them. */
   readonly #skipped = new Map<string, Readonly<{ account: string; since: number; bytes: number }>>();
   #isFirstRound = true;
   #blocks = 0;
@@ -83,7 +87,7 @@ export class VolumeChanges {
     return [...this.#asOf].sort(([, a], [, b]) => a - b).slice(0, MAX_REPORTED);
   }
 
-  /** Adds the changes of volumes that found no space to the shortfall of the points. */
+  /** Returns the shortfall with the volume changes added that did not fit into the repository. */
   addSkippedTo(shortfall: Shortfall | undefined): Shortfall | undefined {
     return this.#skipped
       .values()
@@ -139,7 +143,10 @@ export class VolumeChanges {
     return failed;
   }
 
-  /** Returns the ids of the volumes that could not be captured. */
+  /**
+   * Brings the captures of the chosen volumes up to date. Returns the ids of the volumes that could not be
+   * captured.
+   */
   async #refreshAll(isChosen: (volume: Disk) => boolean, writePoint: WritePoint): Promise<readonly string[]> {
     const { captures, rows, clock } = this.#parts.source;
     const began = clock.now();

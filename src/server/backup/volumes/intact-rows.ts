@@ -4,7 +4,10 @@ import type { ScanOptions } from '../../platform/database/contract.ts';
 import { isDamaged } from '../../platform/database/damage.ts';
 import { type ReadTable, RowError, type Rows, type Stored } from '../../platform/database/rows-contract.ts';
 
-/** Scans leave out damaged rows. The caller MUST NOT conclude from absence if `hasSkipped` is set. */
+/**
+ * A view of the rows whose scans skip damaged rows. If `hasSkipped` is set, the caller MUST NOT conclude that
+ * a row which it did not get does not exist.
+ */
 export class IntactRows implements Pick<Rows, 'scan'> {
   hasSkipped = false;
   readonly #rows: Pick<Rows, 'scan' | 'scanPastDamage'>;

@@ -1,11 +1,12 @@
 /**
- * Fills the host that replaces a lost one: docs/operations/disaster-recovery.md.
+ * Restores volumes from the backup onto a new volume host that replaces a lost one:
+ * docs/operations/disaster-recovery.md.
  *
- * Once the operator has given up the volume host, nodes refuse every host. To the rest of the server, that
- * looks like an outage. When a new host connects, the leader fills it from the repository. One commit then
- * records the new host, and marks the volumes and snapshots that the backup lacks as failed. Nothing else
- * uses the host before that commit. So an interrupted attempt can simply be repeated, even by another leader
- * or on another host.
+ * Once the operator has marked the volume host as lost, nodes refuse every host. To the rest of the server,
+ * that looks like an outage. When a new host connects, the leader fills it from the repository. One commit
+ * then records the new host, and marks the volumes and snapshots that the backup lacks as failed. Nothing
+ * else uses the host before that commit. So an interrupted attempt can simply be repeated, even by another
+ * leader or on another host.
  */
 
 import { messageOf } from '../../../base/errors.ts';
@@ -32,7 +33,7 @@ interface ReplacementParts {
   readonly place: RepositoryPlace | undefined;
 }
 
-/** Returns the leader's work of filling a replacement. */
+/** Returns the leader's job that fills each replacement host when it connects. */
 export const fillReplacementHosts =
   (parts: ReplacementParts): LeaderWork =>
   (term) =>
@@ -78,8 +79,9 @@ async function fill({ rows, place }: ReplacementParts, term: Term, host: VolumeC
 }
 
 /**
- * Confirms the term before each call, because a former leader must not change a host that is in use.
- * `writeStored` is exempt: it writes only to captures, and those are frozen by the time the host is in use.
+ * Wraps a host so that the leader's term is confirmed before each call, because a former leader must not
+ * change a host that is in use. `writeStored` is exempt: it writes only to captures, and those are frozen by
+ * the time the host is in use.
  */
 const whileLeading = (host: VolumeCalls, term: Term): VolumeCalls => ({
   async call(name, request) {

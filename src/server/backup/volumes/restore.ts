@@ -1,4 +1,7 @@
-/** Rebuilds volumes and snapshots from their captures, without a server and without their keys. */
+/**
+ * Rebuilds volumes and snapshots from their captures (frozen images) in the backup, without a server and
+ * without their keys.
+ */
 
 import { hash } from 'node:crypto';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -58,8 +61,8 @@ const NO_BLOCK = Buffer.alloc(0);
 /**
  * Fills the data folder `target`. The rows MUST be in the folder `data` already.
  *
- * `isNewest` returns whether the restored point is still the newest. If it is not, a missing differential
- * capture is not damage: the server may have replaced it.
+ * `isNewest` returns whether the restored recovery point is still the newest. If it is not, a missing
+ * differential capture is not damage: the server may have replaced it.
  */
 export async function restoreVolumes(
   repository: Repository,
@@ -77,7 +80,9 @@ export async function restoreVolumes(
 
 const mayHaveContent = ({ hasContent, isPending }: Disk): boolean => hasContent || isPending;
 
-/** Like `restoreVolumes`, for a host that runs. It MUST have none of the images that the rows name. */
+/**
+ * Like `restoreVolumes`, for a running volume host. The host MUST have none of the images that the rows name.
+ */
 export async function fillHost(
   repository: Repository,
   rows: Pick<Rows, 'scan'>,
@@ -130,7 +135,7 @@ export async function hasDisks(data: string): Promise<boolean> {
 
 /**
  * Returns the capture with the fewest missing blocks, and the newest of those. Only a volume may use an
- * incomplete one: its remains may still be useful, but a snapshot must never change.
+ * incomplete one: the remaining blocks may still be useful, but a snapshot must never change.
  */
 function bestCapture({ kind }: Disk, captures: readonly LoadedCapture[]): LoadedCapture | undefined {
   const [best] = captures.toSorted((a, b) => a.missing - b.missing || b.time - a.time);
@@ -189,7 +194,7 @@ interface ImageToLoad {
   readonly writer: Writer | undefined;
 }
 
-/** Returns the number of blocks that the repository lacks. */
+/** Writes one capture to the host. Returns the number of blocks that the repository lacks. */
 async function loadImage(repository: Repository, host: VolumeCalls, image: ImageToLoad): Promise<number> {
   const { capture, manifest, source, blocks, writer } = image;
   const { id, size } = capture;
@@ -239,8 +244,8 @@ export async function settleVolumes(
 }
 
 /**
- * Like `settleVolumes`, for several nodes. It does not call the host, because keys must be restorable even
- * while the host is down or serves another database.
+ * Like `settleVolumes`, for a high-availability cluster. It does not call the host, because keys must be
+ * restorable even while the host is down or serves another database.
  */
 export async function settleHostedVolumes(
   rows: Rows,

@@ -1,6 +1,6 @@
 /**
- * Checks the differential captures of the newest point. No content index names them, so they are found by
- * their rows.
+ * Verifies the differential volume captures (changes.ts) of the newest recovery point, for `lockholm backup
+ * verify`. No content index lists them, so they are found through their rows.
  */
 
 import { decodeRow } from '../../platform/database/row-content.ts';
@@ -13,11 +13,12 @@ import { planRestore } from '../restore/plan.ts';
 import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';
 
 /**
- * Returns the damage. A running server may replace a capture during the check. It writes a later point first,
- * and then removes the manifest, so a capture with both signs is skipped.
+ * Returns a message for each damaged file. A running server may replace a capture during the check. It first
+ * writes a later point, and then removes the manifest. So a capture is skipped if a later point exists and
+ * its manifest is gone.
  */
 export async function verifyChanges(repository: Repository, head: Point): Promise<readonly string[]> {
-  // A lone snapshot has a new full capture of each volume.
+  // An on-demand backup has a new full capture of each volume.
   const captures = head.isLone ? [] : await readCaptures(repository).catch(ignoreDamage);
   const damage: string[] = [];
   for (const capture of captures?.filter(isDifferential) ?? []) {

@@ -1,5 +1,6 @@
 /**
- * Writes the manifest of a frozen image. The host hashes only the blocks that no earlier manifest describes.
+ * Writes the manifest of a frozen volume image, which lists the hash of each block. The host hashes only the
+ * blocks that no earlier manifest describes.
  */
 
 import type { VolumeCalls } from '../../../keys/volume-host/client.ts';

@@ -1,10 +1,12 @@
 /**
- * The backlog of a store: what it has committed, and the repository does not have yet.
+ * Defines the backlog: the commits and new keys that are in the database, but not yet in the backup
+ * repository.
  *
  * `CommitTracker` decides which calls wait and which are refused. This interface has the part that depends on
- * the store. One server sees every commit to SQLite, and writes the repository itself (local-backlog.ts).
- * Nodes learn of commits from PostgreSQL, and only their leader writes (../nodes/shared-backlog.ts). Each
- * implementation MUST pass the acceptance suite in test/server/backup/backlog-suite.ts.
+ * the store. A single server sees every commit to SQLite, and writes the repository itself
+ * (local-backlog.ts). Nodes learn of commits from PostgreSQL, and only their leader writes
+ * (../nodes/shared-backlog.ts). Each implementation MUST pass the acceptance suite in
+ * test/server/backup/backlog-suite.ts.
  */
 
 import type { CommitResult, RowRef, Store, StoreChange } from '../../platform/database/contract.ts';
@@ -20,7 +22,7 @@ export const isKeyRow = ({ table }: RowRef): boolean =>
 /** A new row of a key or of key material. */
 export interface NewKey {
   readonly id: string;
-  /** Whether the key is saved only with a new image of its HSM cluster. */
+  /** Whether the key is backed up only with a new image of its HSM cluster. */
   readonly isInHsm: boolean;
 }
 
@@ -42,6 +44,6 @@ export interface Backlog {
   commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult>;
   /** Reads what other processes have committed. Returns undefined if there can be none. */
   catchUp(): Promise<void> | undefined;
-  /** Creates the backup that empties this backlog. It has yet to be started. */
+  /** Creates the backup that empties this backlog. The caller must start it. */
   createBackup(parts: BackupWriterParts): Promise<Backup>;
 }

@@ -1,5 +1,6 @@
 /**
- * The continuous backup as the rest of the server sees it, whether this process writes it or the leader does.
+ * The interface of the continuous backup. It is the same whether this process writes the repository
+ * (continuous.ts) or the leader of a high-availability cluster does (../nodes/shared-backup.ts).
  */
 
 import type { MendedFile } from '../copies/contract.ts';
@@ -9,7 +10,7 @@ import type { RepositoryAccess } from '../repository/removals.ts';
 import type { VolumeAge } from '../volumes/changes.ts';
 import type { SaveWait } from './deadlines.ts';
 
-/** The `problem` of a backup whose repository works, but whose next point is slow. */
+/** The `problem` of a backup whose repository works, but whose next recovery point is slow. */
 export const POINT_IS_WAITING = 'a recovery point is waiting for the database, an engine or an HSM';
 
 /** The bytes that bulk work could add once all content from before `time` was copied (bulk-space.ts). */
@@ -27,9 +28,9 @@ export interface BackupState {
   /** The id of the repository, once it has been opened. */
   readonly id?: string;
   readonly newest?: Pick<Point, 'time' | 'staleClusters'> & {
-    /** It is absent in what an earlier version has published. */
+    /** The images of HSM clusters. Absent if an earlier version published the state. */
     readonly clusters?: Point['clusters'];
-    /** The size of the journal in that point. It is absent in what an earlier version has published. */
+    /** The size of the journal in that point. Absent if an earlier version published the state. */
     readonly logSize?: number;
   };
   readonly shortfall?: Shortfall;
@@ -73,8 +74,8 @@ export interface Backup {
   /** Undefined unless this process writes the repository now. */
   readonly writer: BackupWriter | undefined;
   /**
-   * Resolves when the repository has been compared with the server, or has proved unavailable. It can be
-   * repeated.
+   * Starts the backup. Resolves when the repository has been compared with the server, or has proved
+   * unavailable. The call can be repeated.
    */
   start(): Promise<void>;
   stop(): Promise<void>;

@@ -11,6 +11,7 @@ function ignoreLost(error: unknown): undefined {
   if (!(error instanceof MissingObject || error instanceof AlteredObject)) throw error;
 }
 
+/** Reads objects for a backup, and retries while their bucket is unavailable. */
 export class BucketContent {
   readonly #bucket: Pick<ContentBucket, 'locate'>;
   readonly #repository: RepositoryAccess;
@@ -46,7 +47,7 @@ export class BucketContent {
     });
   }
 
-  /** Returns an object that was once in a pack, or undefined if it is lost. */
+  /** Reads a small object, which backups store as a range of a pack file. Returns undefined if it is lost. */
   read(generation: string, size: number): Promise<Buffer | undefined> {
     return this.#patiently(async () => this.#bucket.locate(generation).readSmall(size)).catch(ignoreLost);
   }

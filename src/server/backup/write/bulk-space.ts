@@ -1,11 +1,12 @@
 /**
- * Decides whether the repository has space for more bulk work (docs/internals/decisions/bulk-work.md).
+ * Decides whether the repository has space for more bulk work, such as re-encryption or migration
+ * (docs/internals/decisions/bulk-work.md).
  *
  * Content is copied after its commit, so the repository's free space alone is always too optimistic. The
- * writer therefore measures it once it has copied all content of a point, and reports the time of that point
- * too (`SpaceGauge`). Each node subtracts what it has committed since that time, and what its bulk work is
- * writing now (`BulkSpace`). If the repository is slow or down, the last measurement stays, and so bulk work
- * continues only until that space is used up.
+ * writer therefore measures it once it has copied all content of a recovery point, and reports the time of
+ * that point too (`SpaceGauge`). Each node subtracts what it has committed since that time, and what its bulk
+ * work is writing now (`BulkSpace`). If the repository is slow or down, the last measurement stays, and so
+ * bulk work continues only until that space is used up.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -18,6 +19,7 @@ const STEP_MS = 100;
 /** Nothing is measured while the repository is down. Beyond this many steps, the last one grows instead. */
 const MAX_STEPS = 10_000;
 
+/** Measures the space for bulk work, in the process that writes the repository. */
 export class SpaceGauge {
   current: MeasuredSpace | undefined;
   readonly #measure: () => Promise<number>;
@@ -36,7 +38,7 @@ export class SpaceGauge {
       .then((bytes) => {
         this.current = { bytes: Math.max(0, Math.floor(bytes)), time };
       })
-      // The writer meets the same failure, and reports it.
+      // The writer encounters the same failure, and reports it.
       .catch(() => undefined)
       .finally(() => {
         this.#isMeasuring = false;
@@ -44,6 +46,7 @@ export class SpaceGauge {
   }
 }
 
+/** Admits bulk work on one node while the last measurement leaves space for it. */
 export class BulkSpace implements BackupSpace {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #readState: () => Pick<BackupState, 'space' | 'shortfall'> | undefined;

@@ -1,10 +1,11 @@
 /**
- * Reads back the chain: the last snapshot, and the points after it.
+ * Verifies the chain that a restore of the newest state needs: the last snapshot, and the recovery points
+ * after it.
  *
  * A restore never skips a point, because it may contain a revocation. So after one damaged point, nothing
  * that is acknowledged later could be restored until the next snapshot. The writer therefore reads the whole
- * chain when it starts, and each new point at the next maintenance. Only a large snapshot waits, because no
- * start may read an amount that grows with the number of objects.
+ * chain when it starts, and each new point at the next maintenance. Only a large snapshot is checked later,
+ * because the reads at startup must not grow with the number of objects.
  */
 
 import { ignoreDamage } from '../errors.ts';
@@ -33,7 +34,7 @@ import type { BackupSource } from './source.ts';
 const REREAD_MS = 3_600_000;
 /** A snapshot with more bytes than this is read only after `REREAD_MS`. */
 const SMALL_SNAPSHOT = 4 * 1024 * 1024;
-/** One damaged file is enough for a new chain. Further ones are only named. */
+/** Limits the damaged files that one check reports. A single one is enough to start a new chain. */
 const MAX_FOUND = 100;
 
 export interface ChainParts {

@@ -1,5 +1,6 @@
 /**
- * Checks rows on their way into a backup. Otherwise a damaged row would in time replace its last good copy.
+ * Verifies the MACs of rows before they are written to a backup. Otherwise a damaged row would in time
+ * replace its last good copy.
  */
 
 import type { Row } from '../../platform/database/contract.ts';
@@ -8,13 +9,16 @@ import { domainRow, encodeState, type StoredState } from '../../rotation/domain-
 import { hasRowMacs } from '../../rotation/row-macs.ts';
 import type { CopiedRow } from '../repository/point.ts';
 
-/** A huge MAC would fail the whole message to the engine, which other rows share. */
+/** Larger MACs are not sent to the engine. They would fail the whole message, which other rows share. */
 const MAX_MAC_BYTES = 64;
 
-/** Replaces an invalid version. A restore could not tell the good copy if this were the right version. */
+/**
+ * Replaces an invalid version. No real row reaches this version. If one did, a restore could not recognize
+ * the row's good copy.
+ */
 const UNUSED_VERSION = 2 ** 52;
 
-/** Returns one answer for each row. */
+/** Returns, for each row, whether its MAC is valid. */
 export async function hasValidMacs(
   rows: readonly Row[],
   authenticator: RowAuthenticator,
@@ -32,7 +36,10 @@ const isDomainState = ({ table, id }: Row): boolean => table === domainRow.table
 
 const hasMac = (row: Row): boolean => !isDeletion(row) && hasRowMacs(row.table);
 
-/** The domain state has no MAC either. It can change at any time, and then has another version. */
+/**
+ * Whether the row of the domain state, which has no MAC, differs from the state in force. The state can
+ * change at any time, so only a row of the same version is compared.
+ */
 const differsFrom = (inForce: StoredState, { version, content }: Row): boolean =>
   version === inForce.version && Buffer.compare(content, encodeState(inForce, version).content) !== 0;
 

@@ -1,5 +1,5 @@
 /**
- * Holds back the responses that depend on commits which are not in the repository yet. Otherwise a client
+ * Delays a response until the commits that it depends on are in the backup repository. Otherwise a client
  * could encrypt data under a new key, and lose both when the server's disk fails. The rules are the same for
  * a single server and for a node: what differs is in the store's `Backlog`.
  */
@@ -56,8 +56,9 @@ const newKeysOf = ({ put = [] }: StoreChange): readonly NewKey[] =>
     .filter((row) => isKeyRow(row) && row.version === 1)
     .map((row) => ({ id: row.id, isInHsm: 'inStore' in decodeRow<object>(row).value }));
 
+/** Tracks commits to the tables that are backed up synchronously (`sync`), and makes calls wait for them. */
 export class CommitTracker {
-  /** All reads and commits of the front MUST go through this store. */
+  /** All reads and commits of the API process MUST go through this store. */
   readonly store: Store;
   /** See `BackupSource.passwordChanges`. */
   passwordChanges = 0;
@@ -106,7 +107,7 @@ export class CommitTracker {
    * it rejects only for new key material.
    *
    * After any other commit, it catches up with the store. A hand-over does not wait for a frozen node. When
-   * that node wakes up, catching up keeps it from acknowledging an upload that the last point lacks.
+   * that node wakes up, catching up keeps it from acknowledging an upload that the last recovery point lacks.
    */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.#backup === undefined || this.#backlog.isEmpty) return undefined;
@@ -124,8 +125,9 @@ export class CommitTracker {
   }
 
   /**
-   * After a disaster, the absence of these lines tells the operator that `--up-to-date` is safe. So no log
-   * level may hide them, and a call that only confirms an earlier change gets one too.
+   * Logs that a change was acknowledged without a backup. After a disaster, the operator relies on the
+   * absence of these lines to decide that `--up-to-date` is safe. So no log level may hide them, and a call
+   * that only confirms an earlier change is logged too.
    */
   #logUnsaved({ state, hasLateChanges }: Backup, call: PipelineCall): void {
     // A restored server has no backup to miss until it is promoted.

@@ -1,4 +1,11 @@
-/** Copies the content that the rows of a point or a snapshot name. */
+/**
+ * Copies the content (objects, volume blocks and files of the log's tree) that the rows of a recovery point
+ * or snapshot refer to.
+ *
+ * Each large file gets its own copy in the repository. Small objects are byte ranges of pack files, and are
+ * collected in one archive of ranges. A second archive, the content index, lists what was copied and what was
+ * lost.
+ */
 
 import { open } from 'node:fs/promises';
 import { Gmac } from '../../../base/crypto/gcm.ts';
@@ -66,6 +73,7 @@ export async function writeContent(
   });
 }
 
+/** Copies the content of one point or snapshot, and writes its content index. */
 export class ContentWriter {
   readonly #repository: RepositoryAccess;
   readonly #source: BackupSource;
@@ -83,7 +91,10 @@ export class ContentWriter {
   #skipped: Record<string, number> | undefined;
   #diskAccounts: Promise<ReadonlyMap<string, string>> | undefined;
   #lost = 0;
-  /** The latest ranges of the archive, which are of one file and in order. The index does not have it yet. */
+  /**
+   * The current span: the latest ranges of the archive, which are from one file and in order. It is not in
+   * the index yet.
+   */
   #span: { readonly path: string; readonly first: number; last: number; readonly start: number } | undefined;
 
   /** Without a reserve, no content is skipped. */
@@ -147,7 +158,10 @@ export class ContentWriter {
     this.#skipped[account] = (this.#skipped[account] ?? 0) + bytes;
   }
 
-  /** Runs `write`, and returns true, unless it would take `bytes` of an account into the reserve. */
+  /**
+   * Runs `write` and returns true, unless these `bytes` of an account's content would use the repository's
+   * reserve.
+   */
   async #ifSpace(account: string | undefined, bytes: number, write: () => Promise<void>): Promise<boolean> {
     const run = () => write().then(() => true);
     if (account === undefined || this.#reserve === undefined) return run();
@@ -188,7 +202,10 @@ export class ContentWriter {
     }
   }
 
-  /** The owner only says whose content found no space, so the bucket's name can stand in for it. */
+  /**
+   * Returns the account that owns a bucket. It is used only to report whose content was skipped, so the
+   * bucket's name is the fallback.
+   */
   async #ownerOf(bucket: string): Promise<string> {
     if (this.#damagedBuckets.has(bucket)) return bucket;
     const stored = await this.#source.rows.get(bucketTable, bucket).catch((error: unknown) => {
@@ -205,7 +222,10 @@ export class ContentWriter {
     else this.#ranges.push({ ref, row, account, generation, at: range.at, size: range.size });
   }
 
-  /** Damaged bytes are recorded as lost. That stops pruning, so a restore can still use an earlier copy. */
+  /**
+   * Adds a range to the archive. Damaged bytes are recorded as lost. That stops pruning, so a restore can
+   * still use an earlier copy.
+   */
   async #addRange(
     { ref: { path, gmac }, row, at, size }: RangeRef,
     bytes: Buffer | undefined,
@@ -273,8 +293,9 @@ export class ContentWriter {
   }
 
   /**
-   * An old log has gigabytes of bundles, so the repository's process reads and checks their files itself.
-   * Only a damaged bundle, which must be rebuilt, or one in the nodes' database passes through this process.
+   * Copies a bundle of the log's Merkle tree. An old log has gigabytes of bundles, so the repository's
+   * process reads and checks their files itself. Only a damaged bundle, which must be rebuilt, or one in the
+   * nodes' database passes through this process.
    */
   async #copyBundle(ref: FileRef, row: string, bundle: Bundle): Promise<void> {
     const { data, deployment, tiles } = this.#source;
@@ -284,7 +305,7 @@ export class ContentWriter {
     return this.#copyFrom(ref.path, row, () => tiles.readBundle(bundle));
   }
 
-  /** Calls `read` only if the repository lacks the content. */
+  /** Copies content that `read` returns. Calls `read` only if the repository lacks the content. */
   async #copyFrom(path: string, row: string, read: () => Promise<Uint8Array | undefined>): Promise<void> {
     const isCopied =
       (await this.#repository.copy(copyName(path), null)) ||
@@ -292,7 +313,10 @@ export class ContentWriter {
     await (isCopied ? this.#index.add(['file', path]) : this.#addLost(path, row));
   }
 
-  /** Blocks are named by their hashes, so each is copied once, however many captures have it. */
+  /**
+   * Copies a volume capture. Blocks are named by their hashes, so each is copied once, however many captures
+   * have it.
+   */
   async #copyCapture(capture: Capture): Promise<void> {
     const repository = this.#repository;
     const { captures } = this.#source;

@@ -1,4 +1,4 @@
-/** The parts of the server that the continuous backup (continuous.ts) uses. */
+/** The dependencies of the continuous backup (continuous.ts), which the rest of the server supplies. */
 
 import type { Log } from '../../../base/log.ts';
 import type { Term } from '../../../base/scheduling/term.ts';
@@ -8,7 +8,10 @@ import type { SessionParts } from './own-head.ts';
 
 export interface ContinuousParts extends SessionParts {
   readonly log: Log;
-  /** Called before each cut. The function that it returns is called once the point is durable. */
+  /**
+   * Called before each read snapshot of the database. The function that it returns is called once the
+   * recovery point is durable.
+   */
   readonly beforeCut: () => (point: Point) => Promise<void>;
   readonly isDiskNearlyFull: () => boolean;
   /** Called if the server is behind its repository. It MUST stop the server. */
@@ -17,6 +20,6 @@ export interface ContinuousParts extends SessionParts {
   readonly captureEveryMs: () => number;
   /** Whether the server is handed over, so that only `writeLastPoint` may write a point. */
   readonly isClosed: () => boolean;
-  /** On several nodes, the term in which this node writes. */
+  /** In a high-availability cluster, the term in which this node writes. */
   readonly term?: Term;
 }

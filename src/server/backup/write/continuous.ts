@@ -1,8 +1,8 @@
 /**
  * Keeps a repository up to date, and decides how long calls and removals wait for it.
  *
- * A timer starts points, captures of volumes and maintenance. A call that must be backed up before it is
- * answered starts a point at once with `save`, and concurrent calls share that point.
+ * A timer starts recovery points, captures of volumes and maintenance. A call that must be backed up before
+ * it is answered starts a point at once with `save`, and concurrent calls share that point.
  *
  * A repository can fail or hang, and that must not stop the server. So a wait ends after a few seconds
  * without progress, or at its deadline (deadlines.ts). No call waits while the repository is down. A failure
@@ -37,13 +37,17 @@ import { freeFullRepository, openSession } from './session.ts';
 const POINT_EVERY_MS = 5000;
 const MAINTAIN_EVERY_MS = 600_000;
 const RETRY_MS = 1000;
-/** A start that gives up serves a state that may be outdated, so it waits longer than a call. */
+/**
+ * How long a start waits for the comparison with the repository. After that it serves a state that may be
+ * outdated, so it waits longer than a call does.
+ */
 const START_WAIT_MS = 300_000;
 const POLL_MS = 250;
 
 /** After a failover of the database, or damage to the last point, the next session can continue at once. */
 const isTransient = (error: unknown): boolean => isDatabaseDown(error) || error instanceof FileDamage;
 
+/** The `Backup` of the process that writes the repository: a single server, or the leader of a cluster. */
 export class ContinuousBackup implements Backup {
   readonly #parts: ContinuousParts;
   readonly #child: CallProcess;
@@ -232,7 +236,7 @@ export class ContinuousBackup implements Backup {
         this.#maintenanceRetryMs = RETRY_MS;
       } catch (error) {
         const isDamage = error instanceof BackupError && error.code === 'damaged';
-        // If damage refuses an operator's request, the repository has not failed.
+        // Damage that prevents an operator's request does not count as a failure of the repository.
         if (!this.#isDown && !this.#isStopped && !this.#parts.isClosed() && !(now && isDamage)) {
           this.#maintenanceFailure = messageOf(error);
           this.#parts.log.error('the backup repository was not pruned', {
@@ -245,7 +249,10 @@ export class ContinuousBackup implements Backup {
     });
   }
 
-  /** Retries soon, because only a successful run ends the alert, which a brief outage should not prolong. */
+  /**
+   * Retries the maintenance soon, because only a successful run ends the alert, which a brief outage should
+   * not prolong.
+   */
   #retryMaintenance(): void {
     this.#nextMaintenance = performance.now() + this.#maintenanceRetryMs;
     this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
@@ -375,7 +382,8 @@ export class ContinuousBackup implements Backup {
 
   /**
    * Waits for the work, and returns whether it succeeded. Returns false if the repository fails, makes no
-   * progress for `idleMs`, or needs more than `limitMs`. With `needsSpace`, so does a nearly full data disk.
+   * progress for `idleMs`, or needs more than `limitMs`. With `needsSpace`, it also returns false if the data
+   * disk is nearly full.
    */
   async #wait(
     work: () => Promise<unknown>,

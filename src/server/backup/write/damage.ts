@@ -1,9 +1,10 @@
 /**
- * The damaged files of a repository, from when they are found until a snapshot has dealt with them.
+ * Tracks the damaged files of a backup repository, from when they are found until a snapshot has repaired
+ * them.
  *
- * One snapshot mends every kind of file. It stores all rows and small objects again, so the newest point
- * needs no earlier archive. It also asks for every copy that the server's rows and journal need. A copy that
- * exists is normally taken on trust, but one that is listed here is replaced from the server.
+ * One snapshot repairs every kind of file. It stores all rows and small objects again, so the newest recovery
+ * point needs no earlier archive. It also asks for every copy that the server's rows and journal need. A copy
+ * that exists is normally not checked, but one that is listed here is replaced from the server.
  *
  * An instance outlasts the sessions of its process.
  */
@@ -31,6 +32,7 @@ export interface CheckedChain {
   readonly snapshotDue: number;
 }
 
+/** The damaged files that this process has found, and the outcome of their repair. */
 export class KnownDamage {
   checked: CheckedChain | undefined;
   /** Whether the server may now have what the last snapshot lacks. */
@@ -38,7 +40,7 @@ export class KnownDamage {
   readonly #source: Pick<BackupSource, 'report'>;
   /** The files that wait for a snapshot. */
   readonly #due = new Set<string>();
-  /** The files that are still damaged. Those that only earlier points need can be needed again. */
+  /** The files that are still damaged. One that only earlier points need now may be needed again later. */
   readonly #damaged = new Map<string, 'superseded' | 'lost'>();
 
   constructor(source: Pick<BackupSource, 'report'>) {
@@ -53,7 +55,9 @@ export class KnownDamage {
     return this.#damaged.has(name);
   }
 
-  /** Notes a damaged or missing file. The check of the chain mends the identity file, without a snapshot. */
+  /**
+   * Records a damaged or missing file. The check of the chain repairs the identity file, without a snapshot.
+   */
   add(name: string): void {
     if (name === IDENTITY_FILE || this.#damaged.get(name) === 'superseded') return;
     this.#damaged.set(name, 'superseded');
@@ -69,7 +73,7 @@ export class KnownDamage {
     return this.due.some((name) => /^(?:points|snapshots)\//.test(name) && !precedes(name, snapshot));
   }
 
-  /** Reports the files that this snapshot and the points after it do not need. */
+  /** Reports as settled the files that neither this snapshot nor the points after it need. */
   settleBefore(snapshot: Point | undefined): void {
     this.settle(this.due.filter((name) => !isCopy(name) && precedes(name, snapshot)));
   }
@@ -82,8 +86,8 @@ export class KnownDamage {
 
   /**
    * Wraps the access, so that a damaged copy counts as absent, and a new copy replaces it. A log file is
-   * never lost, because a snapshot fails unless it has all entries. Their new file has another name if a
-   * restore has packed them into other blocks, and the old one is then superseded.
+   * never lost, because a snapshot fails unless it has all entries. The new file for those entries has
+   * another name if a restore has packed them into other blocks, and the old one is then superseded.
    */
   guard(access: RepositoryAccess): RepositoryAccess {
     return {

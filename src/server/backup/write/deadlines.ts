@@ -10,9 +10,9 @@ import { LEASE_MS } from '../../platform/database/nodes.ts';
 export type SaveWait = 'brief' | 'long';
 
 /**
- * On several nodes, calls wait this long for a leader that is silent or slow. It must outlast a change of
- * leader, which is not an outage. The new leader can be slow at first: in a rollout it also serves its
- * predecessor's calls.
+ * In a high-availability cluster, calls wait this long for a leader that is silent or slow. It must outlast a
+ * change of leader, which is not an outage. The new leader can be slow at first: in a rollout it also serves
+ * its predecessor's calls.
  */
 export const LEADER_WAIT_MS = 2 * LEASE_MS;
 export const LONG_WAIT_MS = 45_000;
@@ -23,7 +23,10 @@ export const STALL_MS = 5000;
 export const limitOf = (wait: SaveWait, briefMs: number): number =>
   wait === 'long' ? LONG_WAIT_MS : briefMs;
 
-/** The changes whose wait has ended before they were saved. Each is known by a mark that only grows. */
+/**
+ * Tracks the changes that were not backed up before their callers' deadlines. Each is identified by a mark,
+ * which is a number that only increases.
+ */
 export class LateChanges {
   #overdue: bigint | undefined;
   #newest: bigint | undefined;

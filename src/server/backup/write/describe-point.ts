@@ -1,4 +1,7 @@
-/** Describes an instant as a point, and compares it with the point before. */
+/**
+ * Builds the summary of a new recovery point from a read snapshot of the database, and detects points that
+ * would add nothing to the previous one.
+ */
 
 import { randomUUID } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
@@ -9,8 +12,8 @@ const IDLE_MS = 60_000;
 const IDLE_CHANGES = 1000;
 
 /**
- * Returns the members that follow from the server and the instant. `before` is the point that it may
- * continue.
+ * Returns the fields of a point that depend on the server and the read snapshot. `before` is the previous
+ * point, if the new one may build on it.
  */
 export function describeInstant(
   source: BackupSource,
@@ -44,7 +47,7 @@ export function describeInstant(
   };
 }
 
-/** Whether a point has the same state as the one before, which is recent. */
+/** Whether a point can be skipped, because the previous one is recent and has the same state. */
 export async function addsNothing(point: Point, before: Point, source: BackupSource): Promise<boolean> {
   const state = ({ journal, clusters, staleClusters, isFinal, folder = '' }: Point) =>
     canonicalJson([journal, clusters, staleClusters, isFinal === true, folder]);
@@ -56,7 +59,10 @@ export async function addsNothing(point: Point, before: Point, source: BackupSou
   );
 }
 
-/** Nodes commit every second even when they are idle, but only to tables that are in no backup. */
+/**
+ * Whether all commits since the point are heartbeats. Nodes commit every second even when they are idle, but
+ * only to tables that are in no backup.
+ */
 async function hasOnlyHeartbeats({ position }: Point, source: BackupSource): Promise<boolean> {
   const changes = await source.store.changes(position, IDLE_CHANGES);
   return (

@@ -1,4 +1,7 @@
-/** Finishes the work of the continuous backup, for a stop or a hand-over. */
+/**
+ * Drains the continuous backup for a clean stop or a hand-over: captures the volumes, copies all pending
+ * content, and writes a recovery point that lacks nothing.
+ */
 
 import { assertDefined } from '../../../base/ids.ts';
 import { BLOCK_SIZE } from '../../../keys/volume-host/layout.ts';
@@ -31,7 +34,10 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, reason: 
   return Promise.race([work, aborted.promise]).finally(() => signal.removeEventListener('abort', giveUp));
 }
 
-/** If the repository hangs, its process is killed after a minute, and the work fails. */
+/**
+ * Creates a `BackupWriter`. If the repository hangs, its process is killed after a minute, and the work
+ * fails.
+ */
 export function drainingWriter(parts: DrainParts): BackupWriter {
   const run = <T>(work: (session: BackupSession) => Promise<T>) => parts.run(() => parts.open().then(work));
   const within = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
@@ -64,7 +70,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
     return point.pending.length === 0 ? point : writer.copied().then(write);
   }
 
-  /** Repeats until nothing is pending, because background work may add content during the copy. */
+  /** Writes points until nothing is pending, because background work may add content during the copy. */
   async function writeLastPoint(session: BackupSession, isFinal: boolean): Promise<Point> {
     const point = await writeWithContent(session, { isFinal });
     return point.pending.length === 0 ? point : writeLastPoint(session, isFinal);

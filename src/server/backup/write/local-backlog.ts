@@ -1,4 +1,7 @@
-/** The backlog of a store that has one server. It counts commits in memory, and lists new keys in a file. */
+/**
+ * Implements `Backlog` for a single server. The backlog tracks the commits and new keys that are not backed
+ * up yet. Here commits are counted in memory, and new keys are listed in a file.
+ */
 
 import { existsSync, readFileSync } from 'node:fs';
 import { unsavedKeysPath } from '../../../base/files/data-files.ts';
@@ -16,6 +19,7 @@ interface UnsavedKey {
   readonly isInHsm: boolean;
 }
 
+/** Counts the commits since the last recovery point, and keeps the list of new keys across restarts. */
 export class LocalBacklog implements Backlog {
   readonly store: Store;
   readonly keys = new Map<string, UnsavedKey>();

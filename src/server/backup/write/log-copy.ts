@@ -1,9 +1,9 @@
 /**
- * Copies the journal's blocks into a repository, without decompressing them.
+ * Copies the audit log's blocks into a repository, without decompressing them.
  *
- * A point has the blocks that were numbered since the point before. A snapshot must outlive those points, so
- * it names log files that hold the whole journal. It shares them with the snapshot before it, and adds files
- * only for later entries.
+ * A recovery point has the blocks that were numbered since the point before. A snapshot must outlive those
+ * points, so it names log files that hold the whole journal. It shares them with the snapshot before it, and
+ * adds files only for later entries.
  *
  * The name of a log file contains the hash of its content. A lost server and its successor have different
  * events at the same indexes, and so neither can ever use a file of the other by mistake.
@@ -37,7 +37,7 @@ export interface CutParts {
   readonly authenticator: LogAuthenticator;
 }
 
-/** Reads rows and journal at one instant. */
+/** Opens a read snapshot of the rows and the journal, both at the same instant. */
 export async function cutInstant({ store, journal, authenticator }: CutParts): Promise<Instant> {
   await journal.catchUp();
   const { rows: cut, journal: stored } = await store.cut();
@@ -62,7 +62,10 @@ export async function cutInstant({ store, journal, authenticator }: CutParts): P
   }
 }
 
-/** Numbered entries never change, so they need not be read in the transaction of the cut. */
+/**
+ * Yields the blocks of a range of entries. Numbered entries never change, so they need not be read from the
+ * read snapshot.
+ */
 async function* readBlocks(
   journal: CutParts['journal'],
   from: number,
@@ -132,7 +135,10 @@ async function findEarlierFiles(
   return { files, isTrusted: isRetained && (await eventAt(journal, size - 1)) === lastEvent };
 }
 
-/** The blocks are read twice, because the name is needed first, and a file can be too large for memory. */
+/**
+ * Writes one log file, and returns its path. The blocks are read twice, because the name is needed first, and
+ * a file can be too large for memory.
+ */
 async function writeLogFile(repository: RepositoryAccess, instant: Instant, first: number, end: number) {
   const digest = createHash('sha256');
   for await (const frame of instant.frames(first, end)) digest.update(frame);

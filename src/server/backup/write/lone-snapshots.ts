@@ -1,4 +1,7 @@
-/** Writes lone snapshots in the background, one at a time. Each is a repository with a single point. */
+/**
+ * Writes on-demand backups (`lockholm backup create`) in the background, one at a time. Each is a complete
+ * repository with a single recovery point and its snapshot.
+ */
 
 import { existsSync } from 'node:fs';
 import { lstat, realpath, rename, stat } from 'node:fs/promises';
@@ -36,12 +39,13 @@ import { capturedTimes } from '../volumes/captures.ts';
 import { PointWriter } from './point-writer.ts';
 import type { BackupSource } from './source.ts';
 
-/** A snapshot gets its name only when it is complete. */
+/** Returns the temporary path of a backup. It is renamed only when it is complete. */
 const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.partial`;
 
 /** The settings that limit where a snapshot is written. */
 export type TargetBounds = Pick<Settings, 'onDemandBackups' | 'seal'>;
 
+/** Starts on-demand backups, tracks the running one, and records the outcome of each. */
 export class LoneSnapshots {
   readonly #source: BackupSource;
   readonly #events: EventParts;
@@ -102,7 +106,7 @@ export class LoneSnapshots {
     while (running && running === this.#running && !giveUp()) await delay(1000, undefined, { ref: false });
   }
 
-  /** Settles the records of snapshots that a kill interrupted. */
+  /** Records the outcome of on-demand backups that a crash interrupted. */
   async recover(): Promise<void> {
     const { rows } = this.#source;
     const records = await listBackups(rows);

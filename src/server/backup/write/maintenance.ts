@@ -1,5 +1,6 @@
 /**
- * The upkeep of a repository during a session: it takes the snapshots that are due, and prunes old points.
+ * Maintains a backup repository: repairs damage, takes the snapshots that are due, prunes old recovery
+ * points, and frees space if the repository is full.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -31,7 +32,7 @@ import {
 import type { BackupSource } from './source.ts';
 import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 
-/** What a session knows about its repository. It changes as points are written. */
+/** What a session (session.ts) caches about its repository. It changes as points are written. */
 export interface SessionState {
   snapshots: readonly KnownSnapshot[];
   /** Whether content could not be copied since the last snapshot began. */
@@ -41,7 +42,7 @@ export interface SessionState {
    * that this snapshot needs.
    */
   isSuccessor: boolean;
-  /** The damage that the last attempt to prune has met. */
+  /** The damage that the last attempt to prune encountered. */
   obstacle?: { readonly attempt: string; readonly reason: string } | undefined;
 }
 
@@ -82,7 +83,8 @@ export async function maintain(
   if (parts.state.isSuccessor) parts.pruner.repository.rereadRemovals();
   const run = () =>
     now ? pruneNow(parts, writePoint, allowsIncomplete) : pruneByRetention(parts, writePoint);
-  // If pruning meets damage, the second run mends it first. What remains is no failure of the repository.
+  // If pruning finds damage, the second run repairs it first. Damage that remains does not count as a failure
+  // of the repository.
   await run()
     .catch((error: unknown) => (error instanceof FileDamage ? run() : Promise.reject(error)))
     .catch((error: unknown) => {
@@ -91,7 +93,8 @@ export async function maintain(
 }
 
 /**
- * Begins a new chain if the newest point cannot be restored. It waits for no volume and no earlier content.
+ * Begins a new chain if the newest point cannot be restored. It does not wait for volumes or for the content
+ * of earlier points.
  */
 async function mendChain(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
   const { id, source, pruner, writer, state, damage } = parts;
@@ -133,7 +136,7 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   await captureVolumes(parts, writePoint, isDue);
   if (isDue) await takeSnapshot(parts, writePoint);
   const kept = await findFirstToKeep(parts);
-  // Each attempt reads a whole snapshot, and would meet the same damage.
+  // Each attempt reads a whole snapshot, and would find the same damage.
   if (kept !== undefined && state.obstacle?.attempt !== attemptOf(parts, kept))
     await pruneBefore(parts, kept).then(() => parts.reserve.resume(), ignoreCorruption);
   if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
@@ -181,9 +184,9 @@ async function renewSnapshot(parts: MaintenanceParts, writePoint: WritePoint, al
 }
 
 /**
- * After a rekey, the last complete point and the newest may not fit together. This removes the content that
- * only the former needs, but only if the newest snapshot lacks nothing but space, and would then fit. Returns
- * whether it did.
+ * Frees space for the newest snapshot, and returns whether it did. After a re-encryption, the last complete
+ * point and the newest may not fit together. This function removes the content that only the older point
+ * needs. It does so only if the newest snapshot is incomplete solely for lack of space, and would then fit.
  */
 async function makeSpaceForNewest(parts: MaintenanceParts): Promise<boolean> {
   const { state, reserve, pruner } = parts;
@@ -204,7 +207,7 @@ async function replaceLastComplete(parts: MaintenanceParts, writePoint: WritePoi
   return unread;
 }
 
-/** Keeps only a new snapshot. */
+/** Takes a new snapshot, and prunes everything before it. */
 async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsIncomplete: boolean) {
   const { source, state, reserve } = parts;
   requireIntactDatabase(source);
@@ -254,8 +257,9 @@ export async function freeSpace(parts: PruningParts, now: boolean, allowsIncompl
 }
 
 /**
- * While content is behind, no snapshot is taken, so the retention cannot prune the last complete one. Once
- * the last complete point is past the retention, this removes what was overwritten or deleted before it.
+ * Removes content that was overwritten or deleted before the last complete point, once that point is past the
+ * retention. Normal pruning cannot do that while content is being skipped, because no new snapshot is taken
+ * then.
  */
 async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
   const { source, days, guard, state } = parts;
@@ -267,7 +271,10 @@ async function removeExpiredContent(parts: PruningParts): Promise<boolean> {
   return thin(parts, base, { onlyComplete: true, until });
 }
 
-/** Like `removeSuperseded`. The record changes last, because the data's disk may be full too. */
+/**
+ * Runs `removeSuperseded`, and records that earlier points are incomplete. The record changes last, because
+ * the data's disk may be full too.
+ */
 async function thin(parts: PruningParts, base: Point, options: Omit<SupersededOptions, 'requireSoleWriter'>) {
   const {
     source,
@@ -358,7 +365,7 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
 async function findFirstToKeep(parts: PruningParts): Promise<Point | undefined> {
   const { id, source, days, guard, pruner, state } = parts;
   if (source.store.damage() !== undefined) return undefined;
-  // The snapshot may have taken days, and the guard would take an old reading for a jump of the clock.
+  // The snapshot may have taken days, and the clock guard would mistake an old reading for a clock jump.
   const time = source.clock.now();
   if ((await guard.check(time)) !== undefined || needsAllPoints(parts)) return undefined;
   const first = await firstRetained(pruner.repository);

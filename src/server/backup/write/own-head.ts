@@ -1,12 +1,12 @@
 /**
- * Compares a server with the newest point of its repository.
+ * Detects a rollback, by comparing a server with the newest recovery point of its repository.
  *
  * A server whose disk was rolled back, or that another has replaced, lacks changes that the repository has.
- * If it wrote on, it would bury those changes, and revoked rights would work again. So a session opens only
- * if the server has everything in the repository's newest point (`readOwnHead`).
+ * If it continued to write, it would bury those changes, and revoked permissions would work again. So a
+ * session opens only if the server has everything in the repository's newest point (`readOwnHead`).
  *
- * If that point is damaged, the one before it is compared. That gives an attacker nothing, who could as well
- * remove the point.
+ * If that point is damaged, the one before it is compared. An attacker gains nothing from this, because one
+ * who can damage the point can also remove it.
  */
 
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
@@ -51,8 +51,8 @@ export interface SessionParts extends RepositoryPlace {
 type Relation = 'current' | 'former' | 'unknown';
 
 /**
- * `number` is the number of the point in question. It can come from a successor only if it is not before this
- * server's first point.
+ * Returns the server's relation to the repository `id`, for the point `number`. That point can come from a
+ * successor only if it is not before this server's first point.
  */
 async function relationTo(id: string, number: number, source: BackupSource): Promise<Relation> {
   const record = await getBackup(source.rows, id);
@@ -62,8 +62,8 @@ async function relationTo(id: string, number: number, source: BackupSource): Pro
 }
 
 /**
- * Returns an error that causes no hold for a former repository, whose later history proves nothing about this
- * server.
+ * Returns the error for a point that the server cannot account for. For a former repository the error does
+ * not cause recovery mode, because that repository's later history proves nothing about this server.
  */
 const doubtAbout = (relation: Relation, message: string): BackupError =>
   relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
@@ -151,7 +151,7 @@ export async function hasPoint(
   if (BigInt(point.summary.position) > BigInt(position)) return false;
   if (size <= log.first) return true;
   // An old copy of the store may have grown to the same size with other events. If the point's records are
-  // damaged, its summary must do.
+  // damaged, only its summary is compared.
   const missing = new Set(await unnumberedOf(repository, point).catch(ignoreDamage));
   for (const { id } of log.unnumbered ?? []) missing.delete(id);
   for await (const { id, index } of log.read(size - 1)) {
@@ -190,7 +190,7 @@ export async function readOwnHead(repository: Repository, parts: SessionParts) {
   const isAuthentic = !isOfEarlierSeal(head.summary, source);
   if (await isOwnPast(repository, head, parts)) {
     if (isAuthentic) await refuseCopiedFolder(head.summary, source);
-    // A damaged point is taken for this server's own only in a repository that it has been writing.
+    // A damaged point is accepted as this server's own only in a repository that it has been writing.
     if (damaged[0] !== undefined && (await relationTo(id, pointNumberOf(damaged[0]), source)) !== 'current')
       throw new BackupError(
         'damaged',

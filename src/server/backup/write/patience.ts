@@ -1,4 +1,4 @@
-/** Retries reads from the bucket or the volume host while those are down. */
+/** Retries a backup's reads from the object bucket or the volume host while those are unavailable. */
 
 import { retry } from '../../../base/scheduling/retry.ts';
 import { VolumeError } from '../../../keys/volume-host/errors.ts';
@@ -11,7 +11,8 @@ export type Patiently = <T>(work: () => Promise<T>) => Promise<T>;
 
 /**
  * Returns a function that retries work until the bucket or the volume host is back. Failing instead would
- * count as an outage of the repository, and new KMS keys would be refused. A lone snapshot does not retry.
+ * count as an outage of the repository, and new KMS keys would be refused. An on-demand backup does not
+ * retry.
  */
 export const patienceOf =
   (repository: Repository, isLone: boolean): Patiently =>

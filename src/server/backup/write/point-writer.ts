@@ -1,8 +1,9 @@
 /**
- * Appends points to a repository. A point has the rows and journal entries that changed since the previous
- * point. A snapshot has all of them, so that a restore need not start from the first point.
+ * Appends recovery points to a backup repository. Each has the rows and journal entries that changed since
+ * the previous recovery point. A snapshot has all of them, so that a restore need not start from the first
+ * point.
  *
- * Calls that change keys or rights wait for the next point, so a large object must not delay it. A point
+ * Calls that change keys or permissions wait for the next point, so a large object must not delay it. A point
  * therefore waits at most a second for the content that its rows name. It then lists that content as pending,
  * and the copy continues in the background. Snapshots are written there too, unless the point depends on one.
  *
@@ -63,6 +64,7 @@ export interface PointWriterParts {
   readonly lost?: () => void;
 }
 
+/** Writes the points and snapshots of one session, and tracks the copying of their content. */
 export class PointWriter {
   head: Archive<Point> | undefined;
   readonly shortfall: ShortfallCounter;
@@ -82,7 +84,10 @@ export class PointWriter {
     this.shortfall = new ShortfallCounter(this.#headOfThisSeal());
   }
 
-  /** A point of an earlier seal cannot be authenticated, so nothing is built on its content. */
+  /**
+   * Returns the last point, if the current seal wrote it. A point of an earlier seal cannot be authenticated,
+   * so nothing is built on its content.
+   */
   #headOfThisSeal(): Point | undefined {
     const point = this.head?.summary;
     return point && !isOfEarlierSeal(point, this.#parts.source) ? point : undefined;
@@ -94,7 +99,8 @@ export class PointWriter {
   }
 
   /**
-   * Makes the next point begin a new chain. Calls then wait for its snapshot, since nothing else saves them.
+   * Makes the next point begin a new chain. Calls then wait for its snapshot, because no other archive can
+   * restore their changes.
    */
   breakChain(): void {
     this.#isChainBroken = true;
@@ -133,7 +139,10 @@ export class PointWriter {
     void this.#track(finish());
   }
 
-  /** Resolves when everything that was cut before this call has been copied, and rejects if that fails. */
+  /**
+   * Resolves when the content of all points begun before this call has been copied, and rejects if that
+   * fails.
+   */
   async copied(): Promise<void> {
     await Promise.all(this.#work);
   }
@@ -146,18 +155,20 @@ export class PointWriter {
     return this.#checkNotReplaced({ number: this.lastNumber + 1, timeline: this.#parts.source.timeline() });
   }
 
-  /** Ends all reads of the database, which would delay erasures. Work that still needs them fails. */
+  /**
+   * Closes all read snapshots of the database, which would delay erasures. Work that still needs them fails.
+   */
   releaseDatabase(): void {
     for (const cut of this.#cuts) void this.#release(cut);
   }
 
   /**
-   * Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See
+   * Writes a point. Resolves when the current rows are durable in the repository. Calls MUST NOT overlap. See
    * `Point.isFinal`.
    */
   async write(withSnapshot: boolean, isFinal = false): Promise<Point> {
-    // Register the work before the cut. Otherwise content could be removed after the cut, without waiting for
-    // its copy.
+    // Register the work before taking the read snapshot. Otherwise content that the snapshot refers to could
+    // be removed before it is copied.
     const background: Promise<unknown>[] = [];
     const written = Promise.resolve().then(() =>
       this.#write(withSnapshot, isFinal, (work) => {
@@ -221,7 +232,7 @@ export class PointWriter {
   /**
    * Reads rows and journal at one instant, and then backs up the HSMs. In that order, the images have every
    * key that the rows name. If a key store's password changes in between, the rows could lack the password
-   * that the images expect, so the cut is repeated.
+   * that the images expect, so both steps are repeated.
    */
   async #cut(renew: boolean): Promise<Instant & { readonly point: Point }> {
     const { source, repository, id, isLone, damage } = this.#parts;
@@ -292,8 +303,8 @@ export class PointWriter {
     if ((await repository.size(name)) === undefined) return;
     const { summary } = await openAuthentic<Point>(repository, name, source);
     if (summary.timeline === timeline) return;
-    // An attacker without the seal can copy a point from a former repository, so that must not cause a
-    // lasting hold.
+    // An attacker without the seal can copy a point from a former repository, so that must not persist
+    // recovery mode.
     if (summary.repository !== this.#parts.id)
       throw new BackupError('behind', `${name} belongs to another repository: check --backup`);
     throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
@@ -317,8 +328,9 @@ export class PointWriter {
   }
 
   /**
-   * If the database is corrupt, this rejects with StoreError `corrupt`, and restores keep using the last good
-   * snapshot. Only a snapshot that begins a chain is published anyway, since later changes depend on it.
+   * Writes and verifies a snapshot. If the database is corrupt, this rejects with StoreError `corrupt`, and
+   * restores keep using the last good snapshot. Only a snapshot that begins a chain is published anyway,
+   * since later changes depend on it.
    */
   async #writeSnapshot(point: Point, instant: Instant): Promise<Archive<Point>> {
     const { repository, source } = this.#parts;
@@ -346,7 +358,10 @@ export class PointWriter {
     ).catch(this.#noteDamage);
   }
 
-  /** The content of a damaged archive cannot be listed. The snapshot of the new chain copies it instead. */
+  /**
+   * Handles a damaged archive, whose content cannot be listed. It begins a new chain, whose snapshot copies
+   * that content instead.
+   */
   readonly #noteDamage = (error: unknown): void => {
     const { damage } = this.#parts;
     if (!(error instanceof FileDamage) || damage === undefined) throw error;
@@ -374,11 +389,11 @@ export class PointWriter {
   }
 
   async #release(cut: StoreCut): Promise<void> {
-    // This fails only if the store is closed, which ends the cut too.
+    // This fails only if the store is closed, which ends the read snapshot too.
     if (this.#cuts.delete(cut)) await cut.close().catch(() => undefined);
   }
 
-  /** Failed work stays registered, so that `copied` keeps rejecting. */
+  /** Registers background work. Failed work stays registered, so that `copied` keeps rejecting. */
   #track<T>(work: Promise<T>): Promise<T> {
     this.#work.add(work);
     work.then(

@@ -1,4 +1,7 @@
-/** Explains why pruning has stopped, and what the operator can do. */
+/**
+ * Decides when damage must stop the pruning of a backup repository, and builds the messages that explain the
+ * reason and the next step to the operator.
+ */
 
 import { printable } from '../../../base/text/printable.ts';
 import { BackupError } from '../errors.ts';
@@ -61,7 +64,7 @@ export function requireIntactDatabase({ store }: Pick<BackupSource, 'store'>): v
     throw new BackupError('damaged', `${CORRUPT}, so nothing is pruned: lockholm status shows the next step`);
 }
 
-/** Rejects with BackupError if a key or another deciding row is missing or outdated. */
+/** Rejects with BackupError if a key or another row that authorization depends on is missing or outdated. */
 export async function requireCurrentRows(
   source: Pick<BackupSource, 'compareRows' | 'hasRefusedRows'>,
 ): Promise<void> {
@@ -84,7 +87,10 @@ export const nothingPruned = (reason: string): BackupError =>
       `restore or delete the rest, or discard it with ${ALLOW_INCOMPLETE}`,
   );
 
-/** Returns the error for an incomplete snapshot, after the last complete point has made way for it. */
+/**
+ * Returns the error for an incomplete snapshot, after content of the last complete point was removed to make
+ * space for it.
+ */
 export function noCompletePoint(newest: KnownSnapshot | undefined): BackupError {
   const reason = newest?.skipped
     ? 'the new snapshot still does not fit. Add space'

@@ -1,4 +1,7 @@
-/** Removes the points before a complete snapshot, and the files that only they need. */
+/**
+ * Prunes a backup repository: removes the recovery points before a complete snapshot, and the files that only
+ * those points need.
+ */
 
 import { assertDefined } from '../../../base/ids.ts';
 import { findAbsentIndexes } from '../copies/walk.ts';
@@ -33,8 +36,8 @@ const UNUSED_AT_ONCE = 10_000;
 
 export interface KnownSnapshot extends Point, Omit<ContentSummary, 'lost'> {
   /**
-   * See `ContentSummary.lost`. A failed verification counts as one more loss. Undefined while the content is
-   * being copied.
+   * The number of lost items. See `ContentSummary.lost`. A failed verification counts as one more loss.
+   * Undefined while the content is being copied.
    */
   readonly lost: number | undefined;
   /** The bytes of its rows and small objects, which a new snapshot stores again. */
@@ -49,10 +52,10 @@ export const listSnapshots = (repository: Repository, source: BackupSource) =>
   readSnapshots(repository, (name) => openAuthentic(repository, name, source), Infinity);
 
 /**
- * Like `listSnapshots`, for those before the point `before` that an earlier seal wrote. The key of their MACs
- * is gone, so they MUST only be used to prune the points before them. A forger gains nothing from that,
- * because it could itself remove such files, or put them back. In a bucket they are encrypted too, so none
- * is returned.
+ * Like `listSnapshots`, for the snapshots before the point `before` that were written under an earlier seal.
+ * The key of their MACs is gone, so they MUST only be used to prune the points before them. An attacker who
+ * forges them gains nothing from that, because the attacker could also remove such files, or put them back.
+ * In a bucket they are encrypted too, so none is returned.
  */
 export async function listSnapshotsOfEarlierSeals(
   repository: Repository,
@@ -100,6 +103,7 @@ export async function requireSoleWriter(
   if (end > endName(writer.lastNumber)) throw changedPoints();
 }
 
+/** Removes old points and unused copies, while the writer continues to add points. */
 export class Pruner {
   /** The writer MUST use this access. It records which copies new points use, so that pruning keeps those. */
   readonly repository: RepositoryAccess;
@@ -129,7 +133,8 @@ export class Pruner {
 
   /**
    * Drops everything before `kept`. It can be interrupted at any step, and repeated. Calls MUST NOT overlap.
-   * Rejects with FileDamage if it cannot tell that the rest is enough, or which copies the rest needs.
+   * Rejects with FileDamage if damage prevents it from verifying `kept`, or from listing the copies that the
+   * remaining points need.
    */
   async prune(kept: Point, writer: Pick<PointWriter, 'copied' | 'head' | 'lastNumber'>): Promise<void> {
     const { repository } = this;

@@ -6,8 +6,8 @@ import type { BackupSource } from './source.ts';
 const IMAGE_COPY = /^clusters\/\d{12}-backup-\w+$/;
 
 /**
- * Copies the images of HSMs on other machines for the point `number`. A lone snapshot skips them: those HSMs
- * survive the loss of the server, and a tenant could not restore from it.
+ * Copies the images of HSMs on other machines for the recovery point `number`. An on-demand backup skips
+ * them: those HSMs survive the loss of the server, and a tenant could not restore from it.
  */
 export function takeRemoteImages(
   source: BackupSource,
@@ -15,8 +15,8 @@ export function takeRemoteImages(
   clusters: Point['clusters'],
   number: number,
 ): Promise<Point['clusters']> {
-  // Keep these images across a rotation of the seal, because that of a lost machine cannot be made again.
-  // The head cannot be authenticated then, but the tenant's secrets authenticate each image.
+  // Keep these images across a rotation of the seal, because the image of a lost machine cannot be made
+  // again. The last point cannot be authenticated then, but the tenant's secrets authenticate each image.
   const known = clusters.filter(({ remote, copy }) => remote && IMAGE_COPY.test(copy));
   return source.clusters.takeRemote(known, async (image, bytes) => {
     const copy = numberedName('clusters', number, image.backupId);

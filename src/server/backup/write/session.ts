@@ -1,9 +1,10 @@
 /**
- * A session is the use of a repository, from opening it until the first failure. It opens only if the server
- * is not behind the repository (own-head.ts).
+ * Opens backup sessions. A session is the use of a repository, from opening it until the first failure. It
+ * opens only if the server is not behind the repository (own-head.ts).
  *
- * An open session writes points, takes a snapshot every day, and prunes what is past the retention. It caches
- * what the repository contains. After a failure that may be wrong, so continuous.ts opens a new session.
+ * An open session writes recovery points, takes a snapshot every day, and prunes what is past the retention.
+ * It caches what the repository contains. After a failure the cache may be wrong, so continuous.ts opens a
+ * new session.
  */
 
 import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
@@ -49,7 +50,7 @@ export interface BackupSession {
   canCatchUp(): Promise<boolean>;
 }
 
-/** Rejects like `readOwnHead`. */
+/** Opens a session. Rejects like `readOwnHead`. */
 export async function openSession(
   parts: SessionParts,
   access: RepositoryAccess,
@@ -118,7 +119,10 @@ export async function openSession(
   };
 }
 
-/** It leaves space for two snapshots, as `canCatchUp` does. A bucket does not report its free space. */
+/**
+ * Returns the bytes that bulk work may add. It leaves space for two snapshots, as `canCatchUp` does. A bucket
+ * does not report its free space.
+ */
 async function measureForBulkWork({ writer, pruner, state, isInBucket }: MaintenanceParts): Promise<number> {
   await writer.copied();
   if (isInBucket) return Number.MAX_SAFE_INTEGER;

@@ -1,6 +1,7 @@
 /**
- * Sums the content that was skipped for lack of space. Each point carries the sum, so it survives a restart.
- * The content catches up with a snapshot, which names all content that is still needed.
+ * Tracks the shortfall: the content that was not backed up, because the repository was full. Each recovery
+ * point stores the sum, so it survives a restart. The next snapshot that fits ends the shortfall, because a
+ * snapshot copies all content that is still needed.
  */
 
 import type { BytesByAccount, Point, Shortfall } from '../repository/point.ts';
@@ -26,6 +27,7 @@ export function withSkipped(
   };
 }
 
+/** Keeps the current shortfall up to date as points and snapshots finish. */
 export class ShortfallCounter {
   current: Shortfall | undefined;
   /** The number of the last snapshot that was begun, and what was skipped after it. */
@@ -39,7 +41,9 @@ export class ShortfallCounter {
     this.#snapshot = { number };
   }
 
-  /** Counts the finished content of a point or a snapshot. That of a snapshot replaces all earlier counts. */
+  /**
+   * Adds what was skipped for a finished point or snapshot. A snapshot's count replaces all earlier counts.
+   */
   count({ number, time }: Point, isSnapshot: boolean, skipped: BytesByAccount | undefined): void {
     const snapshot = this.#snapshot;
     if (isSnapshot && snapshot?.number === number) {

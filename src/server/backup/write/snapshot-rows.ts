@@ -6,10 +6,11 @@
  * hides rows without an error. So three independent checks must pass:
  *
  * 1. The database's structure is intact. This is checked after the scan, to cover damage during the scan.
- * 2. No table has fewer rows than the ledger counts in the same cut. This also finds rows that vanished from
- *    an intact database, for example after a `REINDEX` by hand. Tables of deciding rows are left out.
- * 3. The deciding rows agree with the journal. This reads the current rows instead of the cut. If a row was
- *    put back in between, the next recovery point has it.
+ * 2. No table has fewer rows than the usage ledger counts in the same read snapshot. This also finds rows
+ *    that vanished from an intact database, for example after a `REINDEX` by hand. This check skips the
+ *    tables that authorization depends on.
+ * 3. The rows that authorization depends on agree with the audit log. This reads the current rows instead of
+ *    the read snapshot. If a row was put back in between, the next recovery point has it.
  */
 
 import { sumRowCounts } from '../../platform/database/charges.ts';
@@ -44,7 +45,10 @@ export async function writeSnapshotRows(
   return !source.hasRefusedRows();
 }
 
-/** The ledger omits the rows that no account pays for, so a table may have more rows than it counts. */
+/**
+ * Whether no table has fewer rows than the ledger counts. The ledger omits the rows that no account pays for,
+ * so a table may have more rows than it counts.
+ */
 function hasCountedRows(
   found: ReadonlyMap<string, number>,
   ledger: readonly LedgerEntry[],

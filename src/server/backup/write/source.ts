@@ -1,4 +1,7 @@
-/** What a backup reads from a running server, and how it writes one instant of it. */
+/**
+ * Defines `BackupSource`, the parts of a running server that a backup reads, and writes the rows of a read
+ * snapshot to an archive.
+ */
 
 import type { Clock } from '../../../base/clock.ts';
 import type { Tiles } from '../../log-tree/tree/tiles.ts';
@@ -38,7 +41,7 @@ export interface BackupSource extends Tables {
   readonly bucket?: Pick<ContentBucket, 'locate'> | undefined;
   readonly deployment: BackupDeployment;
   /**
-   * Whether the server has a repository. If not, captures last only as long as a lone snapshot is being
+   * Whether the server has a repository. If not, captures last only as long as an on-demand backup is being
    * written.
    */
   readonly isContinuous: boolean;
@@ -48,11 +51,16 @@ export interface BackupSource extends Tables {
   readonly passwordChanges: () => number;
   /** See `Point.timeline`. */
   readonly timeline: () => string;
-  /** Whether a row contradicts the journal. An old point may have the only copy of its right state. */
+  /**
+   * Whether a row contradicts the journal. An old recovery point may have the only copy of its right state.
+   */
   readonly hasRefusedRows: () => boolean;
-  /** Compares all deciding rows with the journal, so that `hasRefusedRows` covers unread rows too. */
+  /**
+   * Compares all rows that authorization depends on against the audit log, so that `hasRefusedRows` covers
+   * unread rows too.
+   */
   readonly compareRows: () => Promise<unknown>;
-  /** Called for all damage that a writer meets. It MUST NOT throw. */
+  /** Called for all damage that a writer finds. It MUST NOT throw. */
   readonly report: (finding: Finding) => void;
 }
 
@@ -65,7 +73,7 @@ export interface SealedSource {
 /**
  * The rows and the journal at one instant. The two agree: the rows have the change of every entry, and every
  * change has its event, either in the journal or among the unnumbered events. The journal can still be read
- * after the cut is closed.
+ * after the read snapshot (`cut`) is closed.
  */
 export interface Instant {
   readonly cut: StoreCut;
@@ -102,16 +110,20 @@ export async function writeRows(
 }
 
 /**
- * A changed row that cannot be read (`StoreCut.next`) is stored as damaged if it names content, so that a
- * restore reports the loss. Any other keeps its last state in the backup, because a start may need it. If
- * that row is deciding, the restored journal shows that the state is old.
+ * Whether a row belongs in the backup. A changed row that cannot be read (`StoreCut.next`) is stored as
+ * damaged if it names content, so that a restore reports the loss. Any other keeps its last state in the
+ * backup, because a start may need it. If authorization depends on that row, the restored journal shows that
+ * the state is old.
  */
 function isCopied({ version, content, mac }: Row, table: Table<object> | undefined): boolean {
   const isUnreadable = version > 0 && content.length === 0 && mac.length === 0;
   return table?.backup !== 'never' && !(isUnreadable && table?.files === 'none');
 }
 
-/** Returns undefined for an unknown table, because damage can hit the name of a row's table too. */
+/**
+ * Returns a table's definition, or undefined for an unknown table, because damage can hit the name of a row's
+ * table too.
+ */
 export function findTable(
   { tableNamed }: Pick<Tables, 'tableNamed'>,
   name: string,

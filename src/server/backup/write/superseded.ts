@@ -1,7 +1,8 @@
 /**
- * Frees space without a new snapshot, which would need space itself. It removes the objects that were
- * overwritten or deleted before some point. That point and all later ones keep their content. Earlier points
- * keep their rows, and are incomplete until a snapshot allows them to be pruned.
+ * Frees space in a full backup repository without taking a new snapshot, which would need space itself. It
+ * removes the objects that were overwritten or deleted before some recovery point. That point and all later
+ * ones keep their content. Earlier points keep their rows, and are incomplete until a snapshot allows them to
+ * be pruned.
  */
 
 import { hash } from 'node:crypto';
@@ -27,9 +28,8 @@ import { type BackupSource, findTable } from './source.ts';
 const placeOf = (path: string, offset: number): string => fingerprintOf(`${path} ${offset}`).toString(36);
 
 /**
- * Follows the points after a snapshot, and returns the number of the last one. It adds the places of that
- * point's content to `needed`.
- * With `onlyComplete`, it stops before the first point that lacks content.
+ * Follows the points after a snapshot, and returns the number of the last one. It adds the locations of that
+ * point's content to `needed`. With `onlyComplete`, it stops before the first point that lacks content.
  */
 async function followPoints(
   repository: RepositoryAccess,
@@ -40,7 +40,7 @@ async function followPoints(
 ) {
   const open = <Summary>(name: string) =>
     openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
-  // Each state of a row is numbered, so that none is taken for a repetition.
+  // Each state of a row is numbered, so that none is dropped as a duplicate.
   await using states = new SpilledPairs(source.data);
   let archive = await openAuthentic<Point>(repository, snapshotName(snapshot), source);
   // The clock may have been set back, so the last point need not have the latest time.
@@ -73,7 +73,7 @@ async function followPoints(
 
 export interface SupersededOptions {
   readonly onlyComplete: boolean;
-  /** If set, nothing is removed unless the kept point and those before it are at most as new as this time. */
+  /** If set, nothing is removed unless the kept point and those before it were all written by this time. */
   readonly until?: number;
   /** If set, nothing is removed unless that frees at least this many bytes. */
   readonly minBytes?: number;
@@ -81,8 +81,8 @@ export interface SupersededOptions {
 }
 
 /**
- * Keeps the content of the last complete point after `snapshot`, or without `onlyComplete` of the newest.
- * Returns whether it removed anything.
+ * Removes superseded content, and returns whether there was any. It keeps the content of the last complete
+ * point after `snapshot`. Without `onlyComplete`, it keeps the content of the newest point instead.
  */
 export async function removeSuperseded(
   repository: RepositoryAccess,

@@ -1,10 +1,13 @@
-/** Finds the copies that no index names, in memory that does not grow with their number. */
+/**
+ * Finds the files in a backup repository that no content index refers to, so that pruning can remove them. It
+ * uses temporary files, so that its memory does not grow with the size of the repository.
+ */
 
 import { hash } from 'node:crypto';
 import { SpilledPairs, SpillFile } from '../../../base/files/spill-file.ts';
 import { withoutAlias } from '../repository/repository.ts';
 
-/** The used names are subtracted no sooner than at this many. */
+/** The minimum number of used names that are collected before they are subtracted. */
 const MIN_USED = 100_000;
 
 /** Returns 48 bits of the name's hash. A collision only keeps an unused copy for longer. */

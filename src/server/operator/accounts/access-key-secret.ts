@@ -1,4 +1,4 @@
-/** A new access key as its creation answers it: the only time that its secret is seen. */
+/** The form in which operator operations return a new access key. */
 
 import { accessKeyId, structure, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import type { NewAccessKey } from '../../platform/auth/access-keys.ts';

@@ -1,3 +1,9 @@
+/**
+ * The operator operation that recovers access to an account on a server with custodians. New root access keys
+ * are then encrypted to the account's recipient, an age public key. If the owner has lost that key too, the
+ * custodians can announce a new recipient.
+ */
+
 import { accountId, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { validationError } from '../../../base/errors.ts';
@@ -82,7 +88,10 @@ async function checkSuspension(rows: Rows, account: Account): Promise<readonly s
   ];
 }
 
-/** One operator can deactivate access keys, so approvers must learn of it. */
+/**
+ * Returns a warning for approvers if the account has inactive access keys. One operator alone can deactivate
+ * keys, and so keep the account from objecting.
+ */
 async function inactiveKeys(rows: Rows, account: string): Promise<readonly string[]> {
   const statuses: string[] = [];
   for await (const { value } of accessKeysOf(rows, account)) statuses.push(value.status);

@@ -1,6 +1,6 @@
 /**
- * The files that AWS SDKs and the `aws` command read (AWS SDKs and Tools reference guide, "Shared config and
- * credentials files").
+ * Formats the profile files that AWS SDKs and the `aws` command read (AWS SDKs and Tools reference guide,
+ * "Shared config and credentials files").
  */
 
 export interface ProfileKey {

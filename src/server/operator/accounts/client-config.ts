@@ -1,6 +1,6 @@
 /**
- * The file `config` in the data folder, which has the endpoint for AWS clients. Lockholm updates it while the
- * digest in its first line matches. An edited file belongs to the user, and is not changed.
+ * Writes the file `config` in the data folder, which has the endpoint for AWS clients. Lockholm updates it
+ * while the digest in its first line matches. An edited file belongs to the user, and is not changed.
  */
 import { hash } from 'node:crypto';
 import { join } from 'node:path';

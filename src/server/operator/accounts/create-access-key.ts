@@ -1,3 +1,8 @@
+/**
+ * The operator operation that creates a root access key. On a server with custodians, it needs their
+ * approval, and the key is encrypted to the account's age recipient, so that the operator never sees it.
+ */
+
 import { accountId, displayName, isoTime, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
 import { validationError } from '../../../base/errors.ts';
@@ -91,7 +96,10 @@ async function findRecipient({ rows, clock, clockGuard }: OperatorParts, account
   throw validationError(`Account ${account} has no age recipient to encrypt the key to. ${advice}`);
 }
 
-/** A thief who can act in the account can set its recipient, and would then receive the new key. */
+/**
+ * Rejects an unconfirmed recipient after a compromise. An attacker who can act in the account can set its
+ * recipient, and would then receive the new key.
+ */
 async function refuseThiefsRecipient(
   rows: Rows,
   id: string,

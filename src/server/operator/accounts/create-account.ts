@@ -1,3 +1,8 @@
+/**
+ * The operator operation that creates an account. On a server with custodians, it needs their approval, and
+ * the new access keys are encrypted to the owner's age recipient, so that the operator never sees them.
+ */
+
 import { accountId, displayName, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { encryptToRecipient } from '../../../base/crypto/age.ts';
 import { ServiceError, validationError } from '../../../base/errors.ts';

@@ -1,3 +1,5 @@
+/** Creates accounts on demand, for init files and for development mode (`--dev`). */
+
 import { type AccountId, FIRST_ACCOUNT, rootArn } from '../../../base/ids.ts';
 import { type Account, accountTable, getAccount } from '../../platform/auth/accounts.ts';
 import { ignoreConflict } from '../../platform/database/conflict.ts';

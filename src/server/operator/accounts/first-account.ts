@@ -1,7 +1,7 @@
 /**
- * The first account of a new data folder, with a root access key in files that AWS clients read. The secret
- * exists only in a reply of an engine and in that file. If the server ends between the two, the next start
- * creates another key. Files that the user removes are not created again.
+ * Creates the first account of a new data folder, with a root access key in files that AWS clients read. The
+ * secret exists only in the engine's reply and in the credentials file. If the server stops before it writes
+ * that file, the next start creates another key. Files that the user removes are not created again.
  */
 
 import { rename } from 'node:fs/promises';
@@ -61,8 +61,8 @@ export async function prepareClients(parts: FirstStartParts): Promise<void> {
 }
 
 /**
- * Creates the first account of several nodes. It has no access key, because a node's disk is no place for
- * one.
+ * Creates the first account of a high-availability cluster. It has no access key, because a node's disk must
+ * not store one.
  */
 export async function ensureFirstAccount(rows: Rows, events: EventParts): Promise<void> {
   if ((await hasRows(rows, accountTable, FIRST_ACCOUNT)) || (await getRules(rows)) !== undefined) return;

@@ -1,3 +1,8 @@
+/**
+ * The operator operation that returns the join code of an account. A new tenant compares it with the code
+ * computed from a join file (join-file.ts), to detect a file that was replaced on its way.
+ */
+
 import { accountId, structure, text } from '../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId } from '../../../base/ids.ts';
@@ -10,16 +15,16 @@ import { joinCodeOf } from './join-file.ts';
 import { type JoinInput, joinAddress, joinMembers } from './joining.ts';
 
 /**
- * Returns the code of the last join file that custodians approved for an account.
+ * Returns the verification code of the last join file (join-file.ts) that custodians approved for an account.
  *
  * Only an action that has run counts. A requester can write any account, address or CA into a request, and
  * the server finds that out only when the request is run. A code that came from the request would therefore
- * confirm the requester's lie.
+ * confirm the requester's false values.
  */
 export const getJoinCode = (parts: OperatorParts) =>
   operatorOperation({
     name: 'GetJoinCode',
-    /** `Endpoint` and `CaBundle` replace those of the file, for an owner who joins with its own. */
+    /** `Endpoint` and `CaBundle` replace those of the file, for an owner who joins with other values. */
     input: structure(
       { AccountId: accountId, Endpoint: joinMembers.Endpoint, CaBundle: joinMembers.CaBundle },
       ['Endpoint', 'CaBundle'],

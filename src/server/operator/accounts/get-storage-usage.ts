@@ -1,3 +1,8 @@
+/**
+ * The operator operations that report the storage usage of accounts, and that recount it. The figures come
+ * from the ledger, which counts the rows and bytes of each account and bucket.
+ */
+
 import {
   accountId,
   count,
@@ -58,7 +63,7 @@ const output = structure({
   ),
 });
 
-/** Reads the ledger. */
+/** Returns the storage usage and limits of accounts, from the usage ledger. */
 export const getStorageUsage = ({ rows, store, ledger }: OperatorParts) =>
   operatorOperation({
     name: 'GetStorageUsage',

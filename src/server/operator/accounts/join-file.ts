@@ -1,4 +1,7 @@
-/** The file with which a tenant joins a server: docs/internals/formats/join-file.md. */
+/**
+ * Defines the join file, which gives a new tenant the server's endpoint and CA, and the account's access
+ * keys: docs/internals/formats/join-file.md.
+ */
 
 import { hash } from 'node:crypto';
 import Type, { type Static } from 'typebox';
@@ -16,7 +19,10 @@ const accessKey = Type.Object(
   closed,
 );
 
-/** Values are copied into AWS's settings files, where a line break could add a `credential_process`. */
+/**
+ * The schema of a join file. Values are copied into AWS's configuration files, where a line break could add a
+ * `credential_process`.
+ */
 export const joinFileSchema = Type.Object(
   {
     format: Type.Literal(JOIN_FORMAT),
@@ -46,7 +52,7 @@ export function onlyCertificates(pem: string): string | undefined {
 }
 
 /**
- * Returns the join code, which commits to whose account a file is for and where its calls go: 128 bits in
+ * Returns the join code, which is a hash of the account, the recipient, the endpoint and the CA: 128 bits in
  * eight groups of hexadecimal digits. It is not secret. The requester of an account chooses its id, and so
  * could search for a collision with a shorter code. Throws if `ca` has a damaged certificate.
  */

@@ -1,7 +1,9 @@
 /**
- * The server writes the whole join file. Under custodians, the person who delivers it therefore cannot pair
- * the real access keys with an endpoint, a CA or a log key of their own. The join code (get-join-code.ts)
- * keeps that person from delivering another file.
+ * Builds the join file (join-file.ts) for a new account or access key.
+ *
+ * The server writes the whole file, and encrypts it if there are custodians. The person who delivers it
+ * therefore cannot pair the real access keys with an endpoint, a CA or a log key of their own. The join code
+ * (get-join-code.ts) keeps that person from delivering another file.
  */
 
 import { validationError } from '../../../base/errors.ts';

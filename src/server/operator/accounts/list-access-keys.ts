@@ -31,7 +31,10 @@ const listed = structure(
 
 const output = structure({ AccessKeys: listOf(listed) });
 
-/** Lists by account, then by age. Secrets cannot be listed, because only the engine can open them. */
+/**
+ * Lists access keys by account, then by age. Secrets cannot be listed, because only the engine can decrypt
+ * them.
+ */
 export const listAccessKeys = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'ListAccessKeys',

@@ -10,8 +10,8 @@ export const setStorageLimit = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'SetStorageLimit',
     /**
-     * `Limit` is in bytes. Without it, the default applies, or no limit with `Unlimited`, or the present one
-     * with `KeepLimit`. Without `Hsms`, that limit stays.
+     * `Limit` is in bytes. Without it, `Unlimited` removes the limit, `KeepLimit` keeps the present one, and
+     * otherwise the default applies. Without `Hsms`, the limit on HSMs is unchanged.
      */
     input: structure(
       {

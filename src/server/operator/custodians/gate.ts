@@ -1,5 +1,6 @@
 /**
- * Keeps one operator from acting alone on a server with custodians: docs/internals/decisions/approvals.md.
+ * Enforces multi-party approval. It keeps one operator from acting alone on a server with custodians:
+ * docs/internals/decisions/approvals.md.
  *
  * `enforceApproval` wraps every operator operation. If the operation's declaration requires approval, the
  * call must carry a request that a quorum has signed. The request must be unused, name this operation and
@@ -51,7 +52,10 @@ interface CoveredOperation extends EnforcingParts {
   readonly coverage: Exclude<OperatorOperation['approval'], 'none'>;
 }
 
-/** The journal would truncate a larger statement and signatures, and tenants could not verify them. */
+/**
+ * The maximum size of an approval. The journal would truncate a larger statement and signatures, and tenants
+ * could not verify them.
+ */
 const MAX_EVIDENCE_BYTES = 26 * 1024;
 export const signedFile = { type: 'string', max: 64 * 1024 } as const;
 
@@ -107,7 +111,10 @@ export function enforceApproval(
   return covered ? [guarded, requestOperation(covered)] : [guarded];
 }
 
-/** The pipeline copies an event to the accounts of its resources, so a change to an account must name one. */
+/**
+ * Wraps an operation so that its event reaches the logs of the affected tenants. The pipeline copies an event
+ * to the accounts of its resources, so a change to an account must name one.
+ */
 function withTenantLog(operation: OperatorOperation, rows: Rows): OperatorOperation {
   const log = tenantLogOf(operation.declaration);
   if (log !== 'all' && log !== 'account') return operation;
@@ -173,7 +180,7 @@ async function runApproved(
 }
 
 /**
- * Whether the request was spent on this very call, which needs no approval any more. That is so for a
+ * Whether the request was already used for this same call, which now needs no approval. That applies to a
  * promotion that was interrupted after its commit, and the operator must be able to complete it with the same
  * command.
  */
@@ -189,7 +196,8 @@ async function isRepetition(
 }
 
 /**
- * A request must be unspent, signed by the right people for this call, and still a true description of it.
+ * Verifies a signed request. It must be unused, signed by the right people for this call, and still describe
+ * the call's effects correctly.
  */
 async function checkRequest(
   covered: CoveredOperation,
@@ -225,7 +233,10 @@ async function checkRequest(
  */
 const voidTable = settingTable.as<{ readonly time: number }>();
 
-/** Rules that were changed and changed back have their former hash, but not their former time. */
+/**
+ * Hashes the state that a request is bound to. It includes the time of the last change of the rules, because
+ * rules that were changed and changed back have their former hash.
+ */
 const stateOf = ({ boundTo }: Description, stored: Stored<RulesRecord> | undefined): string =>
   hash('sha256', JSON.stringify([stored?.value.changed ?? 0, ...boundTo]));
 
@@ -318,7 +329,10 @@ function neededFor({ coverage }: CoveredOperation, stored: Stored<RulesRecord> |
   return coverage.newRules === undefined ? quorum : `${quorum}, and of everyone with a new key`;
 }
 
-/** A change of the rules during a call makes it run again, under the new rules. */
+/**
+ * Returns the commit condition that the rules are unchanged. If they change during a call, the call runs
+ * again under the new rules.
+ */
 const expectRules = (stored: Stored<RulesRecord> | undefined): RowsChange =>
   stored === undefined ? rulesTable.expectAbsent(RULES_ROW) : rulesTable.expect(stored);
 

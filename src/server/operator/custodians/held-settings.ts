@@ -1,6 +1,7 @@
 /**
- * Gives the settings that await approval a version, which their file lacks. A request is bound to it, and so
- * stays void when the file is changed and then changed back.
+ * Tracks a version for the settings that await the custodians' approval, because the configuration file has
+ * none. An approval request is bound to that version, and so stays void if the file is changed and then
+ * changed back.
  */
 
 import { hash } from 'node:crypto';
@@ -17,7 +18,10 @@ const ROW_ID = 'held-settings';
 export const countWithdrawals = async (rows: Rows): Promise<number> =>
   (await rows.get(heldTable, ROW_ID))?.value.withdrawals ?? 0;
 
-/** Call it at each start and reload, with the given settings if any of them is held back. */
+/**
+ * Records which settings await approval. Call it at each start and reload, with the given settings if any of
+ * them is held back.
+ */
 export const recordHeldSettings = (rows: Rows, given: JsonObject | undefined): Promise<void> =>
   retryConflicts(async () => {
     const digest = given === undefined ? '' : hash('sha256', JSON.stringify(given));

@@ -1,4 +1,8 @@
-/** Keeps settings, init files and an edited database from being ways around the custodians. */
+/**
+ * Applies the custodians' rules when the API process starts. Custodians are the people who must approve
+ * sensitive operator actions. This file keeps an operator from bypassing them through settings, init files or
+ * an edited database.
+ */
 
 import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -25,7 +29,7 @@ const ROOTS = 'attestation-roots';
 export interface OpenCustodians extends CustodianParts {
   /** Returns the names of the given settings that are not applied. */
   heldBack(): readonly string[];
-  /** Journals those settings. */
+  /** Writes an audit event that names the settings which are not applied. */
   recordHeldBack(): Promise<void>;
   /** Sets what runs when an approval on this node has put settings in force. The approval waits for it. */
   onAdopted(listener: () => Promise<void>): void;
@@ -71,8 +75,8 @@ export async function openCustodians(
       const stored = await loadRules(parts);
       if (stored === undefined) return undefined;
       const { settings: signed = {}, serial } = stored.value;
-      // Rules from before these settings existed have approved no device, no host or address, no keys of an
-      // issuer, no sign-in, and the default grace period.
+      // Rules from before these settings existed implicitly approve their defaults: no hardware HSMs, volume
+      // host, public URL, issuer keys or SSO, and the default grace period.
       const settings: JsonObject = {
         devices: [],
         'volume-host': null,

@@ -1,4 +1,7 @@
-/** Describes rules and settings for the people who approve them. */
+/**
+ * Describes the custodians' rules and the settings in plain sentences, for the people who approve changes to
+ * them.
+ */
 
 import { hash } from 'node:crypto';
 import type { IssuerFile } from '../../../base/aws/issuers.ts';
@@ -45,7 +48,10 @@ export const settingsInWords = (settings: JsonObject = {}): readonly string[] =>
       return `The setting ${keyOfStored(key)} is ${canonicalJson(shown)}.`;
     });
 
-/** An approver can compare the fingerprint with what `sha256sum` prints for the issuer's own keys. */
+/**
+ * Replaces a key file's content with its hash. An approver can compare the fingerprint with what `sha256sum`
+ * prints for the issuer's own keys.
+ */
 const withFingerprint = ({ content = '', ...rest }: IssuerFile) => ({
   ...rest,
   sha256: hash('sha256', content, 'hex'),

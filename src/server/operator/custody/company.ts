@@ -1,4 +1,7 @@
-/** The accounts besides the first whose keys `lockholm init` puts in the recovery folder. */
+/**
+ * Finds the accounts, besides the first, whose access keys `lockholm init` puts in the recovery folder. The
+ * custody report counts that folder as a way to act in those accounts.
+ */
 import { accessKeyTable } from '../../platform/auth/access-keys.ts';
 import { accountTable } from '../../platform/auth/accounts.ts';
 import { isDamaged } from '../../platform/database/damage.ts';
@@ -9,8 +12,9 @@ import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
 export const COMPANY = 'company';
 
 /**
- * Returns the ids of those accounts. The front cannot read the folder, and settings change, so the names
- * decide: only the operator chooses them, and they never change. An account whose row is damaged counts.
+ * Returns the ids of those accounts. The API process cannot read the folder, and settings change, so the
+ * names decide: only the operator chooses them, and they never change. An account whose row is damaged
+ * counts.
  */
 export async function findCompanyAccounts(rows: Rows): Promise<readonly string[]> {
   const ids = new Set<string>();

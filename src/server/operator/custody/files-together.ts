@@ -1,10 +1,11 @@
 /**
- * Finds the files that lie together, because they are stolen together.
+ * Finds the secrets that are stored in the same place, and so would be stolen together, for the custody
+ * report.
  *
- * The thief of a machine gets all of its files. But a backup's disk can be taken alone, and a party can be
- * declared to read only the data folder. They also get whatever else the settings have put there, such as a
- * seal beside the backup. So this file compares the real location of each secret with those places. The
- * result has no path, so every tenant's report can use it.
+ * An attacker who steals a machine gets all of its files. But a backup's disk can be taken alone, and a party
+ * can be declared to read only the data folder. Such a party also gets whatever else the settings have put
+ * there, such as a seal beside the backup. So this file compares the real location of each secret with those
+ * places. The result contains no path, so every tenant's report can use it.
  */
 
 import { realpath } from 'node:fs/promises';
@@ -48,7 +49,8 @@ export async function findFilesTogether(
   ];
   const local = await locateBackups(backups);
   const besideBackups = local.map(({ name, isRepository, ...backup }) => {
-    // A lone snapshot on the disk of the data waits to be carried away. That disk is the machine's.
+    // An on-demand backup on the data disk is there only until it is moved away, so that disk counts as the
+    // machine's.
     const isOwnDisk = isRepository || !shareDisk(backup, data);
     const has = namesOf((file) => isWithin(file.path, backup.path) || (isOwnDisk && shareDisk(file, backup)));
     return { place: name, has };
@@ -61,7 +63,10 @@ export async function findFilesTogether(
   ].filter(({ has }) => has.length > 0);
 }
 
-/** As for `doctor`, a slot's program counts as being on the seal's disk unless it is declared otherwise. */
+/**
+ * Returns the copies of the seal that can be unsealed with the disk alone. As for `doctor`, a slot's program
+ * counts as being on the seal's disk unless it is declared otherwise.
+ */
 function sealCopies(state: SealState, { recoveryFolder, data }: Settings): readonly Content[] {
   const own = { Path: state.Path, Slots: openingSlots({ ...state, Retired: [], Copies: [] }) };
   // The paths of a key host are on another machine, and the slots of a copy on this one are not known.
@@ -77,10 +82,14 @@ function sealCopies(state: SealState, { recoveryFolder, data }: Settings): reado
     .map(({ Path }) => ({ path: Path, name: SEAL }));
 }
 
-/** The recovery folder has a copy of each key and password that the settings name. */
+/**
+ * Returns the secret files that the settings name. The recovery folder has a copy of each key and password
+ * that the settings name.
+ */
 function filesOfSettings(settings: Settings): readonly Content[] {
   const { recoveryFolder: path } = settings;
-  // The copies remain if the root access key is handed to its owner, so either file vouches for them.
+  // The copies remain if the root access key is handed to its owner, so either of these files shows that they
+  // exist.
   const inRecovery = [
     { file: 'credentials', name: RECOVERY_FOLDER },
     ...['credentials', 'lockholm.yaml'].flatMap((file) =>
@@ -94,7 +103,10 @@ function filesOfSettings(settings: Settings): readonly Content[] {
   ];
 }
 
-/** One endpoint is one provider, whatever the names of its buckets are. */
+/**
+ * Returns the backups that are at the same provider as the objects. One endpoint counts as one provider,
+ * whatever the buckets are called.
+ */
 function backupsBesideObjects(settings: Settings, backups: readonly KnownBackup[]): readonly string[] {
   const { objects, objectsEndpoint, backup, backupEndpoint } = settings;
   const originOf = (endpoint: string | null) => URL.parse(endpoint ?? '')?.origin;
@@ -105,7 +117,10 @@ function backupsBesideObjects(settings: Settings, backups: readonly KnownBackup[
     : [];
 }
 
-/** There may be hundreds of lone snapshots, so only the folders that contain them are examined. */
+/**
+ * Locates the backups on this machine. There may be hundreds of on-demand backups, so only the folders that
+ * contain them are examined.
+ */
 async function locateBackups(backups: readonly KnownBackup[]) {
   const folders = new Map<string, Promise<Location | undefined>>();
   const local = backups.filter(({ where }) => where === 'machine');
@@ -137,10 +152,16 @@ const shareDisk = (one: Location, other: Location): boolean =>
   one.disks.some((disk) => other.disks?.includes(disk));
 
 const MOUNT_TIMEOUT_MS = 5000;
-/** A lookup on a mount that hangs occupies a thread for ever, so each path has at most one in progress. */
+/**
+ * The pending lookups. A lookup on a mount that hangs occupies a thread forever, so each path has at most one
+ * in progress.
+ */
 const lookups = new Map<string, Promise<string | undefined>>();
 
-/** Returns undefined if nothing is at the path. A file that only root can reach counts as being there. */
+/**
+ * Resolves a path, and finds its disks. Returns undefined if nothing is at the path. A file that only root
+ * can reach counts as being there.
+ */
 async function locate(path: string): Promise<Location | undefined> {
   const lookup = lookups.getOrInsertComputed(path, () =>
     realpath(path)

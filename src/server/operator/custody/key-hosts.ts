@@ -1,4 +1,4 @@
-/** Supplies the custody report with what this front can see of a key host. */
+/** Supplies the custody report with what this API process can see of a key host. */
 
 import type { CallSeal } from '../../../keys/seal/state.ts';
 import type { SealObservation } from '../../custody/records/key-hosts.ts';

@@ -1,3 +1,5 @@
+/** The operator operation that lists who has, or could obtain, a permission on a resource. */
+
 import { listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import type { Reporter } from '../../custody/report/reporter.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -14,7 +16,7 @@ const output = structure({
        * An ARN, `issuer HOST`, `any account` or `anybody`. The ARN of a root stands for its whole account.
        */
       Principal: text,
-      /** What it must do first. Empty if it has the permission itself. */
+      /** The steps that the principal must take first. Empty if it has the permission itself. */
       Through: listOf(text),
       Conditions: listOf(text),
     }),
@@ -23,7 +25,10 @@ const output = structure({
 const subject = { type: 'string', min: 1, max: 2_048 } as const;
 const action = { type: 'string', pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' } as const;
 
-/** Lists who could perform an action, or give itself permission to, and the conditions that remain. */
+/**
+ * Lists the principals that could perform an action, or give themselves permission to, and the conditions
+ * that remain.
+ */
 export const listAccess = (whoCan: Reporter['whoCan'], rows: Rows) =>
   operatorOperation({
     name: 'ListAccess',
@@ -32,7 +37,7 @@ export const listAccess = (whoCan: Reporter['whoCan'], rows: Rows) =>
     readOnly: true,
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
-      // An action of S3 is judged by the policies alone, whether or not the object exists.
+      // An action of S3 is evaluated against the policies alone, whether or not the object exists.
       if (!Action.startsWith('s3:')) await refuseObjectSubject(rows, Subject);
       const { arn, paths } = await whoCan(Action, Subject);
       call.record.resources.push(arn);

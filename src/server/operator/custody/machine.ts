@@ -49,23 +49,32 @@ export async function machineOf(
 }
 
 /**
- * Lists the recovery folder, unless it is out of the machine. If only root can look, it has what `init` put
- * there, which includes the seal unless that was created on a key host.
+ * Lists the recovery folder, which is empty if its disk was removed. If only root can list it, it is assumed
+ * to contain what `init` put there, which includes the seal unless that was created on a key host.
  */
 const namesInRecoveryFolder = (folder: string, { KeyHostSince }: SealState): Promise<readonly string[]> =>
   listIfExists(folder).catch(() => [...(KeyHostSince === 1 ? [] : ['seal']), 'credentials']);
 
-/** This stands for the path of that copy, which the server may be unable to reach. */
+/**
+ * A placeholder for the path of the seal's copy in the recovery folder, which the server may be unable to
+ * reach.
+ */
 const RECOVERY_COPY = '';
 
-/** The copy's age is unknown, so it counts as having every slot that the seal has had. */
+/**
+ * Adds the copy in the recovery folder to the seal's state. The copy's age is unknown, so it counts as having
+ * every slot that the seal has had.
+ */
 function withRecoveryCopy(state: SealState): SealState {
   const { Slots, RemovedSlots, Generation, Copies = [] } = state;
   const all = [...Slots.map((slot) => ({ ...slot, Generation })), ...RemovedSlots];
   return { ...state, Copies: [...Copies, { Path: RECOVERY_COPY, Slots: all }] };
 }
 
-/** Only a quorum cannot open unattended. A program or a device is stolen with the machine, as a file is. */
+/**
+ * Whether a slot can unseal automatically, which is true of all but a quorum. A command or a PKCS#11 token is
+ * stolen with the machine, as a file is.
+ */
 const opensUnattended = ({ Kind }: { readonly Kind: string }): boolean => Kind !== 'quorum';
 
 async function weakestSlot(state: SealState, data: string): Promise<Machine['seal']> {
@@ -84,8 +93,8 @@ async function weakestSlot(state: SealState, data: string): Promise<Machine['sea
 }
 
 /**
- * `names` are the files of the data folder. The age of a seal on this machine is not known, so it counts as a
- * copy of the key host's that opens unattended.
+ * Describes a seal that is on a key host. `names` are the files of the data folder. The age of any seal file
+ * on this machine is unknown, so it counts as a copy of the key host's seal that unseals automatically.
  */
 function sealOnKeyHost(state: SealState, names: readonly string[], isInRecovery: boolean): Machine['seal'] {
   const steps = [
@@ -117,8 +126,8 @@ function describeSlots({ Path: path, Slots, RemovedSlots, Rotated }: SealState) 
 }
 
 /**
- * Returns the steps that remove whatever opens unattended besides the present slots. They show a tenant no
- * path.
+ * Returns the steps that remove every way to unseal automatically, other than the present slots. The steps
+ * reveal no path to a tenant.
  */
 function earlierSealSteps(state: SealState, data: string): readonly string[] {
   const removal = (path: string) => {
@@ -167,14 +176,18 @@ async function replacedData(rows: Rows, data: string, backups: readonly BackupRe
   return [{ id: REPLACED_DATA, path, status: 'Complete', ...times, holds: await everHeld(rows, backups) }];
 }
 
-/** Describes the copy that another machine pulls. It has all that any repository had in its time. */
+/**
+ * Describes the off-site backup that another machine pulls. It counts as having everything that any
+ * repository had during its retention.
+ */
 async function pulledCopy(rows: Rows, backups: readonly BackupRecord[]): Promise<Copy[]> {
   const copy = findPulledCopy(await declarationsIn(rows));
   if (copy === undefined) return [];
   const { holders, since, erasedBy } = copy;
   const remoteImages: Record<string, RemoteImages> = {};
-  // A machine that sends no new image leaves its old one in each point. So the oldest run may have an image
-  // from long before its own time, and only the prunings up to that time bound its age.
+  // A machine that sends no new image leaves its old one in each recovery point. So the oldest off-site
+  // backup may have an image from long before its own time, and only the prunings up to that time bound its
+  // age.
   for (const [name, images] of backups.flatMap(({ holds }) => Object.entries(holds?.remoteImages ?? {}))) {
     const earlier = remoteImages[name];
     const { prunings = [] } = images;
@@ -202,7 +215,8 @@ const earliestTime = async (rows: Rows, latest: number): Promise<number> =>
 /** Returns the domain keys and the HSM clusters that the server has had at any time. */
 async function everHeld(rows: Rows, backups: readonly BackupRecord[]): Promise<BackupFacts> {
   const hsmImages: Record<string, boolean> = {};
-  // The records also name clusters that have no row any more, and show whether the seal has ever opened one.
+  // The records also name clusters that have no row any more, and show whether the seal could ever unlock
+  // one.
   for (const [id, sealOpens] of backups.flatMap(({ holds }) => Object.entries(holds?.hsmImages ?? {})))
     hsmImages[id] ||= sealOpens;
   for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
@@ -250,7 +264,7 @@ export async function copiedHsmBackups(rows: Rows, data: string): Promise<Readon
 
 async function toKnownBackup(record: Copy, isPruned: boolean): Promise<KnownBackup> {
   const { id, path, created, completed, holds, deleted } = record;
-  // A repository may be on a mount that hangs, so it counts as there without a look.
+  // A repository may be on a mount that hangs, so it is assumed to exist without a check.
   const isThere = (record.kind === 'repository' && deleted === undefined) || (await canOpen(path));
   return {
     id,

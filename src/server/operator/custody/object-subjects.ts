@@ -5,7 +5,7 @@ import { getRules } from '../../platform/service/custodians/rules.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 
 /**
- * Rejects if the subject names an object, on a server with custodians. Any answer would confirm a guessed
+ * Rejects if the subject names an object, on a server with custodians. Any response would confirm a guessed
  * name.
  */
 export async function refuseObjectSubject(rows: Rows, subject: unknown): Promise<void> {

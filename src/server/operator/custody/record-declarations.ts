@@ -1,4 +1,7 @@
-/** Records the declarations of the settings when a server starts with them. */
+/**
+ * Records the facts that the settings declare for the custody report, so that the report can also cover
+ * earlier times.
+ */
 
 import { hostname } from 'node:os';
 import { processUser } from '../../../base/processes/process-user.ts';

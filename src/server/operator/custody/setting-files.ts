@@ -1,4 +1,7 @@
-/** The secret in each file that a setting names. */
+/**
+ * Classifies every setting by the secret in the file that it names, if any. The custody report uses this to
+ * work out what an attacker gains from each file.
+ */
 
 import { machineCustody } from '../../custody/collect/machines/kinds.ts';
 import type { FileSecret } from '../../custody/collect/sources.ts';
@@ -27,7 +30,10 @@ const tlsKey = {
 };
 const hsmHostKey = machineCustody['hsm-host'].presharedKey;
 
-/** A new setting of such a type does not compile until it has an entry here. */
+/**
+ * The classification of each setting. A new setting of such a type does not compile until it has an entry
+ * here.
+ */
 const settingFiles = {
   data: 'collected',
   hsmFiles: 'collected',

@@ -1,4 +1,7 @@
-/** Connects the custody report with the services of this front. */
+/**
+ * Connects the custody report, which works out who can read each resource, to the facts that it needs from
+ * this API process and its services.
+ */
 
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { replacedWarnings } from '../../backup/replace-data.ts';
@@ -159,7 +162,7 @@ async function sourcesOf(
   return { all, clusters };
 }
 
-/** Reads the part of the register that every tenant's report may name. */
+/** Reads the part of the register of machines that every tenant's report may name. */
 export async function readSharedMachines(register: RegisterParts) {
   const keyHosts = await register.keyHosts();
   const parts = { ...register, keyHosts: async () => keyHosts };

@@ -1,6 +1,6 @@
 /**
- * `POST /_lockholm/reset` of a server with `--dev`: deletes everything that clients created, so that each
- * test starts from the same state. HSM clusters are kept, because their processes keep running.
+ * Implements `POST /_lockholm/reset` for a server with `--dev`: deletes everything that clients created, so
+ * that each test starts from the same state. HSM clusters are kept, because their processes keep running.
  */
 
 import { structure } from '../../../base/aws/operator-shapes.ts';
@@ -23,7 +23,7 @@ export interface ResetParts {
 
 const PAGE = 500;
 
-/** Empties the tables as their `onReset` says, then reapplies the init file. */
+/** Empties the tables according to their `onReset`, then reapplies the init file. */
 export const reset = ({ rows, running, initialise }: ResetParts) =>
   operatorOperation({
     name: 'Reset',
@@ -33,7 +33,7 @@ export const reset = ({ rows, running, initialise }: ResetParts) =>
     audit: [],
     async run() {
       for (const table of serverTables) await clearTable(table, rows);
-      // A bucket goes after its objects, so that its tallies go with it.
+      // Delete a bucket after its objects, so that its counts are deleted with it.
       for (const { definition, started } of running)
         for (const table of definition.tables.toReversed()) {
           const deleted = await clearTable(table, rows);

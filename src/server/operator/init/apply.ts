@@ -35,7 +35,8 @@ export interface InitParts extends InitCallsParts {
 
 interface Applying extends InitPart, Pick<InitParts, 'warn'> {
   /**
-   * Whether a server has started with this document before. A refusal is then not a mistake in the document.
+   * Whether a server has started with this document before. If so, a refused call does not indicate a mistake
+   * in the document.
    */
   readonly wasApplied: boolean;
 }
@@ -53,8 +54,8 @@ const TENANT_ERRORS: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Applies the documents. A tenant must not be able to stop the start, so an item that its changes block is
- * skipped with a warning. At any other failure, this rejects with an InitError that names the line.
+ * Applies the documents. A tenant must not be able to stop the start, so an item that a tenant's changes
+ * block is skipped with a warning. At any other failure, this rejects with an InitError that names the line.
  */
 export async function applyInit(documents: readonly InitPart[], parts: InitParts): Promise<void> {
   const { history, warn } = parts;
@@ -76,7 +77,10 @@ export async function applyInit(documents: readonly InitPart[], parts: InitParts
   for (const part of documents) await history.add(appliedStep(part));
 }
 
-/** Secrets are left out of the hash, so that the database cannot be used to test guesses of them. */
+/**
+ * Returns the id under which a document is recorded as applied. Secrets are left out of the hash, so that the
+ * database cannot be used to test guesses of them.
+ */
 function appliedStep({ document }: InitPart): string {
   const shown: Record<string, unknown> = { ...document };
   for (const section of sections.filter(({ name }) => name in document)) {

@@ -1,4 +1,7 @@
-/** The form of an init file. Its JSON schema is published as schemas/init.json. */
+/**
+ * The schema of an init file, which lists the resources that a server creates at startup. Its JSON schema is
+ * published as schemas/init.json.
+ */
 
 import Type, { type Static } from 'typebox';
 import type { InitItem, InitSection } from '../../platform/service/init/section.ts';

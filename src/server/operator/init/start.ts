@@ -30,7 +30,7 @@ interface InitStart extends Pick<StartContext, 'settings' | 'log' | 'clock'> {
 export async function applyInitFile(front: InitStart): Promise<void> {
   const { init } = front.settings;
   if (init === null) return;
-  // Custodians may be established while a node waits, so it looks for them once it has the lock.
+  // Custodians may be appointed while a node waits, so the node checks for them after it has the lock.
   await front.exclusively('init-lock', () => applyIfAllowed(init, front));
 }
 

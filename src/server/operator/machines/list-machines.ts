@@ -1,3 +1,8 @@
+/**
+ * The operator operation that lists the enrolled key hosts, HSM hosts and volume hosts, with the state of
+ * their connections.
+ */
+
 import {
   count,
   flag,
@@ -55,7 +60,8 @@ export const listMachines = (parts: RegisterParts & LinkParts) =>
       const Machines: ListedMachine[] = [];
       const UnknownKinds: KindName[] = [];
       for (const kind of kindNames) {
-        // One tenant's damaged cluster must not keep the operator from giving up a machine of another kind.
+        // One tenant's damaged cluster must not keep the operator from marking a machine of another kind as
+        // lost.
         const entries = await readers[kind].read(parts).catch(ignoreDamage);
         if (entries === undefined) UnknownKinds.push(kind);
         else Machines.push(...withLinks(kind, entries, readers[kind].links(parts)));

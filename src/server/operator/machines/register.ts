@@ -1,4 +1,7 @@
-/** Joins the readers of the register (platform/machines/register.ts), and this node's links to machines. */
+/**
+ * For each kind of machine, reads its entries in the register of enrolled machines
+ * (platform/machines/register.ts), and this node's connections to such machines.
+ */
 
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
@@ -49,7 +52,7 @@ const hsmLinks = ({ hsmHost }: LinkParts, isTenants: boolean): readonly Link[] =
 export const readers: Readonly<Record<KindName, Reader>> = {
   'key-host': {
     read: async ({ keyHosts }) => registeredKeyHosts(await keyHosts()),
-    // A server answers no call while its key host is away.
+    // A server answers no call while its key host is unavailable, so the key host must be connected now.
     links: ({ settings: { keyHost } }) =>
       keyHost === null ? [] : [{ name: keyHost.host, id: undefined, isConnected: true, problem: undefined }],
   },

@@ -12,7 +12,10 @@ import { writtenFolders } from '../../settings/written-folders.ts';
 const MIB = 1024 ** 2;
 const LOW_BYTES = 50 * 1024 * MIB;
 
-/** A backup stops copying content at its reserve, which on a small disk is more than a tenth. */
+/**
+ * Whether a disk is low on space. A backup stops copying content at its reserve, which on a small disk is
+ * more than a tenth.
+ */
 const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
   bytes < Math.min(total / 10, LOW_BYTES) ||
   (id === 'backup' && bytes < Math.min(total / 2, 2 * backupReserveOf(total)));
@@ -21,7 +24,7 @@ const isLow = ({ id, bytes, total }: DiskSpace): boolean =>
 export const lowDiskIds = (disks: readonly DiskSpace[]): readonly string[] =>
   disks.filter(isLow).map(({ id }) => id);
 
-/** Names the disks that need the operator, with their free space. Returns undefined if there are none. */
+/** Names the disks that are low on space, with their free space. Returns undefined if there are none. */
 export const describeLowDisks = (disks: readonly DiskSpace[]): string | undefined =>
   listed(disks.filter(isLow).map(({ id, bytes }) => `${id} has ${Math.floor(bytes / MIB)} MiB free`));
 
@@ -49,7 +52,7 @@ export function diskGauges({ live, hsmHost, volumeHost }: WatchedDisks): readonl
   return [
     ofFolders(true),
     ofFolders(false),
-    // A machine that a tenant has added is not the operator's to enlarge, and must not raise alerts at will.
+    // The operator cannot enlarge a tenant's machine, and a tenant must not be able to raise alerts at will.
     ...hsmHost.remote.filter(({ options }) => !options.added).map((host) => ofHost('hsm-host', host)),
     ...(volumeHost.machine === undefined ? [] : [ofHost('volume-host', volumeHost)]),
   ];

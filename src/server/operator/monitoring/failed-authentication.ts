@@ -11,8 +11,8 @@ const MAX_GROUPS = 32;
 const BURST = 50;
 const BURST_MS = 5 * PERIOD_MS;
 /**
- * Bursts within an hour of each other form a series. Once it outlasts one burst, the problem lasts until its
- * alert fires.
+ * Bursts within an hour of each other form a series. Once a series is longer than one burst, the problem is
+ * reported long enough for its alert to fire.
  */
 const SERIES_GAP_MS = 60 * PERIOD_MS;
 const SERIES_MS = 15 * PERIOD_MS;

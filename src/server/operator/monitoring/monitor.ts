@@ -53,6 +53,7 @@ export function listProblems(subsystems: readonly Watched[]) {
   return all.sort((a, b) => problemLevels.indexOf(a.level) - problemLevels.indexOf(b.level));
 }
 
+/** Runs the detectors of all subsystems, and caches the state that they read. */
 export class Monitor {
   readonly kinds: ReturnType<typeof listProblems>;
   readonly #started = new Map<Problems, unknown>([[ownProblems, this]]);

@@ -21,7 +21,10 @@ export const eraseStorage = (hasHistory: boolean, ...parts: Parameters<typeof er
     },
   });
 
-/** The usual answer would only advise a retry, but the operator may have to end a reader first. */
+/**
+ * Converts a failed erasure to an error that includes the cause. The usual response would only advise a
+ * retry, but the operator may have to end a reader first.
+ */
 function explainFailure(error: unknown): never {
   if (!(error instanceof StoreError && error.code === 'unavailable')) throw error;
   throw new ServiceError('ErasureFailedException', `The erasure failed: ${error.message}.`, 'server', error);

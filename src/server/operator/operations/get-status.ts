@@ -1,3 +1,8 @@
+/**
+ * The operator operation GetStatus, which collects the state of the whole server for `lockholm status` and
+ * `lockholm doctor`. It must work even if the database is corrupt or an engine is down.
+ */
+
 import {
   count,
   flag,
@@ -47,7 +52,7 @@ const node = structure({
   LastSeen: text,
   /** `leader`, `running`, `wrong clock`, or `silent` if its heartbeats have stopped. */
   State: text,
-  /** Whether it gave this answer. */
+  /** Whether this node produced the response. */
   IsThis: flag,
 });
 const output = structure(
@@ -86,7 +91,8 @@ const output = structure(
     /** Present while a disk is full, or too full for uploads. */
     DiskProblem: text,
     /**
-     * `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in clear.
+     * `Kind` lists the kinds of the slots. `BesideData` is set if the data folder has a root key in
+     * plaintext.
      */
     Seal: structure({ Kind: text, Path: text, BesideData: flag }),
     SealState: sealShape,
@@ -107,13 +113,13 @@ const output = structure(
       },
       ['LastEntry', 'MissingEntries', 'Throttled'],
     ),
-    /** Absent before the first one, and while the stored tree is refused. */
+    /** Absent before the first checkpoint, and while the stored tree is refused. */
     Checkpoint: checkpointShape,
     /** Absent if the database is too corrupt to list them. */
     Accounts: count,
     /**
-     * The latest reported theft of seal and data, and the number and ids of the accounts that are not
-     * secured.
+     * The latest reported compromise of the seal and the data, and the number and ids of the accounts that
+     * are not secured.
      */
     Theft: structure({ Reported: text, UnsecuredAccounts: count, UnsecuredAccountIds: listOf(text) }),
     Backup: backupStatusShape,
@@ -177,7 +183,7 @@ export const getStatus = (parts: OperatorParts) =>
         describeDomain(parts.engine),
         parts.hsms().catch(ignoreCorruption),
         server.seal({ call: 'describe' }),
-        // If this fails, the size is older, and the problems have the reason.
+        // If this fails, an older size is reported, and `Problems` has the reason.
         journal.catchUp().catch(() => undefined),
       ]);
       // This follows the other reads, so that it includes the corruption that they have found.
@@ -254,12 +260,18 @@ export const getStatus = (parts: OperatorParts) =>
     },
   });
 
-/** The status must be available for a corrupt database, because its problems have the next step. */
+/**
+ * A `catch` handler that ignores corruption. The status must be available for a corrupt database, because it
+ * shows the operator the next step.
+ */
 function ignoreCorruption(error: unknown): undefined {
   if (!(error instanceof StoreError && error.code === 'corrupt')) throw error;
 }
 
-/** Never rejects for an engine that does not answer, because a status must report that too. */
+/**
+ * Describes the domain keys. Never rejects for an engine that does not answer, because a status must report
+ * that too.
+ */
 async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | 'Domain'>> {
   try {
     const { epoch, currentDomainKey, domainKeys } = await engine.call('describeDomain', {});
@@ -323,7 +335,7 @@ const declared = ({ fact: name, about, declaredBy, declaredAt }: Declared): Stat
   DeclaredAt: declaredAt,
 });
 
-/** An account whose row is damaged counts as not secured. */
+/** Describes a recorded compromise. An account whose row is damaged counts as not secured. */
 function describeTheft(
   theft: Theft,
   accounts: readonly { readonly id: string; readonly value?: Account | undefined }[],

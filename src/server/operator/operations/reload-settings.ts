@@ -1,9 +1,11 @@
+/** The operator operation behind `lockholm admin reload`. */
+
 import { listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 
 /**
- * The changed settings, named as in the settings file, or the reason why the reload was refused without
+ * The changed settings, named as in the configuration file, or the reason why the reload was refused without
  * effect.
  */
 export type ReloadOutcome =

@@ -1,4 +1,4 @@
-/** Finds out for `lockholm doctor` whether the company's account still lets its people sign in. */
+/** Checks for `lockholm doctor` whether the company's account still lets its users sign in with SSO. */
 import { providerName } from '../../../base/aws/issuers.ts';
 import { ADMINISTRATOR_POLICY } from '../../../base/aws/sign-in-trust.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
@@ -8,10 +8,13 @@ import { Directory } from '../../platform/auth/directory/directory.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { AccessSettings } from '../parts.ts';
 
-/** With `no-administrators`, people have roles, but none with the policy AdministratorAccess. */
+/**
+ * The state of SSO. With `no-administrators`, people have roles, but none with the policy
+ * AdministratorAccess.
+ */
 export type SignInState = 'off' | 'no-client' | 'no-role' | 'no-administrators' | 'on';
 
-/** Rejects if a row cannot be read. */
+/** Checks the account's OIDC provider and roles. Rejects if a row cannot be read. */
 export async function findSignInState(rows: Rows, settings: AccessSettings): Promise<SignInState> {
   const { signIn, signInClient, signInAccount, signInClaim: nameClaim } = settings;
   if (signIn === null || signInClient === null) return 'off';

@@ -1,4 +1,4 @@
-/** Where a data folder has its certificate authority (local-authority.ts). */
+/** The paths of the local certificate authority's files in a data folder (local-authority.ts). */
 import { join } from 'node:path';
 
 export const authorityPath = (data: string): string => join(data, 'tls', 'ca.pem');

@@ -13,7 +13,10 @@ export function loginLine({ tls, tlsCert, data, listen, trustedProxies }: Settin
   return `lockholm login ${url.origin}${pin}`;
 }
 
-/** The front writes the file, and the caller may hold the root key, so the certificate is not parsed. */
+/**
+ * Returns the SHA-256 fingerprint of a certificate file. The API process writes the file, and the caller may
+ * hold the root key, so the certificate is not parsed.
+ */
 function fingerprintOf(path: string): string | undefined {
   const file = statSync(path, { throwIfNoEntry: false });
   if (!file?.isFile() || file.size > MAX_BYTES) return undefined;

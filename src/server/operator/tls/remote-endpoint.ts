@@ -1,3 +1,5 @@
+/** Works out the URL and the CA that clients on other machines must use, for join files and SSO discovery. */
+
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
@@ -52,7 +54,10 @@ export function isFor(certificate: X509Certificate, url: URL): boolean {
 
 const isLoopback = (host: string): boolean => /^(?:(?:.+\.)?localhost|127\.[\d.]+|::1)$/.test(host);
 
-/** Certificates often list `localhost` first, which is of use only if the server listens nowhere else. */
+/**
+ * Chooses a name from the certificate. Certificates often list `localhost` first, which is of use only if the
+ * server listens nowhere else.
+ */
 function bestName({ subjectAltName = '' }: X509Certificate, listenHost: string): string | undefined {
   const names = subjectAltName
     .split(', ')

@@ -13,8 +13,8 @@ import type { RowAuthenticator, Rows } from '../../platform/database/rows-contra
 import { authorityKeyPath, authorityPath } from './authority-files.ts';
 
 /**
- * The row MAC is a pseudorandom function that needs the seal. No table has this name, so this MAC is never
- * stored.
+ * Derives a wrapping key from a row MAC. The row MAC is a pseudorandom function that needs the seal. No table
+ * has this name, so this MAC is never stored.
  */
 async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promise<Uint8Array> {
   const [mac] = await authenticator.authenticate([
@@ -52,7 +52,9 @@ export async function storeAuthority(
   );
 }
 
-/** Deletes the row, whose wrapping key ends with a rotation of the seal. The next start stores it again. */
+/**
+ * Deletes the row, because a rotation of the seal changes its wrapping key. The next start stores it again.
+ */
 export async function dropStoredAuthority(rows: Rows): Promise<void> {
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored !== undefined) await rows.commit(authorityTable.delete(stored));

@@ -1,4 +1,4 @@
-/** The sources of the certificates with which the server listens. */
+/** Supplies the server's TLS certificates, from the configured files or from the local CA (`--tls auto`). */
 
 import { isIP } from 'node:net';
 import { DAY_MS } from '../../../base/clock.ts';
@@ -38,7 +38,10 @@ export async function apiCertificate(settings: Settings): Promise<TrustSource<Tl
   };
 }
 
-/** `flag` begins the names of the two settings. */
+/**
+ * Returns the source of a certificate in files. `flag` is the common prefix of the two settings, such as
+ * `--tls`.
+ */
 export const serverFiles = (flag: string, cert: string, key: string): TrustSource<TlsCertificate> =>
   certificateFiles(`${flag}-cert ${cert} and ${flag}-key ${key}`, cert, key, 'servers');
 
@@ -60,7 +63,7 @@ export function checkServerFiles({ tlsCert, tlsKey, xksTlsCert, xksTlsKey }: Set
   }
 }
 
-/** Clients of S3 Control connect to ACCOUNT.HOST. */
+/** Adds a wildcard name for a host. Clients of S3 Control connect to ACCOUNT.HOST. */
 const withAccountNames = (host: string): string[] => (isIP(host) === 0 ? [host, `*.${host}`] : [host]);
 const hostOf = (url: string): string => new URL(url).hostname.replace(/^\[|\]$/g, '');
 const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';

@@ -1,8 +1,8 @@
 /**
- * The only list of a server's trust material (docs/reference/server-files.md, "Certificates"). `status`, the
- * metrics and the alerts derive from it. The clients of the database and of buckets also run in other
- * processes, so each has a `TrustMaterial` of its own on the same files. The certificates of HSM clusters
- * belong to tenants, and are not listed.
+ * The only list of a server's certificates and trusted CAs (docs/reference/server-files.md, "Certificates").
+ * `status`, the metrics and the alerts derive from it. The clients of the database and of buckets also run in
+ * other processes, so each has a `TrustMaterial` of its own on the same files. The certificates of HSM
+ * clusters belong to tenants, and are not listed.
  */
 
 import {
@@ -64,7 +64,7 @@ export interface TrustList {
   readonly api: TrustMaterial<TlsCertificate> | undefined;
   readonly xks: TrustMaterial<TlsCertificate> | undefined;
   readonly xksClientCa: TrustMaterial<string> | undefined;
-  /** It reads only memory. */
+  /** Returns the state of all certificates, without any I/O. */
   entries(): readonly TrustEntry[];
   /** Reads all sources now. */
   refresh(): void;
@@ -72,8 +72,8 @@ export interface TrustList {
 }
 
 /**
- * Starts following all trust material. A source that cannot be read has a `rejection`, and fails its first
- * user.
+ * Starts following all trust material. A source that cannot be read has a `rejection`, and throws when it is
+ * first used.
  */
 export async function openTrustList(parts: TrustParts): Promise<TrustList> {
   const sources = await sourcesOf(parts);
@@ -116,7 +116,10 @@ function logChanges<T>(material: TrustMaterial<T>, log: Log): TrustMaterial<T> {
 
 const proxyValidities = new WeakMap<AllowedProxy, Validity>();
 
-/** The allow list and its CAs are a setting that nodes share, so `reload` reads them. */
+/**
+ * Describes the CA of an allowed XKS proxy. The allow list and its CAs are a setting that nodes share, so
+ * `reload` reads them.
+ */
 function proxyEntry(proxy: AllowedProxy): readonly TrustEntry[] {
   if (proxy.ca === undefined) return [];
   const validity = proxyValidities.get(proxy) ?? new Validity(proxy.ca, 'authorities');

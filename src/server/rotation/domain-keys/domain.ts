@@ -1,10 +1,11 @@
 /**
- * Manages the domain state: the keys that encrypt all tokens and authenticate rows and sessions. It is stored
- * as one sealed row, which only engines can open (docs/internals/formats/domain-state.md).
+ * Manages the domain state: the keys that encrypt all stored key material (tokens) and authenticate rows and
+ * sessions. It is stored as one sealed row, which only engines can open
+ * (docs/internals/formats/domain-state.md).
  *
  * An engine that used a key before it was stored would create tokens that a crash makes unreadable. So the
- * slow engine only proposes a new state. The front stores it by compare-and-set, together with its event, and
- * only then loads it into the engine.
+ * slow engine only proposes a new state. The API process stores it by compare-and-set, together with its
+ * event, and only then loads it into the engine.
  *
  * An older state would bring back retired keys and revoked sessions. So each state has a higher epoch than
  * the last, and the server refuses to start on a state that is older than the last one in the journal.
@@ -76,8 +77,8 @@ export type StateReason =
 const SAVE_POLL_MS = 1000;
 
 /**
- * The journal's entries of states have no MAC, and retention can be faked. So a deciding row has the epoch
- * too.
+ * The journal's entries of states have no MAC, and retention can be faked. So the epoch is also stored in a
+ * row that is checked against the audit log.
  */
 const epochTable = settingTable.as<{ readonly epoch: number }>();
 const EPOCH_ROW = 'domain-epoch';
@@ -140,8 +141,8 @@ export class Domain {
   }
 
   /**
-   * The state is not a deciding row, so only its epoch shows a change that the feed hides. Calls fail until
-   * it is loaded.
+   * Reloads the state when its epoch changes. The state's own row is not checked against the audit log, so
+   * only the epoch row reveals a change that the change feed hides. Calls fail until the new state is loaded.
    */
   watchEpoch(rows: FrontRows): () => void {
     return rows.watch(epochTable, async (changes) => {
@@ -164,8 +165,8 @@ export class Domain {
   }
 
   /**
-   * Rereads the stored state, loads it if it changed, and returns whether it did. Another front may have
-   * changed it, or the outcome of this front's own commit may be unknown.
+   * Rereads the stored state, loads it if it changed, and returns whether it did. Another API process may
+   * have changed it, or the outcome of this API process's own commit may be unknown.
    */
   refresh(): Promise<boolean> {
     return this.#changes.run(() => this.#refreshNow());
@@ -239,7 +240,9 @@ export class Domain {
     await Promise.all([this.#changes.idle(), this.#saving]);
   }
 
-  /** If another node creates the first state at the same time, one wins and the others use its state. */
+  /**
+   * Creates the first state. If another node does so at the same time, one wins and the others use its state.
+   */
   async #createUnlessRaced(): Promise<StoredState> {
     try {
       return await this.#create();
@@ -313,8 +316,9 @@ export class Domain {
   }
 
   /**
-   * Journals a state before this front uses it. The journal may lack it because another front wrote it, the
-   * outcome of a commit was unknown, or the journal is new. Also used to repeat an entry for retention.
+   * Journals a state before this API process uses it. The journal may lack it because another API process
+   * wrote it, the outcome of a commit was unknown, or the journal is new. Also used to repeat an entry for
+   * retention.
    */
   async #record(stored: StoredState, reason: StateReason): Promise<void> {
     await this.#parts.journal.append(this.#event(reason, stored));
@@ -359,8 +363,8 @@ export class Domain {
   }
 
   /**
-   * The state has changed already, and the next start retries. So this rejects only if other nodes may depend
-   * on the row.
+   * Stores the epoch in its row. The state has changed already, and the next start retries. So a failure
+   * rejects only with `isRequired`, when other nodes may depend on the row.
    */
   async #saveEpoch(isRequired = false): Promise<void> {
     const rows = this.#rows;
@@ -375,7 +379,10 @@ export class Domain {
     });
   }
 
-  /** Never rejects, because a failure only delays retention and the next start. */
+  /**
+   * Saves how far the journal has been searched for states. Never rejects, because a failure only delays
+   * retention and the next start.
+   */
   readonly #saveRecorded = (): Promise<void> => {
     this.#saving ??= this.#recorded
       .keepUp(() => this.#changes.run(() => this.#record(this.inForce, 'confirmed')))

@@ -1,13 +1,19 @@
-/** Errors that make the domain state unusable. Each message includes advice for the operator. */
+/**
+ * The errors that make the domain state, the sealed set of domain keys, unusable. Each message includes
+ * advice for the operator.
+ */
 
 import { CodedError } from '../../../base/errors.ts';
 import type { EngineError } from '../../../keys/engine/protocol/messages.ts';
 
 /**
- * `stale`: the state is older than the one in the journal or the engines. `lost`: the journal records a
- * state, but the store has none. `wrong-seal`: the state is sealed under another root key. `altered`: the
- * row's epoch differs from the sealed one. `damaged`: the row cannot be decoded. `not-dev`: `--dev` was given
- * for a data folder that was created without it.
+ * The cause of a DomainError:
+ * - `stale`: the state is older than the one in the journal or the engines.
+ * - `lost`: the journal records a state, but the store has none.
+ * - `wrong-seal`: the state is sealed under another root key.
+ * - `altered`: the row's epoch differs from the sealed one.
+ * - `damaged`: the row cannot be decoded.
+ * - `not-dev`: `--dev` was given for a data folder that was created without it.
  */
 export type DomainErrorCode = 'stale' | 'lost' | 'wrong-seal' | 'altered' | 'damaged' | 'not-dev';
 
@@ -29,7 +35,7 @@ export const staleState = (stored: number, recorded: number): DomainError =>
       `disabled since. ${RESTORE}`,
   );
 
-/** The error for an empty store whose journal records the epoch `recorded`. */
+/** The error for a store that has no domain state, although a journal exists. */
 export const lostState = (): DomainError =>
   new DomainError(
     'lost',
@@ -76,7 +82,8 @@ export const JOURNAL_LOST =
   'else find out who removed them. Deletions wait if the clock cannot be trusted without it (lockholm status)';
 
 /**
- * Converts an engine's refusal of a state to an error that says what to do. Returns other errors unchanged.
+ * Converts an engine's refusal of a state to an error that has advice for the operator. Returns other errors
+ * unchanged.
  */
 export function stateRefused(error: EngineError): Error {
   if (error.code === 'stale-domain')

@@ -1,7 +1,9 @@
 /**
- * Finds the last domain state in the journal: its epoch and hash. It has a snapshot of its own, so that a
- * start never waits for the views. An older snapshot only causes more reading, so a rolled-back store cannot
- * hide newer epochs.
+ * Finds the epoch and hash of the last domain state that the audit log records, so that startup can detect a
+ * rollback of the database.
+ *
+ * The search resumes from its own saved snapshot, so that startup never waits for the other views of the log.
+ * An older snapshot only causes more reading, so a rolled-back store cannot hide newer epochs.
  */
 import { JournalError, type ServerJournal } from '../../platform/audit/contract.ts';
 import type { Reducer } from '../../platform/audit/follower/fold.ts';
@@ -45,6 +47,7 @@ export interface RecordedStatesParts extends Omit<FollowerParts, 'name' | 'reduc
   readonly journal: RecordingJournal;
 }
 
+/** Follows the audit log for changes of the domain state. */
 export class RecordedStates {
   readonly #journal: RecordingJournal;
   readonly #follower: Follower;
@@ -66,9 +69,9 @@ export class RecordedStates {
   }
 
   /**
-   * Lets retention proceed, and keeps a start fast. A store that is put back brings an old snapshot, so the
-   * journal always keeps an entry of the state. `recordAgain` MUST append one. The first node that finds this
-   * work due does it.
+   * Saves the snapshot when that is due, so that retention can proceed and startup stays fast. A rolled-back
+   * store has an old snapshot, so the journal must always retain an entry with the current state.
+   * `recordAgain` MUST append such an entry. The first node that finds this work due does it.
    */
   async keepUp(recordAgain: () => Promise<void>): Promise<void> {
     const journal = this.#journal;

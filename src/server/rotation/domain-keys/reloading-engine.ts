@@ -1,4 +1,7 @@
-/** Handles tokens that another front encrypted under a domain key that this front has not loaded yet. */
+/**
+ * Handles wrapped keys (tokens) that another API process encrypted under a domain key that this API process
+ * has not loaded yet.
+ */
 import {
   type Engine,
   EngineError,

@@ -1,7 +1,7 @@
 /**
- * Re-encrypts, page by page, each stored token that is under an older domain key. Rows are written by
- * compare-and-set, so concurrent changes are not lost. A row inserted behind the cursor already uses the
- * current key (token-guard.ts).
+ * Re-encrypts, page by page, each stored token (a wrapped key or secret) that is under an older domain key.
+ * Rows are written by compare-and-set, so concurrent changes are not lost. A row inserted behind the cursor
+ * already uses the current key (token-guard.ts).
  */
 
 import { assertDefined } from '../../../base/ids.ts';
@@ -24,7 +24,10 @@ export interface RewrapCursor {
   readonly after: string;
   readonly seen: number;
   readonly rewrapped: number;
-  /** Why the first row was passed that could not be re-encrypted. The older domain keys MUST then stay. */
+  /**
+   * Describes the first row that was skipped because it could not be re-encrypted. The older domain keys MUST
+   * then stay.
+   */
   readonly problem?: string;
 }
 export const firstCursor = (tables: Tables): RewrapCursor => ({
@@ -46,8 +49,8 @@ const PAGE = 100;
 const MAX_TRIES = 50;
 
 /**
- * Re-encrypts one page and returns the next cursor, or undefined at the end. It passes a damaged row or a
- * bad token, so that one account's damage does not leave the others under the old key.
+ * Re-encrypts one page and returns the next cursor, or undefined at the end. It skips a damaged row or a bad
+ * token, so that one account's damage does not leave the others under the old key.
  */
 export async function rewrapPage(
   cursor: RewrapCursor,

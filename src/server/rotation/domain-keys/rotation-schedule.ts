@@ -15,8 +15,8 @@ export interface ScheduleParts extends EventParts {
   readonly rows: Rows;
   readonly log: Log;
   /**
-   * The age at which the domain key is replaced; 0: only on command. It is read at each check, because a
-   * reload can change it.
+   * The age at which the domain key is replaced, in days; 0 disables automatic rotation. It is read at each
+   * check, because a reload can change it.
    */
   readonly rotationDays: number;
 }

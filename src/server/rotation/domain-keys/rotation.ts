@@ -1,7 +1,7 @@
 /**
- * The durable job that rotates the domain key. It creates a new key, re-encrypts every token, drops the older
- * keys and erases the old tokens. It resumes after an interruption. Tokens stay usable throughout, because an
- * older key is kept while any stored or in-flight token needs it.
+ * The durable job that rotates the domain key. It creates a new key, re-encrypts every stored token (a
+ * wrapped key or secret), drops the older keys and erases the old tokens. It resumes after an interruption.
+ * Tokens stay usable throughout, because an older key is kept while any stored or in-flight token needs it.
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
@@ -120,7 +120,7 @@ class Rotation {
       progress = await this.#saveProgress({ ...progress, ...next });
     }
     if (progress.problem === undefined) return this.#saveProgress({ ...progress, phase: 'settle' });
-    // The retry of the job must come back to the rows that were passed.
+    // The retry of the job must revisit the rows that were skipped.
     await this.#startRewrap();
     throw new TokenError(progress.problem);
   }

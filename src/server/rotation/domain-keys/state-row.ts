@@ -1,5 +1,5 @@
 /**
- * The one row of table `domain`: the sealed domain state and its epoch.
+ * Reads and encodes the only row of the table `domain`, which has the sealed domain state and its epoch. See
  * docs/internals/formats/domain-state.md, "Row".
  */
 

@@ -1,8 +1,8 @@
 /**
- * Keeps tokens under an outdated domain key out of the store. A token could be created just before a rotation
- * and committed after the rotation has scanned its table; retiring the old key would then destroy it. So each
- * commit of a token requires an unchanged domain state. A token under an older key causes a conflict, and the
- * retried call creates a new token.
+ * Keeps tokens (wrapped keys and secrets) under an outdated domain key out of the store. A token could be
+ * created just before a rotation and committed after the rotation has scanned its table; retiring the old key
+ * would then destroy it. So each commit of a token requires an unchanged domain state. A token under an older
+ * key causes a conflict, and the retried call creates a new token.
  */
 
 import { domainKeyOf } from '../../../keys/engine/protocol/token-header.ts';

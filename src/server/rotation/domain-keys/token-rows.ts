@@ -1,4 +1,7 @@
-/** The tables whose rows contain a token, and the binding of each token. */
+/**
+ * Finds the tables whose rows contain a token (a key or secret that is wrapped under a domain key), and each
+ * token's binding, which ties it to its row.
+ */
 
 import type { Binding } from '../../../keys/engine/protocol/binding.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';

@@ -1,3 +1,8 @@
+/**
+ * The operator operation DescribeDomain, which reports on the domain keys (the keys that encrypt all stored
+ * key material), and the progress fields that it shares with GetStatus.
+ */
+
 import { count, isoTime, listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { findPendingRenewal } from '../../platform/database/pending-renewal.ts';

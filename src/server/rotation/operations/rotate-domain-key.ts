@@ -1,3 +1,5 @@
+/** The operator operation that rotates the domain key, which encrypts all stored key material. */
+
 import { count, structure } from '../../../base/aws/operator-shapes.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { ServiceError } from '../../../base/errors.ts';

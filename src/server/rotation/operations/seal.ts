@@ -26,11 +26,11 @@ import {
 import { markStolen } from '../renewal.ts';
 import { hsmFamilies } from '../rotation.ts';
 
-/** What a change of the seal involves beyond this front. */
+/** What a change of the seal involves beyond this API process. */
 export interface SealChanges {
   /** Sentences that are added to the description of each change. */
   readonly effects: readonly string[];
-  /** Shows the changed seal to the custody reports of all nodes. */
+  /** Records the changed seal for the custody reports of all nodes. */
   announce(): Promise<void>;
 }
 
@@ -123,7 +123,7 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkR
         // The rotation cannot end without these rows, so a damaged one must stop it before it begins.
         if ((await hsmFamilies(rows)).length > MAX_FAMILIES)
           throw validationError(`A seal cannot be rotated with more than ${MAX_FAMILIES} clusters of HSMs.`);
-        // A thief who can write to the database must not be able to keep the stolen seal in use.
+        // An attacker who can write to the database must not be able to keep the stolen seal in use.
         if (!Stolen) await checkRows();
         return run({ change: 'rotate' }, call, Stolen ? await announceTheft(call, rows) : {});
       },
@@ -136,7 +136,10 @@ const THEFT_EFFECTS = [
   'End the connections to all volumes.',
 ];
 
-/** Every account gets the event. An approved call is copied to all of them anyway. */
+/**
+ * Returns the change that records a compromise, and copies the event to every account's log. The event of an
+ * approved call is copied to all accounts anyway.
+ */
 const announceTheft = async (call: OperatorCall, rows: Rows): Promise<RowsChange> =>
   joinChanges(
     await reportTheft(rows, call.time),
@@ -144,7 +147,10 @@ const announceTheft = async (call: OperatorCall, rows: Rows): Promise<RowsChange
     call.approved ? {} : await copyEventTo('all', call, rows),
   );
 
-/** Throws ValidationException for a change that cannot be made. */
+/**
+ * Describes the effects of a change, for its approvers. Throws ValidationException for a change that cannot
+ * be made.
+ */
 async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): Promise<readonly string[]> {
   if (asked.change === 'rotate')
     return [

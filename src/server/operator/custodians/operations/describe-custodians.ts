@@ -9,8 +9,8 @@ import { type GateParts, loadRules } from '../gate.ts';
 export type Custodians = Identity & RulesRecord & { readonly actions: readonly ApprovedAction[] };
 
 /**
- * Returns `Custodians` in JSON, because signed statements must keep their form. Without custodians it is
- * `null`.
+ * Returns the custodians' rules and the approved actions. The result is JSON text, because signed statements
+ * must keep their form. Without custodians it is `null`.
  */
 export const describeCustodians = (parts: GateParts) =>
   operatorOperation({
