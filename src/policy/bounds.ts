@@ -41,7 +41,7 @@ export interface CallerSet {
   /** Every member's `aws:PrincipalArn` begins with one of these. */
   readonly arnPrefixes?: readonly string[];
   /**
-   * If a condition on an open key has the same result forevery member, returns a value of that key which
+   * If a condition on an open key has the same result for every member, returns a value of that key which
    * produces this result.
    */
   readonly typicalValue?: (condition: Condition) => string | undefined;
@@ -52,7 +52,7 @@ export interface RequestSet {
   readonly callers: CallerSet;
   readonly action: string;
   readonly resource: string;
-  /** Whether `resource` stands forevery ARN that begins with it. */
+  /** Whether `resource` stands for every ARN that begins with it. */
   readonly isPrefix?: boolean;
   readonly resourceKeys?: FixedKeys | undefined;
 }

@@ -16,7 +16,7 @@ export interface SignInClaims {
 
 const ACTION = 'sts:assumerolewithwebidentity';
 /**
- * The token claims that identify a person or a domain. Other claims may be the same forevery user, or be
+ * The token claims that identify a person or a domain. Other claims may be the same for every user, or be
  * chosen by the client, as `nonce` is.
  */
 const IDENTIFYING = ['sub', 'email', 'hd'];

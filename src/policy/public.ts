@@ -3,7 +3,7 @@
  * Amazon S3 storage", section "The meaning of public". Lockholm's S3 and the report on AWS accounts both use
  * it, and the report applies it to every kind of policy.
  *
- * An Allow foreverybody is public unless one of its conditions limits it to fixed callers or networks. A
+ * An Allow for everybody is public unless one of its conditions limits it to fixed callers or networks. A
  * value is fixed if it has no wildcard and no variable. So `aws:SourceVpc` equal to `vpc-1` is a limit, and
  * `vpc-*` is not. Other conditions, such as a demand for TLS, limit nothing, because anybody can meet them.
  */
@@ -37,7 +37,7 @@ const MATCHING = /^(?:ForAnyValue:)?(?:StringEquals(?:IgnoreCase)?|StringLike|Ar
 const NEGATED =
   /^(?:ForAllValues:)?(?:StringNotEquals(?:IgnoreCase)?|StringNotLike|ArnNotEquals|ArnNotLike|NotIpAddress)(?:IfExists)?$/;
 
-/** Whether the condition fails foreverybody except fixed callers or networks. */
+/** Whether the condition fails for everybody except fixed callers or networks. */
 export const admitsOnlyFixed = (condition: Condition): boolean =>
   (MATCHING.test(condition.operator) && hasFixedValues(condition)) || needsMountTarget(condition);
 
@@ -50,7 +50,7 @@ const needsMountTarget = ({ operator, key, values }: Condition): boolean =>
   lowerCase(key) === 'elasticfilesystem:accessedviamounttarget' &&
   values.every((value) => value === 'true');
 
-/** Whether the condition holds foreverybody except fixed callers or networks. */
+/** Whether the condition holds for everybody except fixed callers or networks. */
 export const exemptsOnlyFixed = (condition: Condition): boolean =>
   NEGATED.test(condition.operator) && hasFixedValues(condition);
 

@@ -149,7 +149,7 @@ export class Admissions {
 
 /**
  * The TLS errors that mean that the host refused the credentials. The last two come from an earlier release
- * of the key host, which tries its own key forevery identity.
+ * of the key host, which tries its own key for every identity.
  */
 const REFUSALS = [
   'ERR_SSL_SSL/TLS_ALERT_HANDSHAKE_FAILURE',

@@ -23,7 +23,7 @@ export interface RemoteHostOptions {
   readonly address: HsmAddress;
   /** The address at which other hosts reach it. Default: `address`. */
   readonly peerAddress?: HsmAddress | undefined;
-  /** Returns the pre-shared key. Called forevery attempt. */
+  /** Returns the pre-shared key. Called for every attempt. */
   readKey(): Promise<Buffer>;
   /** The name under which `Commits` remembers the host. Default: its address. */
   readonly name?: string;

@@ -33,7 +33,7 @@ export interface ProgramSlot extends Wrapped {
   readonly deviceWrapped?: string;
   /** How the token wrapped the key. Slots of version 0.4.0 lack this member, and used `aes-gcm`. */
   readonly construction?: Construction;
-  /** Whether the program prints the same key forevery salt, so that a rotation cannot replace it. */
+  /** Whether the program prints the same key for every salt, so that a rotation cannot replace it. */
   readonly isFixed: boolean;
   /** Whether the operator declared that a copy of the machine's disks is not enough to run the program. */
   readonly isOffDisk: boolean;
