@@ -1,4 +1,8 @@
-/** The actors of the report: each party, the operator acting as one, and an authority under each law. */
+/**
+ * Lists the actors of the custody report. A party is one person, company or role. An actor is a party, or a
+ * group of parties acting together, whose access the report evaluates. The actors are each party alone, all
+ * of the operator's people together, and the government of each jurisdiction.
+ */
 
 import { OPERATOR, partyKinds } from './facts.ts';
 import type { Judged } from './judge.ts';
@@ -11,19 +15,20 @@ export interface Actor {
   readonly kind: string;
   readonly parties: readonly string[];
   /**
-   * Whether all its parties belong to the operator, and so can call on the operator's root and service
-   * account.
+   * Whether all of the actor's parties belong to the operator. Such an actor can get help from the operator's
+   * root user and service account.
    */
   readonly isOperators: boolean;
 }
 
-/** The placeholder law of parties for whom none is declared. */
+/** The placeholder jurisdiction of parties that have no declared jurisdiction. */
 export const UNDECLARED_LAW = 'undeclared law';
 
 const AUTHORITY = 'authority:';
 
 /**
- * Returns the government under a law: an actor made up of all the parties that it can order, including yours.
+ * Returns the government of a jurisdiction, as an actor that consists of all parties that it can compel. That
+ * may include the data's owner.
  */
 export const governmentUnder = ({ world, parties }: Judged, law: string): Actor => ({
   id: AUTHORITY + law,
@@ -32,7 +37,7 @@ export const governmentUnder = ({ world, parties }: Judged, law: string): Actor 
   isOperators: false,
 });
 
-/** Returns the law in the id of a government, or undefined for any other id. */
+/** Returns the jurisdiction in a government's actor ID, or undefined for any other ID. */
 export const lawOfGovernment = (id: string): string | undefined =>
   id.startsWith(AUTHORITY) ? id.slice(AUTHORITY.length) : undefined;
 

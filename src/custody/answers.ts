@@ -1,4 +1,8 @@
-/** Verdicts, and their short and full text forms. */
+/**
+ * Defines verdicts, and formats them as text. A verdict states whose help an actor (a person, a company or a
+ * group of them) needs to access a key or its data. It lists one "way" for each minimal set of helpers. In
+ * the short form, letters stand for the helpers: see parties.ts.
+ */
 import type { Actor } from './actors.ts';
 import type { Letter } from './parties.ts';
 
@@ -9,11 +13,15 @@ export interface Need {
   readonly of: readonly string[];
 }
 
-/** The parties who would notice. A read of memory or of a disk is noticed by nobody. */
+/** Who would notice an access. Reading memory or a disk leaves no trace. */
 export type NoticedBy = 'nobody' | "the operator's log only" | 'the tenant independently';
 
+/**
+ * One minimal set of helpers with which an actor gains access. `brings` is what the actor itself contributes,
+ * and `place` is where its encrypted ("locked") copy of a secret is stored.
+ */
 export interface Way {
-  /** The parties that the actor needs. Empty if it is able alone. */
+  /** The helpers that the actor needs. Empty if the actor succeeds alone. */
   readonly needs: readonly Need[];
   /** Set if the actor needs only approvals: `k` of the approvers in `of`. */
   readonly approvals?: { readonly k: number; readonly of: readonly string[] };
@@ -31,8 +39,8 @@ export type Verdict =
 const order: readonly Letter[] = ['O', 'K', 'H', 'X', 'T', '?'];
 
 /**
- * Formats a verdict for a table cell: `alone`, `2 of 3`, `O or T`. A trailing dot means that the actor holds
- * no part.
+ * Formats a verdict for a table cell: `alone`, `2 of 3`, `O or T`. A trailing dot means that the helpers
+ * would succeed without the actor.
  */
 export function cellText(verdict: Verdict, actor: Actor): string {
   if (verdict.answer !== 'needs') return verdict.answer;
@@ -52,7 +60,7 @@ export function cellText(verdict: Verdict, actor: Actor): string {
 /** Whether the way depends on an unknown party that may hold the material. */
 export const isUnknown = ({ needs }: Way): boolean => needs.some(({ letter }) => letter === '?');
 
-/** Returns the minimal sets of letters that the ways need, weakest first. */
+/** Returns the minimal sets of letters that the ways need. Short sets come first, and ties follow `order`. */
 function lettersOf(ways: readonly Way[], actor: Actor): readonly (readonly Letter[])[] {
   const sets = ways
     .filter(({ approvals }) => approvals === undefined)

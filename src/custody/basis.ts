@@ -1,4 +1,7 @@
-/** Constructors for the basis of a fact: the reason to believe it. */
+/**
+ * Constructors for the basis of a fact. A fact is one statement about the system, such as "this user is root
+ * on that host", and its basis is the reason to believe it. See facts.ts.
+ */
 import type { AssumptionCause, Basis, Fact, FactWithoutBasis } from './facts.ts';
 
 /** Attaches the same basis to each fact. */

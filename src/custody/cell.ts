@@ -1,3 +1,9 @@
+/**
+ * Converts the cells of a custody table to their JSON form. A cell has the verdict for one actor and one
+ * question, such as "can the hosting provider obtain the key material?". A verdict lists the "ways" in which
+ * the actor can succeed, each of which is a minimal set of helpers.
+ */
+
 import type { Actor } from './actors.ts';
 import { cellText, fullText, isUnknown, type NoticedBy, type Verdict, type Way } from './answers.ts';
 import type { Cell } from './table.ts';
@@ -22,8 +28,8 @@ const verdict = (given: Verdict, actor: Actor): VerdictReport => ({
 const detectionOrder = ['nobody', "the operator's log only", 'the tenant independently'] as const;
 
 /**
- * Returns who would notice the best hidden way. Ways that need the tenant are skipped, because the tenant
- * knows of those anyway.
+ * Returns who would notice the least detectable way. Ways that need the tenant's help are skipped, because
+ * the tenant is aware of those anyway.
  */
 function leastDetection(given: Verdict): Pick<VerdictReport, 'seenBy'> {
   const ways = 'ways' in given ? given.ways : [];
@@ -42,7 +48,7 @@ export interface VerdictReport {
   /** Set if an unknown party may have the material. Checks then treat the verdict as `alone`. */
   readonly notKnown?: true;
   /**
-   * The party that would notice the best hidden way. Absent if no way is on record, or if every way needs the
+   * Who would notice the least detectable way. Absent if there is no known way, or if every way needs the
    * tenant.
    */
   readonly seenBy?: NoticedBy;

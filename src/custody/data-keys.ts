@@ -3,7 +3,7 @@
  *
  * A service encrypts data under data keys, and the KMS key only encrypts those. An object has a data key of
  * its own, which the service needs for one request. If the KMS key is out of the provider's reach, the
- * provider reads only what is used until you cut it off: "Yes, until revoked".
+ * provider reads only what is used until you revoke its access: "Yes, until revoked".
  *
  * A volume has one data key for all its content, which stays in memory while it is attached. The provider can
  * copy that key at any time, and then reads the volume and its snapshots without the KMS key. So a held data
@@ -13,8 +13,12 @@
 import type { FactWithoutBasis } from './facts.ts';
 
 /**
- * - `briefly`: each data key opens a small part of the data, and is dropped after a request or a short cache.
- * - `while in use`: one key opens all the data, and stays in memory while the resource is attached or runs.
+ * How long a service keeps a data key in memory.
+ *
+ * - `briefly`: each data key decrypts a small part of the data, and is dropped after a request or a short
+ *   time in a cache.
+ * - `while in use`: one key decrypts all the data, and stays in memory while the resource is attached or
+ *   running.
  */
 export type DataKeyLifetime = 'briefly' | 'while in use';
 

@@ -1,5 +1,6 @@
 /**
- * Fills the gaps in a list of facts with the worst case.
+ * Adds worst-case defaults to a list of facts. A fact is one statement about the system, such as "this party
+ * (a person, company or role) is root on that host": see facts.ts.
  *
  * The rules derive access only from facts, so a missing fact would look like safety. For example, if no fact
  * names the root user of a host, no party could read its memory, and the answer would be a false "No".
@@ -100,7 +101,7 @@ function assumeUsers(facts: readonly Fact[]): readonly Fact[] {
   ];
 }
 
-/** Material is extractable by default, so whoever can use a key in a process can also export it. */
+/** Material is extractable by default, so a caller that can use a key in a process can also export it. */
 function assumeExtractable(facts: readonly Fact[]): readonly Fact[] {
   const answers = factsOfKind(facts, 'extractable');
   const materials = factsOfKind(facts, 'material');
@@ -142,7 +143,7 @@ function assumeOrigins(facts: readonly Fact[]): readonly Fact[] {
   ];
 }
 
-/** The holder of the only outside copy keeps it. */
+/** A party that has the only external copy of a material (`sole`) also has that secret (`keeper`). */
 const addSoleKeepers = (facts: readonly Fact[]): readonly Fact[] => [
   ...facts,
   ...factsOfKind(facts, 'sole').map(
@@ -150,7 +151,9 @@ const addSoleKeepers = (facts: readonly Fact[]): readonly Fact[] => [
   ),
 ];
 
-/** Unless a passphrase is declared strong, whoever can read data encrypted under it can guess it offline. */
+/**
+ * Unless a passphrase is declared strong, any reader of data that is encrypted under it can guess it offline.
+ */
 function assumeWeakPassphrases(facts: readonly Fact[]): readonly Fact[] {
   const strong = new Set(factsOfKind(facts, 'strong').map(({ secret }) => secret));
   const weak = factsOfKind(facts, 'passphrase').filter(({ secret }) => !strong.has(secret));
@@ -165,7 +168,7 @@ function assumeWeakPassphrases(facts: readonly Fact[]): readonly Fact[] {
   ];
 }
 
-/** Without a `tls` fact, whoever is on the network path sees all data that passes through a front. */
+/** Without a `tls` fact, an eavesdropper on the network sees all data that passes through an API process. */
 function assumeOpenNetwork(facts: readonly Fact[]): readonly Fact[] {
   const protectedOnes = new Set(factsOfKind(facts, 'tls').map(({ process }) => process));
   const open = factsOfKind(facts, 'proc').filter(

@@ -1,4 +1,8 @@
-/** Finds who would notice the least noticeable way of a coalition. Detection is never part of a verdict. */
+/**
+ * Determines who would notice if a coalition (a group of parties acting together) accessed a key or its data:
+ * no one, only the operator's audit log, or the tenant. If the coalition has several means of access, the
+ * least detectable one counts. The result never changes whether the coalition has access.
+ */
 import type { NoticedBy } from './answers.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
 import { TENANT } from './facts.ts';
@@ -7,8 +11,8 @@ import { KEY_HOST_KEY } from './names.ts';
 import { type Clause, ruleNumbers } from './rules/clause.ts';
 
 /**
- * The rules whose actions are logged: export, use by credential and use by approval. The others read memory
- * or disk.
+ * The rules whose actions are logged: export, use with a credential, use with approval, and disclosure under
+ * a legal order. The other rules read memory or disk.
  */
 const loggedRules = new Set<number>([
   ruleNumbers.wrappingRevealsMaterial,
@@ -17,7 +21,7 @@ const loggedRules = new Set<number>([
   ruleNumbers.orderDisclosedContent,
 ]);
 
-/** A key host keeps no log of uses. */
+/** Whether the action behind a clause is logged. A key host does not log the use of keys. */
 const isLogged = ({ rule, facts }: Clause): boolean =>
   loggedRules.has(rule) && !facts.some((fact) => fact.fact === 'accepts' && fact.credential === KEY_HOST_KEY);
 
@@ -25,9 +29,8 @@ export type DetectionOf = (coalition: Coalition, question: Question) => NoticedB
 
 /**
  * Returns a function that reports who would notice an access. It solves the clauses twice more. The first run
- * omits all logged actions: a coalition that still succeeds is noticed by nobody. The second omits only the
- * actions in logs that the operator cannot alter: a coalition that succeeds then appears only in the
- * operator's log.
+ * omits all logged actions: a coalition that still succeeds goes unnoticed. The second omits only the actions
+ * in logs that the operator cannot alter: a coalition that succeeds then appears only in the operator's log.
  */
 export function createDetection(judged: Judged, { clauses, ways: all }: Solution): DetectionOf {
   const unlogged = clauses.filter((clause) => !isLogged(clause));

@@ -1,4 +1,7 @@
-/** Explains why an answer is "Not known", and names the fact or step that would settle it. */
+/**
+ * Explains why a custody answer is "Not known". A doubt is a reason why the report cannot rule out access by
+ * a party (a person, company or role), together with the step that would resolve it.
+ */
 
 import type { FactOf } from './facts.ts';
 import type { Judged } from './judge.ts';
@@ -7,7 +10,8 @@ import { ANYBODY, encryptedCopyName, LOCKED_COPY, OBJECT_KEY, UNENCRYPTED, VOLUM
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
 /**
- * `because` continues a sentence that begins with the party's name. `settle` is a sentence in the imperative.
+ * The text of a doubt. `because` continues a sentence that begins with the party's name. `settle` is the step
+ * that resolves the doubt, as a sentence in the imperative.
  */
 export type Doubt = Pick<FactOf<'unproven'>, 'because' | 'settle'>;
 
@@ -16,8 +20,8 @@ export const NEW_DATA =
 export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.';
 
 /**
- * Returns the first doubt about a coalition, with the party that it concerns, which may be `anybody`. There
- * is one whenever a verdict of that coalition is `not known`.
+ * Returns the first doubt about a group of parties, and the party that it concerns, which may be `ANYBODY`. A
+ * doubt exists whenever a verdict for that group is `not known`.
  */
 export function doubtOf(
   judged: Judged,
@@ -79,7 +83,7 @@ const keptDoubts: Readonly<Record<string, Doubt>> = {
   },
 };
 
-/** The warning of a server whose data folder has been used without signatures. */
+/** The warning for a data folder that was created with `--dev`, where request signatures are not checked. */
 export const DEV_FOLDER =
   'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
   'could read and change everything. No answer can rule out that somebody did.';

@@ -1,4 +1,7 @@
-/** Derives one cell of the report: the rules and facts by which an actor and its helpers gain access. */
+/**
+ * Builds the proof for one cell of the custody report: the tree of rules and facts by which an actor (a
+ * person, a company or a group of them) and its helpers gain access to a key or its data.
+ */
 import type { Actor } from './actors.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Fact } from './facts.ts';
@@ -9,7 +12,7 @@ import { partiesNeededBy } from './table.ts';
 
 /** A node of a proof tree: a conclusion and its premises. */
 export interface Step {
-  /** An atom, such as `has(m)`. */
+  /** The statement that this step proves, such as `has(m)`: "has the key material m". */
   readonly conclusion: string;
   /** The rule's number in docs/internals/custody-model.md, or 0 for a definition or the question itself. */
   readonly rule: number;
@@ -55,8 +58,8 @@ function membersOf({ classes }: Judged, others: Coalition, actor: Actor): readon
 }
 
 /**
- * Derives every atom that holds for these people, and returns a function that looks up its proof. Each atom
- * keeps the first clause that derived it, so no proof is circular.
+ * Derives every statement ("atom") that holds for these people, and returns a function that looks up its
+ * proof. Each atom keeps the first clause that derived it, so no proof is circular.
  */
 export function prove(
   clauses: readonly Clause[],

@@ -1,4 +1,7 @@
-/** Parses a JSON file of facts, and defines its JSON schema (draft 2020-12). */
+/**
+ * Parses a JSON file of custody facts (see facts.ts), and defines its JSON schema (draft 2020-12). With such
+ * a file, the custody report can be computed without a server.
+ */
 import Type, { type TProperties, type TSchema } from 'typebox';
 import { schemaProblems } from '../base/text/schema.ts';
 import { type Basis, type Facts, vocabulary } from './facts.ts';

@@ -1,7 +1,8 @@
 /**
  * The vocabulary of the custody report. A fact is one small statement about a system, such as "this party is
- * root on that host". Each fact has a basis, which is the reason to believe it: it is enforced, recorded,
- * declared, stated by a vendor, or assumed.
+ * root on that host". A party is a person, company or role. The subject is the key or object that a report is
+ * about. Each fact has a basis, which is the reason to believe it: it is enforced, recorded, declared, stated
+ * by a vendor, or assumed.
  *
  * If the rules read the server directly, a tenant could not check an answer. So facts are their only input,
  * and a file of facts gives the same verdicts without a server. The table `vocabulary` lists the fields of
@@ -25,11 +26,13 @@ type Field =
 export const vocabulary = {
   /** A person, company or role. `owner` is the party or group that it works for. */
   party: { party: 'text', kind: 'text', owner: 'text' },
-  /** An authority under this law can give orders to the party. */
+  /** The party is subject to this jurisdiction, whose government can compel it. */
   law: { party: 'text', law: 'text' },
   /** The owners of this account run the server themselves. */
   selfhosted: { account: 'text' },
-  /** The operator runs the server only for customers. It matters only in the history of declarations. */
+  /**
+   * The operator runs the server only for customers. This fact is used only in the history of declarations.
+   */
   hosted: {},
   /** The party administers the host. */
   root: { party: 'text', host: 'text' },
@@ -54,8 +57,8 @@ export const vocabulary = {
   /** Every party can connect to the process. */
   reachable: { process: 'text' },
   /**
-   * It cannot be shown that the party is unable to read: see `Doubt` in doubts.ts. `because` and `settle` are
-   * for display. `cause` is a code, for the doubts that a report treats specially.
+   * The records cannot rule out that the party can read the data: see `Doubt` in doubts.ts. `because` and
+   * `settle` are for display. `cause` is a code for the doubts that a report treats specially.
    */
   unproven: { party: 'text', because: 'text', settle: 'text', cause: 'text?' },
   /** The party has received content of the subject under a legal order. */
@@ -67,7 +70,8 @@ export const vocabulary = {
   /** Any `k` shares yield the secret. */
   quorum: { secret: 'text', k: 'count' },
   /**
-   * Staff can use the key with the approval of `k` members of the group. Without `key`, it covers all keys.
+   * Staff can use the key with the approval of `k` members of the group. Without `key`, the approval covers
+   * all keys.
    */
   approve: { act: ['use'], group: 'texts', k: 'count', key: 'text?' },
   /** Sole holder: the party has the only copy of the material outside the server. */
@@ -98,7 +102,7 @@ export const vocabulary = {
   opens: { secret: 'text', place: 'text' },
   /** No copy of a row is left in the place this many days after its deletion. */
   retention: { place: 'text', days: 'count' },
-  /** The place has no state from before `until` any more. */
+  /** The place no longer has any state from before `until`. */
   pruned: { place: 'text', until: 'time?' },
   /**
    * The place has a copy of the secret, encrypted under the secret `under`, or unencrypted if that is
@@ -111,7 +115,7 @@ export const vocabulary = {
   object: { object: 'text', material: 'text' },
   /** Origin: the material was generated inside, was imported with an HSM's receipt, or has been outside. */
   came: { material: 'text', from: ['inside', 'receipt', 'outside'] },
-  /** The copy of the secret in the place was erased. `entry` is the journal entry that records that. */
+  /** The copy of the secret in the place was erased. `entry` is the audit log entry that records that. */
   destroyed: { secret: 'text', place: 'text', entry: 'text' },
   /** Exposed: the party could have copied the material during this period. */
   ever: { material: 'text', party: 'text', from: 'time?', to: 'time?' },
@@ -123,11 +127,11 @@ export const vocabulary = {
   passphrase: { secret: 'text' },
   /** The passphrase withstands offline guessing. */
   strong: { secret: 'text' },
-  /** The programs that yield the secret need another machine, which refuses a stolen one. */
+  /** The secret can be obtained only with the help of another machine, which refuses a stolen server. */
   remote: { secret: 'text' },
   /**
-   * The device `place` on the host is hardware, and its PIN cannot copy a key. The party holds its maker's
-   * backups, or can make one.
+   * The PKCS#11 token `place` on the host is a hardware HSM, whose PIN does not allow copying a key. The
+   * party holds the HSM's vendor-specific backups, or can make one.
    */
   hardware: { place: 'text', host: 'text', party: 'text' },
   /** Calls are encrypted all the way to the process. */

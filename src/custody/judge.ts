@@ -1,6 +1,7 @@
 /**
  * Evaluates the custody rules for one subject, which is a key or an object. The result is, for each of three
- * questions, the smallest groups of parties ("coalitions") that succeed.
+ * questions, the smallest groups of parties ("coalitions") that succeed. A party is a person, company or
+ * role, and the input is a list of facts about the system (facts.ts).
  *
  * Access is often indirect: root reads the seal, the seal opens the domain key, and that opens the key
  * material. A list of such paths that is written by hand would miss some, and each missed path is a false
@@ -8,7 +9,7 @@
  *
  * 1. defaults.ts fills each gap in the facts with the worst case.
  * 2. Parties with identical facts are grouped, so that a quorum is counted and not enumerated.
- * 3. The rules turn the facts into clauses, such as "whoever is inside the engine has its material".
+ * 3. The rules turn the facts into clauses, such as "access to the engine's memory yields its key material".
  * 4. evaluate/fixpoint.ts solves the clauses.
  *
  * The last two steps run a second time if a party can replace a program or unlock a process, because that may
@@ -44,6 +45,7 @@ export interface Solution {
   readonly ways: Ways;
 }
 
+/** The result of evaluating the rules for one subject. table.ts derives the verdicts from it. */
 export interface Judged {
   readonly subject: Subject;
   readonly world: World;
@@ -51,7 +53,9 @@ export interface Judged {
   readonly classes: Classes;
   readonly everybody: readonly string[];
   readonly materials: readonly string[];
-  /** The places with an encrypted secret. Of those that differ only in name, it has the first. */
+  /**
+   * The places that store an encrypted secret. Places that differ only in name are represented by the first.
+   */
   readonly lockedPlaces: readonly string[];
   readonly now: Solution;
   /** The same object as `now` if there are no `chooses` or `unlocks` facts. */
@@ -63,7 +67,11 @@ export interface Judged {
 /** Returns the atom that holds for a coalition if the answer to the question is yes. */
 export const goal = (question: Question): Atom => `goal(${question})` as Atom;
 
-/** Adds the worst-case defaults to the facts, and evaluates the rules for a subject. Throws TooManyWays. */
+/**
+ * Adds the worst-case defaults to the facts, and evaluates the rules for a subject.
+ *
+ * @throws TooManyWays if a conclusion has too many minimal coalitions to list.
+ */
 export function judge(given: Facts, subject: Subject): Judged {
   const { at, facts } = withDefaults(given);
   const unfiltered = new World({ at, facts });
@@ -100,9 +108,8 @@ export function judge(given: Facts, subject: Subject): Judged {
 }
 
 /**
- * Returns the places without those whose facts equal an earlier one's except for the name. Opening them gives
- * the same verdicts. An HSM cluster has 90 daily backups, and to derive the openings of each would make the
- * work grow with the square of their number.
+ * Returns one place from each group of places whose facts differ only in the name. Such places give the same
+ * verdicts. An HSM cluster has 90 daily backups, and evaluating each of them would take quadratic time.
  */
 function firstOfEachKind(places: readonly string[], facts: Facts['facts']): readonly string[] {
   const texts = facts.map((fact) => JSON.stringify(fact));

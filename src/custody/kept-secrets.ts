@@ -1,7 +1,8 @@
 /**
- * Applies rule 22 to verdicts. A party that could once copy a secret may have kept it, whether or not the
- * party still has access and whether or not the secret still exists on the server. If the kept secrets would
- * let an actor succeed alone, its verdict is at best "not known".
+ * Accounts for past access in custody verdicts (rule 22 in docs/internals/custody-model.md). A party (a
+ * person, company or role) that could once copy a secret may have kept it, even if the party has lost its
+ * access or the secret has been deleted. If the kept secrets would let an actor (one or more parties) succeed
+ * alone, the actor's verdict is at best "not known".
  */
 
 import type { Actor } from './actors.ts';
@@ -11,7 +12,7 @@ import { goal, type Judged, type Question } from './judge.ts';
 import { encryptedCopyName, LOCKED_COPY, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
 import { has, reach } from './rules/clause.ts';
 
-/** Returns the exposures of any secret to these parties. */
+/** Returns the `ever` facts of these parties: the periods in which they could have copied a secret. */
 export const exposuresTo = ({ world }: Judged, parties: readonly string[]): readonly FactOf<'ever'>[] =>
   world.each('ever').filter(({ party }) => parties.includes(party));
 
@@ -36,7 +37,7 @@ export function createKeptSecretsCheck(judged: Judged): (actor: Actor, question:
 /** Solves the rules as if every party had these secrets, and could use them at every process. */
 function solveWith({ world, materials, now, solve }: Judged, kept: readonly string[]) {
   const locked = kept.filter((secret) => secret.startsWith(LOCKED_COPY));
-  // A locked copy is no credential, so it gives no reason to assume access to a process.
+  // An encrypted copy of HSM files is not a credential, so it is no reason to assume access to a process.
   const reached = locked.length < kept.length ? world.each('proc') : [];
   const given = [...kept.map(has), ...reached.map(({ process }) => reach(process))];
   const opened = materials.filter((material) => kept.includes(encryptedCopyName(material)));

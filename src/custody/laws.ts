@@ -1,7 +1,7 @@
 /**
- * The laws that a party can be under: the countries and territories of ISO 3166-1, the EU and the EEA. `Intl`
- * supplies only their names, because it lacks the EEA and accepts regions that have no law, such as the
- * United Nations.
+ * The jurisdictions that a person or company can be subject to: the countries and territories of ISO 3166-1,
+ * the EU and the EEA. `Intl` supplies only their names, because it lacks the EEA and accepts regions that are
+ * not jurisdictions, such as the United Nations.
  */
 
 import { didYouMean } from '../base/text/did-you-mean.ts';
@@ -22,7 +22,8 @@ export const allLaws: readonly Law[] = codes(`EU EEA
   UA UG UM US UY UZ VA VC VE VG VI VN VU WF WS YE YT ZA ZM ZW`);
 
 /**
- * The direct parts of each law. A territory counts as a part wherever an order from the whole might reach it.
+ * The direct parts of each jurisdiction. A territory counts as a part if an order from the parent
+ * jurisdiction might apply there.
  */
 const parts: Readonly<Record<string, string>> = {
   EEA: 'EU IS LI NO',
@@ -39,7 +40,7 @@ const parts: Readonly<Record<string, string>> = {
   US: 'AS GU MP PR UM VI',
 };
 
-/** The adjective of a law, then its other names. */
+/** The adjective for each jurisdiction, followed by its alternative names. */
 const words: Readonly<Record<string, readonly string[]>> = {
   AT: ['Austrian'],
   AU: ['Australian'],
@@ -84,12 +85,12 @@ export function lawName(law: Law): string {
   return law === 'EEA' ? 'European Economic Area' : (regions.of(law) ?? law);
 }
 
-/** Returns a word such as `German` or `US`, or undefined if the law is known only by its name. */
+/** Returns an adjective such as `German` or `US`, or undefined if `words` has none for the jurisdiction. */
 export const lawAdjective = (law: Law): string | undefined => words[law]?.[0];
 
 const namesOf = (law: Law): readonly string[] => [lawName(law), ...(words[law] ?? [])];
 
-/** Ignores case, accents, punctuation and a leading article. */
+/** Normalizes a name for lookup, by removing case, accents, punctuation and a leading article. */
 const normalize = (name: string): string =>
   name
     .normalize('NFD')
@@ -101,9 +102,12 @@ const normalize = (name: string): string =>
 const byCode: ReadonlyMap<string, Law> = new Map(allLaws.map((law) => [law, law]));
 let byName: ReadonlyMap<string, Law> | undefined;
 
-/** Accepts a code, an English name or a common alias, in any case. Returns undefined for anything else. */
+/**
+ * Parses a jurisdiction's code, English name or common alias, ignoring case. Returns undefined for other
+ * text.
+ */
 export function parseLaw(text: string): Law | undefined {
-  // Other punctuation stays, so that `n/a` is not Namibia.
+  // Remove only dots, so that `n/a` is not parsed as Namibia's code.
   const law = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
   if (law !== undefined) return law;
   byName ??= new Map(allLaws.flatMap((law) => namesOf(law).map((name) => [normalize(name), law])));
@@ -112,7 +116,7 @@ export function parseLaw(text: string): Law | undefined {
 
 /** Returns the reason why `parseLaw` refuses a text, with a suggestion if a name is similar. */
 export function unknownLaw(text: string): string {
-  // Any short text is within two letters of some name.
+  // Suggest nothing for short texts, because any of them is within two edits of some name.
   const hint = text.length < 4 ? '' : didYouMean(text, allLaws.flatMap(namesOf));
   return `${JSON.stringify(text)} is not a country, the EU or the EEA${hint}`;
 }
@@ -120,8 +124,11 @@ export function unknownLaw(text: string): string {
 const contains = (whole: Law, part: Law): boolean =>
   whole === part || (parts[whole] !== undefined && codes(parts[whole]).some((each) => contains(each, part)));
 
-/** Whether either law contains the other, so that an order under one may reach a party under the other. */
+/**
+ * Whether either jurisdiction contains the other, so that an order from one may apply to a party in the
+ * other.
+ */
 export const lawsOverlap = (one: Law, other: Law): boolean => contains(one, other) || contains(other, one);
 
-/** The answer to "who rents this machine out?" for a machine of one's own. */
+/** The value that is declared as the hosting provider of a machine that the operator owns. */
 export const OWN_HARDWARE = 'nobody';

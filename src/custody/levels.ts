@@ -7,7 +7,9 @@ import type { CompareEncryptionResponse, EncryptionWay, Level, WayId } from '../
 
 export type { Level };
 
-/** The levels from worst to best. Not known never counts as No, because an unknown party may have the key. */
+/**
+ * The levels from worst to best. "Not known" never counts as "No", because an unknown party may have the key.
+ */
 export const levels = ['for-ever', 'for-now', 'not-known', 'only-through', 'no'] as const satisfies Level[];
 
 export interface LevelStyle {
@@ -67,7 +69,9 @@ export const isYes = (level: Level): boolean => level === 'for-ever' || level ==
 /** Whether it is certain that the party cannot read the data without help. */
 export const isSafe = (level: Level): boolean => level === 'only-through' || level === 'no';
 
-/** The parts of a verdict that decide its level. The cells of the JSON report have this shape. */
+/**
+ * The parts of a verdict (answers.ts) that determine its level. The cells of the JSON report have this shape.
+ */
 export interface LeveledVerdict {
   /** Only `alone` and `not known` matter here. */
   readonly answer: string;
@@ -106,8 +110,8 @@ export function parseLevel(text: string): Level | undefined {
 }
 
 /**
- * Whether an answer fails a check whose limit is the given level or a worse one. An answer that is not known
- * may be the worst, so it fails every check.
+ * Whether an answer fails a check, because its level is `limit` or worse. "Not known" may hide the worst
+ * level, so it fails every check.
  */
 export const failsLimit = (level: Level, limit: Level): boolean =>
   level === 'not-known' || compareLevels(level, limit) <= 0;
@@ -120,13 +124,16 @@ export const assumptions: readonly string[] = [
   'The answers say what is technically possible, not what is lawful.',
 ];
 
-/** Explains why HSMs on the server get the same answer as an exported key, unlike in the usual teaching. */
+/**
+ * Explains why software HSMs on the server get the same answer as an exported key, unlike CloudHSM on AWS.
+ */
 export const WHY_HSMS_DO_NOT_HELP =
   'AWS states that it cannot extract keys from CloudHSM’s hardware, so on AWS a custom key store is safer than an exported key. Lockholm’s HSMs are software: the administrator of their machine can extract the keys, and the administrator of the server can use any connected key store. If the keys are in a declared hardware HSM, these administrators can use the keys, but cannot extract them.';
 
 /**
- * Returns the column of a comparison whose next step is shown first. It is a party that may read data under
- * the default key, preferably a government, because that step is the way that the conclusion recommends.
+ * Returns the index of the party whose next step a comparison of encryption options shows first. This is a
+ * party that may read data under the default key. A government is preferred, because its next step is the
+ * option that the comparison's conclusion recommends.
  */
 export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionResponse): number {
   const open = Parties.flatMap((_, column) => (isSafe(first?.Ratings[column]?.Level ?? 'no') ? [] : column));

@@ -1,14 +1,16 @@
 /**
- * The names of the system's parts in facts. Declarations use them too (docs/reference/declared-facts.md,
- * "Names").
+ * The names by which custody facts (facts.ts) refer to processes, storage places, secrets and parties
+ * (people, companies and roles). The operator's declarations use the same names: see
+ * docs/reference/declared-facts.md, "Names".
  */
 
 import { OPERATOR, partyKinds } from './facts.ts';
 
+/** The API process. */
 export const FRONT = 'front';
 export const ENGINE = 'engine';
 export const VOLUME_HOST = 'volume-host';
-/** The process and the files of the volume host on a machine. */
+/** The name of the volume host's process on a machine. `volumesName` names its files. */
 export const volumeHostName = (host: string): string => `${VOLUME_HOST}:${host}`;
 export const volumesName = (host: string): string => `volumes:${host}`;
 /** The data key of a volume or snapshot. The volume host has it in memory while the volume is attached. */
@@ -16,20 +18,23 @@ export const VOLUME_KEY = 'volume-key';
 /** The content of a volume or snapshot that has no key. */
 export const UNENCRYPTED = 'unencrypted-content';
 export const OBJECT_BUCKET = 'object-bucket';
-/** The id of the backup that stands for the folder `replaced`, which `lockholm recover` leaves. */
+/** The backup ID of the folder `replaced`, in which `lockholm recover` leaves the previous data. */
 export const REPLACED_DATA = 'replaced';
-/** The id under which reports list the copy of the repository that another machine pulls. */
+/** The backup ID under which reports list the off-site backup. */
 export const PULLED_COPY = 'pulled';
 /** PostgreSQL, with its log, replicas and backups. */
 export const DATABASE = 'database';
 export const DATA_FOLDER = 'data-folder';
-/** The tenant's machine and cluster in a question that supposes them. */
+/** The names of the tenant's own machine and HSM cluster in a simulated deployment. */
 export const OWN_MACHINE = 'your own machine';
 export const OWN_CLUSTER = 'your cluster';
-/** The folder in which `lockholm init` leaves the root access keys, while it is in the machine. */
+/**
+ * The folder in which `lockholm init` leaves the root access keys. It counts until it is moved off the
+ * machine.
+ */
 export const RECOVERY_FOLDER = 'recovery-folder';
 export const SEAL_FILE = 'seal-file';
-/** The other machine that a slot of the seal gets its key from. */
+/** The remote machine from which a slot of the seal gets its key. */
 export const SEAL_SERVICE = 'seal-service';
 export const SEAL = 'seal';
 /** The name of the seal on another machine that runs HSMs. */
@@ -44,11 +49,13 @@ export const KEY_HOST = 'key-host';
 export const keyHostName = (host: string): string => `${KEY_HOST}:${host}`;
 /** The pre-shared key of a key host and its servers. */
 export const KEY_HOST_KEY = 'key-host-key';
-/** The place of what a server's machine may have kept from the time when it had the root key. */
+/**
+ * The place that stands for anything left on a server from the time before its root key moved to a key host.
+ */
 export const BEFORE_KEY_HOST = 'before-key-host';
 /** The keys from which the secrets of all STS sessions are derived. */
 export const SESSION_KEY = 'session-key';
-/** The key of one of the subject's objects, which opens it without any key material. */
+/** The data key of one of the evaluated objects. It decrypts that object without the KMS key. */
 export const OBJECT_KEY = 'object-key';
 /** The ciphertext of a key material, from the database or a backup. The seal decrypts it. */
 export const encryptedCopyName = (material: string): string => `encrypted-copy:${material}`;
@@ -56,15 +63,15 @@ export const encryptedCopyName = (material: string): string => `encrypted-copy:$
 export const COMMAND = 'command';
 /** Any access key of the account that is active. */
 export const credentialName = (account: string): string => `credential:${account}`;
-/** In a declared law, stands for the owner of whatever subject is judged, with all its people. */
+/** In a declared jurisdiction, this name stands for the owner of the evaluated data, including its staff. */
 export const OWNER = 'owner';
-/** The party of those who can open a slot of the seal that is not a file. */
+/** The party that stands for all who can unseal with a slot other than a key file. */
 export const SLOT_HOLDERS = 'slot-holders';
-/** The parties and groups that a law can be declared for without declaring them first. */
+/** The parties and groups that can be given a jurisdiction without being declared first. */
 export const builtInParties: readonly string[] = [OPERATOR, OWNER, ...partyKinds, SLOT_HOLDERS];
 /**
- * The names by which a declaration can refer to an account. They all mean one party. An id means its own
- * account, even if another has it as its name.
+ * Returns the names by which a declaration can refer to an account. They all mean the same party. An account
+ * name that looks like an ID is omitted, so that it cannot be confused with the account that has this ID.
  */
 export const accountAliases = (id: string, name?: string): readonly string[] =>
   name && !/^(?:account )?\d{12}$/.test(name) ? [id, `account ${id}`, name] : [id, `account ${id}`];
@@ -84,12 +91,15 @@ export const ANY_ACCOUNT = '*';
 export const HIDDEN_ACCOUNT = 'another account';
 /** Used instead of an account id for the callers of XKS proxies. It is also their kind of party. */
 export const XKS_PROVIDER = 'xks-provider';
-/** The `cause` of an `unproven` fact about a provider that has used a key through a proxy. */
+/** The `cause` of an `unproven` fact about a provider that has used a key through an XKS proxy. */
 export const XKS_CAUSE = 'xks-use';
-/** Returns the placeholder party of an outsider. */
+/** Returns the `party` fact for an external principal that is not declared. */
 export const outsiderParty = (party: string) =>
   ({ fact: 'party', party, kind: party === XKS_PROVIDER ? party : 'other-account', owner: party }) as const;
-/** `root` is the id of a root that a rotation of the seal has added. The account's first has none. */
+/**
+ * Returns the name of an account's SSE-S3 root key. `root` is the ID of a root key that a seal rotation
+ * added, and is omitted for the account's first root key.
+ */
 export const s3RootName = (account: string, root?: string): string =>
   root === undefined ? `s3-root:${account}` : `s3-root:${account}/${root}`;
 /** Keys that clients send with their requests for objects of a bucket. */
@@ -105,22 +115,20 @@ export const hsmStoreName = (process: string): string => `${process} store`;
 export const hsmBackupName = (id: string): string => `hsm-backup:${id}`;
 export const storageKeyName = (cluster: string): string => `storage-key:${cluster}`;
 export const unlockName = (cluster: string): string => `unlock:${cluster}`;
-/** The prefix of `lockedCopyName`. The name of the secret that opens the copy follows it. */
+/** The prefix of `lockedCopyName`. The name of the secret that decrypts the copy follows it. */
 export const LOCKED_COPY = 'locked-copy:';
 /** A copy of the files of a cluster's HSMs or backups, from a time when they had the subject's material. */
 export const lockedCopyName = (cluster: string): string => LOCKED_COPY + unlockName(cluster);
 /**
- * One secret that stands for two: a machine's recovery key, and whatever opens the cluster's backups. An
- * image of the cluster needs both.
+ * Returns the name of a combined secret: a machine's recovery key together with the secret that decrypts the
+ * cluster's backups. Decrypting an image of the cluster requires both.
  */
 export const recoveryKeyName = (cluster: string, host: string): string =>
   `recovery-key:${cluster} on ${host}`;
 export const administratorName = (cluster: string): string => `hsm-administrator:${cluster}`;
 /** The approvals that an export from a cluster with a quorum needs. Each administrator has a share. */
 export const approvalName = (cluster: string): string => `hsm-approval:${cluster}`;
-/**
- * The files with a cluster's unlock code and administrator's password, and the copies that may outlast them.
- */
+/** The places of a cluster's unlock code and administrator password: their folder, and any copies of it. */
 export const SECRETS_FOLDER = 'secrets-folder';
 export const SECRETS_COPY = 'secrets-copy';
 /**
@@ -129,9 +137,9 @@ export const SECRETS_COPY = 'secrets-copy';
 export const clusterKeysName = (cluster: string): string => `hsm-keys:${cluster}`;
 export const hsmKeyName = (lineage: string): string => `hsm-key:${lineage}`;
 export const cryptoUserName = (cluster: string): string => `crypto-user:${cluster}`;
-/** The role of a device that is declared to be hardware, as a process. */
+/** The process role of a PKCS#11 token that is declared to be a hardware HSM. */
 export const DEVICE_ROLE = 'device';
-/** The token of a device, as a place or a process, and its PIN. */
+/** The name of a PKCS#11 token, as a place or a process. `devicePinName` names its PIN. */
 export const deviceName = (device: string): string => `device:${device}`;
 export const devicePinName = (device: string): string => `device-pin:${device}`;
 export const kmsUserName = (store: string): string => `kmsuser:${store}`;
@@ -139,13 +147,13 @@ export const bucketName = (bucket: string): string => `s3://${bucket}`;
 export const objectName = (bucket: string, key: string): string => `s3://${bucket}/${key}`;
 
 /**
- * Whether staff obtain the secret by asking the server. A share of such a secret stands for a signature on
- * the request.
+ * Whether staff obtain the secret by a request that custodians approve. A share of such a secret stands for
+ * one approval.
  */
 export const isApprovable = (secret: string): boolean =>
   secret === COMMAND || secret.startsWith(credentialName(''));
 
-/** The existing parts, by the names that facts use for them. */
+/** The hosts, users, processes, places and secrets that exist on a server, under their names in facts. */
 export interface Names {
   readonly hosts: readonly string[];
   readonly users: readonly string[];

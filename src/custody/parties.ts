@@ -1,4 +1,7 @@
-/** Classifies parties by owner and role, and finds those that are interchangeable. */
+/**
+ * Classifies the parties of a custody report (people, companies and roles) by owner and role. It also finds
+ * parties that are interchangeable because the same facts hold for them, which keeps the evaluation small.
+ */
 
 import { type Fact, type FactOf, OPERATOR, TENANT, vocabulary } from './facts.ts';
 import { isApprovable } from './names.ts';
@@ -9,7 +12,7 @@ import { UNKNOWN_PARTY } from './rules/unknown.ts';
  * The letters that stand for parties in a verdict. They are part of the JSON report.
  *
  * - O: the operator's root or service account
- * - K: a keeper of the seal
+ * - K: a holder of the seal
  * - H: the provider of the host
  * - X: another named party
  * - T: the tenant
@@ -46,7 +49,9 @@ export class Parties {
     return is('host-provider') ? 'H' : 'X';
   }
 
-  /** Whether the party is hypothetical, as thieves are. Verdicts avoid naming such parties as helpers. */
+  /**
+   * Whether the party is hypothetical, like the attackers (`thief-*`). Verdicts avoid naming them as helpers.
+   */
   isSupposed = (party: string): boolean => this.kind(party).startsWith('thief');
 }
 

@@ -1,6 +1,6 @@
 /**
- * AWS list prices that the report shows beside its verdicts, in US dollars for us-east-1. Each has a date and
- * a source. Check them before relying on them; an actual bill may differ.
+ * AWS list prices that the custody report shows beside its answers, in US dollars for us-east-1. Each has a
+ * date and a source. Check them before relying on them; an actual bill may differ.
  */
 
 export interface Price {

@@ -1,4 +1,7 @@
-/** The words for the set-up of a server, which the console, the command line and the reports share. */
+/**
+ * Describes a server's deployment (`SetUp`) in words: who runs it, whose machine it is, and which
+ * jurisdictions apply. The console, the command line and the custody reports share these texts.
+ */
 
 import type { SetUp } from '../base/aws/shapes/lockholm.ts';
 import { type Law, lawAdjective, lawName } from './laws.ts';
@@ -11,7 +14,10 @@ const lawWords = (law: Law): string => {
 export const lawsWords = (all: readonly string[]): string =>
   all.map((law) => lawWords(law as Law)).join(' and ') || 'any jurisdiction (not declared)';
 
-/** Returns the laws of all companies that take part, or none if those of one are not declared. */
+/**
+ * Returns the jurisdictions of the operating and hosting companies. The result is empty if any of them has no
+ * declared jurisdiction.
+ */
 export function providerLaws({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
   const lists = [
     ...(RunBy === 'provider' ? [OperatorLaws] : []),
@@ -30,7 +36,7 @@ export const isUndeclared = ({ RunBy, Machine, OperatorLaws }: SetUp): boolean =
 /** Whether the account's owner runs the server on a machine of its own. */
 export const isOnYourMachine = ({ RunBy, Machine }: SetUp): boolean => RunBy === 'you' && Machine === 'own';
 
-/** Describes the set-up, and marks as an assumption what is not declared. */
+/** Describes the deployment. Anything that is not declared is marked as an assumption. */
 export function setUpWords(setUp: SetUp): string {
   const { RunBy, Machine, Host, YourLaws } = setUp;
   const under = (who: string, laws: readonly string[]) =>
@@ -50,8 +56,8 @@ export function setUpWords(setUp: SetUp): string {
 }
 
 /**
- * If the set-up is not declared, returns the assumption that an answer about the provider or a government
- * makes, and how to correct it. Otherwise returns undefined.
+ * If the deployment is not declared, returns what answers about the provider or a government assume, and how
+ * to correct that. Otherwise returns undefined.
  */
 export function setUpAssumption(setUp: SetUp): string | undefined {
   if (isUndeclared(setUp))

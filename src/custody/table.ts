@@ -1,6 +1,8 @@
 /**
- * Computes the cells of a subject's custody table. A cell has the verdict for one actor and one question, now
- * and after the next start.
+ * Computes the custody table of a key or object (the "subject") from the evaluation in judge.ts. The table
+ * has a row for each actor (one or more parties) and a column for each question: can the actor obtain the key
+ * material, use the key, or see plaintext? Each cell has a verdict, which states whose help the actor needs,
+ * both now and after the server's next start.
  */
 
 import type { Actor } from './actors.ts';

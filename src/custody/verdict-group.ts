@@ -1,13 +1,16 @@
 /**
- * Groups subjects whose facts differ only in names, journal entries and times. They have the same verdicts,
- * so each group is evaluated once.
+ * Groups the keys and objects ("subjects") of a custody report whose facts differ only in names, audit log
+ * entries and times. Such subjects have the same verdicts, so each group is evaluated once.
  */
 import { createHash } from 'node:crypto';
 import { type Fact, factsOfKind } from './facts.ts';
 import type { Subject } from './judge.ts';
 import { encryptedCopyName } from './names.ts';
 
-/** Facts that differ for each key and are left out of the hash. Exposures are added without their times. */
+/**
+ * The kinds of fact that differ for each key and are left out of the hash. Past exposures (`ever`) are hashed
+ * separately, without their times.
+ */
 const history = new Set<Fact['fact']>(['ever', 'handed']);
 
 /** Returns a hash that is equal for subjects with equivalent facts. */

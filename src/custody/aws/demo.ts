@@ -1,4 +1,7 @@
-/** A made-up account for `--demo`. It answers in AWS's forms, so its report is made as any other is. */
+/**
+ * A fictitious AWS account for `lockholm custody aws --demo`. It returns responses in AWS's formats, so the
+ * demo report is built by the same code as a real one.
+ */
 import { type CallName, callRow } from './collect/calls.ts';
 import { type AwsRequest, Recording } from './collect/recording.ts';
 
@@ -153,7 +156,10 @@ function answersTo({ KeyId, Bucket = '', SnapshotId, LookupAttributes }: Input):
   };
 }
 
-/** Every other call finds nothing. */
+/**
+ * Returns the response to a call for which the demo has no data: empty lists, or the call's "not found"
+ * error.
+ */
 function emptyAnswer(call: CallName): object {
   const { keep, absent } = callRow(call);
   if (absent) throw Object.assign(new Error(absent), { name: absent });

@@ -1,7 +1,7 @@
 /**
- * Coalitions of parties, represented as a count for each class of interchangeable parties. Swapping two
- * parties with identical facts changes no conclusion. So a quorum of three out of five custodians is one
- * coalition instead of ten.
+ * Represents coalitions: groups of parties (people, companies or roles) that act together. Parties with
+ * identical facts are interchangeable and form a class, so a coalition is stored as a member count for each
+ * class. A quorum of three out of five custodians is then one coalition instead of ten.
  */
 
 /** The number of members from each class, indexed as in a `Classes` instance. */

@@ -1,6 +1,7 @@
 /**
- * Solves clauses: for each atom, such as `has(m)`, it finds the smallest groups of parties ("coalitions") for
- * which the atom holds. It does not depend on what the atoms mean.
+ * Solves the clauses that the custody rules produce (../rules/clause.ts). An atom is a statement such as
+ * `has(m)`, "has the key material m". For each atom, the solver finds the smallest groups of parties
+ * ("coalitions") for which the atom holds. It does not depend on what the atoms mean.
  *
  * Trying every group would take exponential time, and the clauses can form cycles. So the solver starts with
  * one atom for each party, which holds for that party alone, and applies the clauses until nothing changes.
@@ -8,8 +9,8 @@
  * its body. Coalitions that contain a smaller one are dropped. If the coalitions of an atom change, the
  * clauses that use it are queued again.
  *
- * For example, if Ann can read a backup, and Bob or Cem has the seal, then the key in that backup is open to
- * {Ann, Bob} and to {Ann, Cem}.
+ * For example, if Ann can read a backup, and Bob or Cem has the seal, then the key in that backup can be
+ * obtained by {Ann, Bob} and by {Ann, Cem}.
  */
 import { type Atom, type Clause, member } from '../rules/clause.ts';
 import { type Classes, type Coalition, coversAny, minimalCoalitions, union } from './coalition.ts';
@@ -25,8 +26,8 @@ export class TooManyWays extends Error {
 }
 
 /**
- * The maximum number of ways to derive one atom. Dropping some would understate the risk, so more is an
- * error.
+ * The maximum number of minimal coalitions for one atom. Exceeding it is an error, because dropping
+ * coalitions would understate the risk.
  */
 const MAX_WAYS = 2000;
 const MAX_PAIRS = 100_000;

@@ -1,11 +1,15 @@
-/** Rule 19: the parties that an authority can compel. */
+/**
+ * Custody rule 19 (docs/internals/custody-model.md): the parties (people, companies and roles) that the
+ * government of a jurisdiction (`law`) can compel.
+ */
 import { type Law, lawsOverlap, parseLaw } from '../laws.ts';
 import type { World } from './clause.ts';
 
 /**
- * 19 authority(L) = parties with law(P,K) where K overlaps L, and parties with no law. A text that names no
- * law, as earlier versions accepted, counts as every law. If `name` is such a text, no party with a valid law
- * is under it.
+ * Returns the parties whose jurisdiction overlaps the one in `name`, and those that have none.
+ *
+ * Earlier versions accepted any text as a jurisdiction. A party with such an invalid text is subject to every
+ * jurisdiction. If `name` itself is invalid, parties with only valid jurisdictions are not returned.
  */
 export function partiesUnderLaw(world: World, name: string): readonly string[] {
   const asked = parseLaw(name);
@@ -18,6 +22,6 @@ export function partiesUnderLaw(world: World, name: string): readonly string[] {
     .filter((party) => laws.get(party)?.some(({ law }) => isReached(parseLaw(law))) ?? true);
 }
 
-/** Every law that is declared for anybody. */
+/** Returns every valid jurisdiction that is declared for any party. */
 export const declaredLaws = (world: World): readonly Law[] =>
   [...new Set(world.each('law').flatMap(({ law }) => parseLaw(law) ?? []))].sort();

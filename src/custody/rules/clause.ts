@@ -1,7 +1,11 @@
 /**
- * The building blocks of rules. A rule turns facts into ground clauses: the head holds for a coalition if
- * every atom of the body does. Rules negate only facts, never atoms, so one least fixpoint is enough.
- * (`unknown` is negated too, but is derived from facts alone.)
+ * The building blocks of the custody rules, which derive what a coalition (a group of people, companies or
+ * roles) can do from facts about the system.
+ *
+ * An atom is a statement about a coalition, such as "has the secret X". A rule turns facts into clauses
+ * without variables. A clause's head atom holds for a coalition if every atom in its body does. Rules negate
+ * only facts, never atoms, so one least fixpoint is enough. (`unknown` is negated too, but is derived from
+ * facts alone.)
  */
 import type { Fact, FactName, FactOf, Facts } from '../facts.ts';
 
@@ -87,7 +91,7 @@ export class World {
     return (this.#byName.get(name) ?? []) as unknown as readonly FactOf<Name>[];
   }
 
-  /** `proc(Pr,_,_,_,run)` */
+  /** Returns the running processes. */
   running(): readonly FactOf<'proc'>[] {
     return this.each('proc').filter(({ state }) => state === 'run');
   }

@@ -1,10 +1,16 @@
-/** Rules 7 to 12: who has a secret. */
+/**
+ * The custody rules that derive which secrets a coalition (a group of parties) can obtain. The numbers are
+ * those in docs/internals/custody-model.md, and clause.ts explains the building blocks.
+ */
 
 import { CLEAR, type FactOf } from '../facts.ts';
 import { ANYBODY } from '../names.ts';
 import { has, inside, joined, member, type Rule, reach, reads, ruleNumbers, type World } from './clause.ts';
 
-/** 7 has(C,X) :- keeper(P,X), P in C. Every coalition includes anybody (rule 25). */
+/**
+ * Rule 7: a coalition has a secret if one of its members holds it. Every coalition includes `ANYBODY` (rule
+ * 25).
+ */
 export const keeperHasSecret: Rule = (world) =>
   world.each('keeper').map((keeper) => ({
     rule: ruleNumbers.keeperHasSecret,
@@ -13,7 +19,7 @@ export const keeperHasSecret: Rule = (world) =>
     facts: [keeper],
   }));
 
-/** 8 has(C,X) :- mem(Pr,X), inside(C,Pr). */
+/** Rule 8: a coalition that can read a process's memory has the secrets in it. */
 export const memoryRevealsSecret: Rule = (world) =>
   world.each('mem').map((mem) => ({
     rule: ruleNumbers.memoryRevealsSecret,
@@ -22,7 +28,7 @@ export const memoryRevealsSecret: Rule = (world) =>
     facts: [mem],
   }));
 
-/** 9 has(C,X) :- stored(X,Pl,clear), reads(C,Pl). */
+/** Rule 9: a coalition that can read a place has the secrets that are stored there in plaintext. */
 export const clearCopyRevealsSecret: Rule = (world) =>
   stillStored(world)
     .filter(({ under }) => under === CLEAR)
@@ -33,7 +39,7 @@ export const clearCopyRevealsSecret: Rule = (world) =>
       facts: [stored],
     }));
 
-/** 10 has(C,X) :- stored(X,Pl,W), reads(C,Pl), has(C,W). */
+/** Rule 10: a coalition has a stored secret if it can read the place and has the secret that encrypts it. */
 export const lockedCopyRevealsSecret: Rule = (world) =>
   stillStored(world)
     .filter(({ under }) => under !== CLEAR)
@@ -44,7 +50,7 @@ export const lockedCopyRevealsSecret: Rule = (world) =>
       facts: [stored],
     }));
 
-/** 11 has(C,X) :- quorum(X,k), at least k of share(P,X) with P in C. */
+/** Rule 11: a coalition has a secret if at least `k` of its members hold a share. */
 export const sharesRevealSecret: Rule = (world) =>
   world.each('quorum').map((quorum) => {
     const shares = world.each('share').filter(({ secret }) => secret === quorum.secret);
@@ -57,7 +63,10 @@ export const sharesRevealSecret: Rule = (world) =>
     };
   });
 
-/** 12 has(C,m) :- accepts(Pr,Cr,m,wrap), answers(C,Pr), has(C,Cr), reach(C,Pr). */
+/**
+ * Rule 12: a coalition has key material if it can connect to a process that exports the material, and has the
+ * credential for that. The process must be running, or the coalition must be able to unlock it.
+ */
 export const wrappingRevealsMaterial: Rule = (world) =>
   joined(
     world.each('accepts').filter((accepts) => accepts.for === 'wrap'),

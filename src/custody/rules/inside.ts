@@ -1,7 +1,11 @@
-/** Rules 1 to 4: who is at a host, who is inside a process; and who reaches a process. */
+/**
+ * The custody rules that derive which hosts and processes a coalition (a group of parties) controls or can
+ * connect to. The numbers are those in docs/internals/custody-model.md, and clause.ts explains the building
+ * blocks.
+ */
 import { at, inside, joined, member, type Rule, reach, ruleNumbers } from './clause.ts';
 
-/** 1 at(C,H) :- root(P,H), P in C. */
+/** Rule 1: a coalition controls a host if a member is root on it. */
 export const rootControlsHost: Rule = (world) =>
   world.each('root').map((root) => ({
     rule: ruleNumbers.rootControlsHost,
@@ -10,7 +14,10 @@ export const rootControlsHost: Rule = (world) =>
     facts: [root],
   }));
 
-/** 2 at(C,H) :- provider(P,H), P in C, not sealedmem(H). */
+/**
+ * Rule 2: a coalition controls a host if a member is its hosting provider, unless the host has sealed
+ * (confidential) memory.
+ */
 export const providerControlsHost: Rule = (world) =>
   world
     .each('provider')
@@ -22,7 +29,7 @@ export const providerControlsHost: Rule = (world) =>
       facts: [provider],
     }));
 
-/** 3 inside(C,Pr) :- proc(Pr,_,H,_,run), at(C,H). */
+/** Rule 3: a coalition that controls a host can read the memory of the processes that run on it. */
 export const hostControlsProcess: Rule = (world) =>
   world.running().flatMap((proc) =>
     proc.host === undefined
@@ -37,7 +44,7 @@ export const hostControlsProcess: Rule = (world) =>
         ],
   );
 
-/** 4 inside(C,Pr) :- proc(Pr,_,_,U,run), account(P,U), P in C. */
+/** Rule 4: a coalition can read a running process's memory if a member can act as the process's user. */
 export const accountControlsProcess: Rule = (world) =>
   joined(world.running(), world.each('account'), (proc, account) => proc.user === account.user).map(
     ([proc, account]) => ({
@@ -48,7 +55,10 @@ export const accountControlsProcess: Rule = (world) =>
     }),
   );
 
-/** reach(C,Pr) :- net(P,Pr), P in C; or reachable(Pr); or inside(C,Pr). */
+/**
+ * A coalition can connect to a process if the process is reachable by all, if a member has network access to
+ * it, or if the coalition can read its memory. This definition has no rule number.
+ */
 export const networkReachesProcess: Rule = (world) => [
   ...world.each('reachable').map((fact) => ({ rule: 0, head: reach(fact.process), body: [], facts: [fact] })),
   ...world

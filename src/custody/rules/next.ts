@@ -1,10 +1,13 @@
-/** Rule 18: whoever chooses the software of a process gets its secrets at the next start. */
+/**
+ * Custody rule 18 (docs/internals/custody-model.md): a coalition (a group of parties) that can replace the
+ * software of a process gets that process's secrets at its next start or unlock.
+ */
 import { TENANT } from '../facts.ts';
 import { has, joined, member, next, pass, type Rule, ruleNumbers, use } from './clause.ts';
 
 /**
- * 18 next(C,X) :- chooses(P,Pr,auto), P in C, mem(Pr,X). Applies from the next start. Mode `tenant` needs the
- * consent of the tenant, who cannot detect a malicious build unless builds are reproducible and pinned.
+ * A party that chooses a process's build controls its next start. The mode `tenant` also needs the tenant's
+ * consent, although the tenant cannot detect a malicious build unless builds are reproducible and pinned.
  */
 const choosesBuild: Rule = (world) => {
   const tenants = world.each('party').filter(({ kind, owner }) => kind === 'tenant' && owner === TENANT);
@@ -23,8 +26,8 @@ const choosesBuild: Rule = (world) => {
 };
 
 /**
- * Whoever controls the host of a locked HSM can impersonate it at the next unlock, because a locked software
- * HSM has no secret that its host lacks. Thieves are excluded, because they are gone by then.
+ * A party that controls the host of a locked HSM can impersonate the HSM at the next unlock, because a locked
+ * software HSM has no secret that its host lacks. Attackers (`thief-*`) are assumed to be gone by then.
  */
 const replacesLockedHsm: Rule = (world) => {
   const thieves = new Set(
@@ -53,8 +56,8 @@ const replacesLockedHsm: Rule = (world) => {
 export const controlsNextStart: Rule = (world) => [...choosesBuild(world), ...replacesLockedHsm(world)];
 
 /**
- * The rule for the next start: the party then has the memory of the process, and with it the material and
- * plaintext in it.
+ * A coalition that controls the next start gets the process's secrets, can use its keys, and sees its
+ * plaintext.
  */
 export const nextStartRevealsMemory: Rule = (world) => {
   const processes = [...new Map(world.each('proc').map((proc) => [proc.process, proc])).values()];

@@ -1,7 +1,10 @@
-/** Rule 24: the materials that decide the verdict on a key or an object. */
+/**
+ * Custody rule 24 (docs/internals/custody-model.md): which key materials count when a key or an object is
+ * evaluated.
+ */
 import type { World } from './clause.ts';
 
-/** A key is judged by all its materials. */
+/** Returns all materials of a key. Access to any of them counts as access to the key. */
 export const materialsOfKey = (world: World, key: string): readonly string[] => [
   ...new Set(
     world
@@ -11,7 +14,10 @@ export const materialsOfKey = (world: World, key: string): readonly string[] => 
   ),
 ];
 
-/** 24 object(D,m) is judged by m, not by its key's newest material. */
+/**
+ * Returns the materials that an object is encrypted under, which may be older than its key's current
+ * material.
+ */
 export const materialsOfObject = (world: World, object: string): readonly string[] => [
   ...new Set(
     world

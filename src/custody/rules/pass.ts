@@ -1,7 +1,12 @@
-/** Rules 17 and 27: who sees plaintext without using a key. */
+/**
+ * The custody rules that derive when a coalition (a group of parties) sees plaintext without using a key. The
+ * numbers are those in docs/internals/custody-model.md.
+ */
 import { inside, member, pass, type Rule, ruleNumbers } from './clause.ts';
 
-/** 17 pass(C,K) :- passes(Pr,K), inside(C,Pr). */
+/**
+ * Rule 17: a coalition that can read a process's memory sees the plaintext that passes through the process.
+ */
 export const processSeesPlaintext: Rule = (world) =>
   world.each('passes').map((passes) => ({
     rule: ruleNumbers.processSeesPlaintext,
@@ -10,7 +15,7 @@ export const processSeesPlaintext: Rule = (world) =>
     facts: [passes],
   }));
 
-/** 27 pass(C,K) :- disclosed(P,_), P in C, material(K,_). */
+/** Rule 27: a coalition has seen plaintext if a member has received content under a legal order. */
 export const orderDisclosedContent: Rule = (world) =>
   world.each('disclosed').flatMap((disclosed) =>
     world.each('material').map(({ key }) => ({

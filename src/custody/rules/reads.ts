@@ -1,7 +1,10 @@
-/** Rules 5, 6 and 28: who reads a place. */
+/**
+ * The custody rules that derive which storage places, such as folders and backups, a coalition (a group of
+ * parties) can read. The numbers are those in docs/internals/custody-model.md.
+ */
 import { at, has, joined, member, type Rule, reads, ruleNumbers } from './clause.ts';
 
-/** 5 reads(C,Pl) :- reader(P,Pl), P in C. */
+/** Rule 5: a coalition can read a place if a member is one of its readers. */
 export const readerReadsPlace: Rule = (world) =>
   world.each('reader').map((reader) => ({
     rule: ruleNumbers.readerReadsPlace,
@@ -10,7 +13,7 @@ export const readerReadsPlace: Rule = (world) =>
     facts: [reader],
   }));
 
-/** 28 reads(C,Pl) :- opens(X,Pl), has(C,X). */
+/** Rule 28: a coalition can read a place if it has a credential for it. */
 export const credentialReadsPlace: Rule = (world) =>
   world.each('opens').map((opens) => ({
     rule: ruleNumbers.credentialReadsPlace,
@@ -20,7 +23,8 @@ export const credentialReadsPlace: Rule = (world) =>
   }));
 
 /**
- * 6 reads(C,Pl) :- place(Pl,_,H,_), (at(C,H) or provider(P,H), P in C). A sealed memory does not seal a disk.
+ * Rule 6: a coalition can read a place if it controls the host, or includes the hosting provider. Sealed
+ * memory does not protect disks from the provider.
  */
 export const hostReadsPlace: Rule = (world) => [
   ...world.each('place').flatMap((place) =>

@@ -1,4 +1,7 @@
-/** The complete set of rules. docs/internals/custody-model.md explains each of them. */
+/**
+ * The complete set of custody rules. Each rule turns facts about the system into clauses, which state what a
+ * coalition (a group of parties) can do. docs/internals/custody-model.md explains each rule.
+ */
 import type { Clause, World } from './clause.ts';
 import {
   clearCopyRevealsSecret,
@@ -49,7 +52,7 @@ const now = [
   ],
 ];
 
-/** Returns the ground clauses for what a coalition can do now. */
+/** Returns the clauses for what a coalition can do now. */
 export const clausesNow = (world: World): readonly Clause[] => now.flatMap((rule) => rule(world));
 
 /** Like `clausesNow`, plus what a coalition gains by controlling the next start of a process. */

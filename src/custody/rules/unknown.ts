@@ -1,4 +1,8 @@
-/** Rules 20 and 21: material that somebody unknown may hold, and material that nobody holds. */
+/**
+ * The custody rules about uncertainty and destruction: key material that an unknown party may have, material
+ * that no longer exists, and access that cannot be ruled out. The numbers are those in
+ * docs/internals/custody-model.md.
+ */
 
 import type { FactOf } from '../facts.ts';
 import { ANYBODY } from '../names.ts';
@@ -7,12 +11,12 @@ import { has, member, type Rule, ruleNumbers, type World } from './clause.ts';
 /** The party that may hold material of unknown origin. */
 export const UNKNOWN_PARTY = 'somebody unknown';
 
-/** 20 unknown(m) :- came(m,outside), no sole(_,m). */
+/** Rule 20: whether the material has been outside the server, and no sole holder of that copy is declared. */
 export const hasUnknownOrigin = (world: World, material: string): boolean =>
   world.each('came').some((came) => came.material === material && came.from === 'outside') &&
   !world.each('sole').some((sole) => sole.material === material);
 
-/** 21 gone(m) :- no coalition has(m), not unknown(m). */
+/** Rule 21: whether the material is gone, because neither a known nor an unknown party can obtain it. */
 export const isDestroyedEverywhere = (world: World, material: string, anybodyHas: boolean): boolean =>
   !anybodyHas && !hasUnknownOrigin(world, material);
 
@@ -28,6 +32,9 @@ export const unknownPartyHasMaterial: Rule = (world) =>
       facts: [came],
     }));
 
-/** 26 unproven(P) makes U at best `not known` for every coalition with P. Returns the first such fact. */
+/**
+ * Rule 26: returns the first `unproven` fact about any of these parties. With such a fact, the verdict on
+ * their use of the key is at best `not known`.
+ */
 export const doubtAbout = (world: World, parties: readonly string[]): FactOf<'unproven'> | undefined =>
   world.each('unproven').find(({ party }) => party === ANYBODY || parties.includes(party));

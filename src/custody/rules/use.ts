@@ -1,7 +1,13 @@
-/** Rules 13 to 16: who can use a key. */
+/**
+ * The custody rules that derive which keys a coalition (a group of parties) can use. The numbers are those in
+ * docs/internals/custody-model.md, and clause.ts explains the building blocks.
+ */
 import { has, inside, joined, member, type Rule, reach, ruleNumbers, use } from './clause.ts';
 
-/** 13 use(C,K) :- accepts(Pr,Cr,K,use), answers(C,Pr), has(C,Cr), reach(C,Pr). */
+/**
+ * Rule 13: a coalition can use a key if it can connect to a process that offers the key, and has the
+ * credential for that. The process must be running, or the coalition must be able to unlock it.
+ */
 export const credentialAllowsUse: Rule = (world) =>
   joined(
     world.each('accepts').filter((accepts) => accepts.for === 'use'),
@@ -14,7 +20,7 @@ export const credentialAllowsUse: Rule = (world) =>
     facts: [accepts, ...facts],
   }));
 
-/** 14 use(C,K) :- live(Pr,K), inside(C,Pr). */
+/** Rule 14: a coalition that can read a process's memory can use the keys that the process can use. */
 export const processAllowsUse: Rule = (world) =>
   world.each('live').map((live) => ({
     rule: ruleNumbers.processAllowsUse,
@@ -23,7 +29,7 @@ export const processAllowsUse: Rule = (world) =>
     facts: [live],
   }));
 
-/** 15 use(C,K) :- material(K,m), has(C,m). */
+/** Rule 15: a coalition that has a key's material can use the key. */
 export const materialAllowsUse: Rule = (world) =>
   world.each('material').map((material) => ({
     rule: ruleNumbers.materialAllowsUse,
@@ -33,8 +39,8 @@ export const materialAllowsUse: Rule = (world) =>
   }));
 
 /**
- * 16 use(C,K) :- approve(use,G,k), staff in C, at least k of G in C. An approval without a key is for each
- * key.
+ * Rule 16: a staff member can use a key together with `k` approvers. An approval without a key covers all
+ * keys.
  */
 export const approvalAllowsUse: Rule = (world) => {
   const keys = new Set([...world.each('material'), ...world.each('live')].map(({ key }) => key));

@@ -1,4 +1,11 @@
-/** Rule 23: finds the other parties that an actor needs. */
+/**
+ * Custody rule 23 (docs/internals/custody-model.md): finds whose help an actor needs to reach a goal, such as
+ * obtaining key material. An actor is a group of parties (people, companies or roles).
+ *
+ * The result also states what the actor contributes. One contribution is a "locked copy": an encrypted secret
+ * in a place that the actor can read. To detect this, each atom (a statement such as `has(m)`) gets a variant
+ * that holds only if its derivation decrypts, or "opens", a copy in that place.
+ */
 import { type Coalition, coversAny, difference, minimalCoalitions } from '../evaluate/coalition.ts';
 import { dependentsOf, type Ways } from '../evaluate/fixpoint.ts';
 import { type Atom, type Clause, reads, ruleNumbers } from './clause.ts';
@@ -41,7 +48,10 @@ export interface Asked {
   readonly actor: Coalition;
   /** The places that contain an encrypted secret. */
   readonly lockedPlaces: readonly string[];
-  /** Whether a verdict should name these helpers. Thieves are named only if no other way exists. */
+  /**
+   * Whether a verdict should name these helpers. Hypothetical attackers are named only if there are no
+   * others.
+   */
   readonly others: (others: Coalition) => boolean;
 }
 
@@ -54,9 +64,9 @@ export interface NeededParties {
 }
 
 /**
- * 23 verdict(A,G) = the minimal S with G(A and S) to which A contributes; if none, the minimal S alone,
- * marked "holds no part". A contributes if S cannot reach the goal alone, or if they decrypt a copy that A
- * can read and S cannot.
+ * Returns the minimal sets of helpers with which the actor reaches the goal and contributes to it. The actor
+ * contributes if the helpers cannot succeed alone, or if they decrypt a copy that only the actor can read. If
+ * there is no such set, the result lists the coalitions that succeed without the actor.
  */
 export function findNeededParties(ways: Ways, asked: Asked): readonly NeededParties[] {
   if (coversAny(asked.actor, ways.get(asked.goal) ?? [])) {

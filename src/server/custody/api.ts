@@ -1,4 +1,8 @@
-/** The custody operations, which the operator's socket and the service `lockholm` share. */
+/**
+ * The API operations of the custody report, which answers "who can read this data without its owner?". The
+ * operator's socket and the tenant-facing service `lockholm` share them. A "subject" is the key, bucket,
+ * object, volume or cluster that a question is about.
+ */
 
 import type { Path } from '../../base/aws/shapes/lockholm.ts';
 import { randomUUID } from '../../base/crypto/random.ts';
@@ -16,8 +20,7 @@ import { withSetUp } from './suppose/api-set-up.ts';
 /** Subjects per page. Equivalent subjects of a page are evaluated only once. */
 export const PAGE = 200;
 /**
- * Each cursor of a report is unique, so that a signed page continues only the one that it was requested
- * after.
+ * Matches the random prefix of a pagination cursor. The prefix ties each signed page to the page before it.
  */
 const CURSOR_NONCE = /^[0-9a-f-]{36}:/;
 
@@ -28,7 +31,7 @@ export type SharedApi = Pick<
   'AskCustody' | 'CompareEncryption' | 'ExplainCustody' | 'ReportCustody'
 >;
 
-/** `sources` are the view of a tenant, or those of the operator. */
+/** Returns the operations. `sources` is either the operator's view of the server, or one tenant's. */
 export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedApi {
   const { tree, viewer: account } = sources;
   const asked = (isStopped: boolean, given = reporter) => (isStopped ? given.whenStopped() : given);
@@ -93,8 +96,8 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
 const pathOf = ({ others, steps }: ExplainedPath): Path => ({ Others: others, Steps: steps });
 
 /**
- * Rethrows an error, as a validation error if the subject does not exist or cannot be evaluated. An empty
- * bucket has its own code.
+ * Rethrows an error. It becomes a validation error if the subject does not exist or cannot be evaluated, and
+ * `EmptyBucketException` for an empty bucket.
  */
 export function refuseUnknown(error: unknown): never {
   if (error instanceof EmptyBucketError) throw new ServiceError('EmptyBucketException', error.message);

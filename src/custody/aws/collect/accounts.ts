@@ -1,9 +1,12 @@
-/** Signs in to several accounts through roles. A role that is refused becomes one gap of the report. */
+/**
+ * Signs in to several AWS accounts by assuming roles. If a role cannot be assumed, the report lists its
+ * account as not examined.
+ */
 import { type AwsConnection, connectToAws, type SignIn, SignInError } from './connection.ts';
 import { type AwsAccount, errorName, Recording } from './recording.ts';
 import { Scope } from './scope.ts';
 
-/** A refused account has no connection. */
+/** An account with its connection. The connection is missing if the account's role could not be assumed. */
 export type AccountEntry = Pick<AwsConnection, 'account'> & Partial<AwsConnection>;
 
 export const ROLE_ARN = /^arn:([a-z-]+):iam::(\d{12}):role\/./;
@@ -11,7 +14,11 @@ export const ROLE_ARN = /^arn:([a-z-]+):iam::(\d{12}):role\/./;
 /** No role can be assumed in an account that is in one of these states. */
 const CLOSED = ['SUSPENDED', 'CLOSED'];
 
-/** `onNext` reports progress. Rejects with SignInError if every role is refused. */
+/**
+ * Assumes each role, and returns an entry for each account. `onNext` reports progress.
+ *
+ * @throws SignInError if no role can be assumed and there is no `caller`.
+ */
 export async function assumeRoles(
   signIn: Omit<SignIn, 'role'>,
   roles: readonly string[],

@@ -1,4 +1,7 @@
-/** Examines S3 buckets. One call lists those of all Regions, and each bucket is then examined in its own. */
+/**
+ * Finds the encryption setting and the external access of each S3 bucket, for the custody report on AWS. One
+ * call lists the buckets of all Regions, and each bucket is then examined in its own Region.
+ */
 import { byType, defineKind, type FoundResource, keyOr, type Named } from './kind.ts';
 import {
   type Opening,
@@ -19,14 +22,14 @@ const OBJECT_READS = s3(
   'PutObjectVersionAcl',
 );
 const BUCKET_READS = s3('ListBucket', 'ListBucketVersions', 'PutBucketAcl');
-/** These count only if everybody has them, because other accounts routinely deliver logs. */
+/** Write access is reported only if it is public, because other accounts routinely deliver logs. */
 const WRITES = s3('PutObject', 'DeleteObject', 'DeleteObjectVersion');
 
 /** The Regions of the account's buckets, by name. */
 type OwnBuckets = ReadonlyMap<string | undefined, string>;
 
 export async function examineBuckets(home: Scope): Promise<readonly FoundResource[]> {
-  // S3 names the Regions only if the request has a parameter.
+  // S3 returns each bucket's Region only if the request has a parameter.
   const { Buckets = [] } = (await home.call('s3:ListBuckets', { MaxBuckets: 1000 })) ?? {};
   const located = await Promise.all(
     Buckets.map(async ({ Name, BucketRegion }) => ({

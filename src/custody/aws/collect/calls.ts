@@ -1,9 +1,10 @@
 /**
- * The table of every call that examines an AWS account, with the fields that are kept of its response.
+ * The table of all API calls that the custody report makes to an AWS account, with the response fields that
+ * it keeps.
  *
  * The report runs with a user's real credentials, and even read-only responses can contain secrets, such as
  * the environment of a function. So a call that has no row here cannot be made, and a field that its row does
- * not list is dropped before anything is saved or judged. A row also names the part of the report that is
+ * not list is dropped before anything is saved or evaluated. A row also names the part of the report that is
  * incomplete if the call fails. least-policy.ts derives the IAM policy from the same table.
  */
 import type { commands } from './commands.ts';
@@ -19,21 +20,21 @@ export type CallResult<Name extends CallName> = Kept<(typeof calls)[Name]['keep'
 
 /**
  * The part of the report that is incomplete if a call fails. No check depends on `names` alone: if an answer
- * needs a missing name, that is recorded where it is needed.
+ * needs a missing name, the code that needs the name records the failure.
  */
 export type Topic = 'keys' | 'expiry' | 'hsms' | 'backups' | 'data' | 'access' | 'names';
 
 interface CallRow<Name extends CallName> {
   readonly topic: Topic;
   readonly keep: FieldsOf<Output<Name>>;
-  /** The action of IAM that allows the call, if it has another name. */
+  /** The IAM action that allows the call, if its name differs from the call's. */
   readonly action?: string;
-  /** The members of the request and of the answer that contain the token of the next page. */
+  /** The request and response members that contain the pagination token. */
   readonly pages?: readonly [keyof CallInput<Name>, keyof Output<Name>];
   /** The error that the service returns if the setting does not exist. It counts as an empty response. */
   readonly absent?: string;
   /**
-   * Whether AWS omits the fields if there is nothing to report. Otherwise an answer without them is a
+   * Whether AWS omits the fields if there is nothing to report. Otherwise a response without them is a
    * failure.
    */
   readonly mayBeEmpty?: true;

@@ -1,6 +1,6 @@
 /**
- * The clients and commands of AWS's SDK that can be sent, by the prefix that IAM gives their service. Only
- * connection.ts loads this file, so a report from a file loads no client.
+ * The AWS SDK clients and commands that the custody report can use, keyed by the service's IAM prefix. Only
+ * connection.ts loads this file, so a report from a saved file loads no SDK client.
  */
 import * as backup from '@aws-sdk/client-backup';
 import * as cloudhsm from '@aws-sdk/client-cloudhsm-v2';
@@ -66,7 +66,10 @@ const SERVICE_IDS: Partial<Record<keyof typeof clients, string>> = {
   tag: 'Resource Groups Tagging API',
 };
 
-/** Returns the SDK's ID of a service, apart from its case. Profiles and variables name endpoints by it. */
+/**
+ * Returns a service's SDK ID, ignoring case. Profiles and environment variables configure endpoints by this
+ * ID.
+ */
 export const serviceIdOf = (service: keyof typeof clients): string => SERVICE_IDS[service] ?? service;
 
 export const commands = {

@@ -1,5 +1,6 @@
 /**
- * Connects to AWS with its own SDK, which knows the endpoints of each partition, and retries throttled calls.
+ * Signs in to an AWS account and sends the custody report's calls. It uses the AWS SDK, which resolves the
+ * endpoints of each partition and retries throttled calls.
  */
 import { AssumeRoleCommand, GetCallerIdentityCommand, STSClient } from '@aws-sdk/client-sts';
 import { ProfileError } from '../../../base/aws/profiles/errors.ts';
@@ -12,14 +13,17 @@ import { type AskCode, type AwsProfile, openProfile, SESSION_NAME, sessionOf } f
 import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
 
 export interface SignIn {
-  /** If it is undefined, the environment chooses the credentials. */
+  /** The AWS profile. If undefined, the environment determines the credentials. */
   readonly profile: string | undefined;
   /** A role to assume with those credentials. */
   readonly role: string | undefined;
   readonly regions: readonly string[];
-  /** Sign-ins that share this function also share the session of each profile. */
+  /** Prompts for an MFA code. Sign-ins that share this function also share the session of each profile. */
   readonly askCode: AskCode;
-  /** The data folder of a local server. A profile in its files may use only an access key. */
+  /**
+   * The data folder of a local Lockholm server. Profiles from its files are untrusted, and may use only an
+   * access key.
+   */
   readonly data: string;
 }
 
@@ -43,7 +47,10 @@ interface Client {
   destroy(): void;
 }
 
-/** The calls in flight for each service and Region. The account's own programs share its rate limits. */
+/**
+ * The maximum number of concurrent calls per service and Region. It is low because the account's own
+ * applications share the same rate limits.
+ */
 const LANES = 4;
 const ATTEMPTS = 5;
 const RENEW_BEFORE_MS = 600_000;
@@ -54,7 +61,10 @@ const settings = (profile: AwsProfile, service: string) => ({
   retryMode: 'adaptive',
 });
 
-/** A run opens each profile once, so that it asks for one MFA code however many roles it assumes. */
+/**
+ * The open profiles. Each is opened once per run, so that the user enters one MFA code for any number of
+ * roles.
+ */
 const profiles = new WeakMap<AskCode, Map<string | undefined, Promise<AwsProfile>>>();
 
 const profileOf = ({ profile, regions, askCode, data }: SignIn): Promise<AwsProfile> =>
@@ -62,7 +72,9 @@ const profileOf = ({ profile, regions, askCode, data }: SignIn): Promise<AwsProf
     .getOrInsert(askCode, new Map<string | undefined, Promise<AwsProfile>>())
     .getOrInsertComputed(profile, () => openProfile(profile, regions[0], askCode, data));
 
-/** Finds the account of the credentials. Rejects with SignInError. */
+/**
+ * Signs in, and returns a connection to the account that the credentials belong to. Rejects with SignInError.
+ */
 export async function connectToAws(signIn: SignIn): Promise<AwsConnection> {
   let home = '';
   try {
@@ -114,7 +126,10 @@ function findCredentials(profile: AwsProfile, role: string | undefined): Credent
     });
 }
 
-/** S3 Control would put the account's id in front of the host name, which only AWS resolves. */
+/**
+ * An endpoint provider for S3 Control that does not prefix the host name with the account ID. Only AWS
+ * resolves such names.
+ */
 const withoutAccountPrefix = ({ Endpoint = '' }: { Endpoint?: string | undefined }) => ({
   url: new URL(Endpoint),
 });
@@ -131,7 +146,7 @@ function openClients(
     const service = call.slice(0, call.indexOf(':')) as keyof typeof clients;
     const place = `${service} ${region}`;
     const entry = open.getOrInsertComputed(place, () => {
-      // A queue's URL comes from an answer, and must not choose where signed requests go.
+      // A queue's URL comes from a response, so it must not determine where signed requests are sent.
       const own = { ...config(serviceIdOf(service), region), useQueueUrlAsEndpoint: false, forcePathStyle };
       const host = forcePathStyle && service === 's3control' && { endpointProvider: withoutAccountPrefix };
       return { client: new clients[service]({ ...own, ...host }) as Client, sent: 0 };

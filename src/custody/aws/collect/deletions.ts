@@ -1,13 +1,14 @@
 /**
- * Recognises what is deleted during a run. A large account takes minutes to examine, so a resource can be
- * listed and then be gone when a later call asks about it. That is not a gap: nothing is left to read.
+ * Recognises AWS resources that are deleted while the custody report runs. A large account takes minutes to
+ * examine, so a resource can be listed and then be gone when a later call asks about it. A failed call
+ * normally makes the report incomplete (a "gap"), but a deleted resource has no data left to report on.
  *
- * The rule is the same for all calls: if a call about one resource or key fails with its service's code for
- * "does not exist", that resource and all gaps about it are left out. A list that fails so is still a gap.
+ * If a call about one resource or key fails with its service's code for "does not exist", the resource and
+ * its gaps are left out. If a list call fails with that code, it is still a gap.
  *
- * A code that can mean something else must not get here, or it would hide a resource that exists. If it can
- * mean "no policy", it is the `absent` of its call in calls.ts. If it can be a denial, recording.ts
- * renames it.
+ * Ambiguous codes must not reach this file, or they would hide a resource that exists. A code that can mean
+ * "no policy" is listed as `absent` in calls.ts. A code that can mean "access denied" is renamed in
+ * recording.ts.
  */
 import type { CallName } from './calls.ts';
 import type { Gap } from './gaps.ts';
@@ -15,10 +16,10 @@ import type { Gap } from './gaps.ts';
 type ServiceOf<Call> = Call extends `${infer Service}:${string}` ? Service : never;
 
 const NOT_FOUND = ['ResourceNotFoundException'];
-/** No call of such a service can show that one resource is deleted. */
+/** Marks a service whose calls never show that a single resource was deleted. */
 const NONE: readonly string[] = [];
 
-/** The codes are as AWS's SDK names them. */
+/** The error codes that mean "does not exist" for each service, as the AWS SDK names them. */
 const codes: Readonly<Record<string, readonly string[]>> = {
   backup: NOT_FOUND,
   cloudhsm: NONE,

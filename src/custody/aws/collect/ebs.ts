@@ -1,11 +1,18 @@
-/** The kinds of resource of EBS. */
+/**
+ * Describes how the custody report on AWS lists EBS volumes and snapshots, reads their keys, and finds who
+ * they are shared with. Disks that share a "link" (an ID) are assumed to share a data key. kind.ts runs these
+ * definitions.
+ */
 import { arnOf, defineKind, type ExamineKind, keyIf } from './kind.ts';
 import { isUnderKeyOfAws } from './named-keys.ts';
 import { bySharing } from './outsiders.ts';
 
-/** EC2 gives this as the volume of every snapshot that is a copy. */
+/** The volume ID that EC2 reports for every copied snapshot. */
 const NO_VOLUME = 'vol-ffffffff';
-/** A snapshot that does not name its volume may be of any that is attached. They all have this link. */
+/**
+ * A link that all attached volumes have. A snapshot without a volume ID gets it too, because it may come from
+ * any of them.
+ */
 const ANY_ATTACHED = 'any attached volume';
 
 const linksOf = (...ids: readonly (string | undefined)[]): readonly string[] =>

@@ -1,14 +1,17 @@
 /**
- * Keeps only the listed fields of an answer. Answers to read-only calls contain secrets, such as the
- * environment of a function, so nothing else is saved, judged or shown. A value of the wrong type is dropped,
- * and counts as missing.
+ * Filters an AWS response down to an allowlist of fields. Even read-only calls return secrets, such as a
+ * Lambda function's environment, so no other field is saved, evaluated or shown. A value of the wrong type is
+ * dropped, and counts as missing.
  */
 import { isObject } from '../../../base/text/json.ts';
 
-/** A list has the fields of its items in brackets. `$json` marks a string that contains a JSON document. */
+/**
+ * An allowlist of fields. For an array, the fields of its items are given in brackets. `$json` marks a string
+ * that contains a JSON document.
+ */
 export type Fields = 'text' | 'flag' | 'time' | readonly [Fields] | { readonly [name: string]: Fields };
 
-/** The lists of fields that fit a type of the SDK. A misspelt field is a type error. */
+/** The allowlists that are valid for an SDK type. A misspelt field is a type error. */
 export type FieldsOf<T> = T extends string
   ? 'text' | { readonly $json: Fields }
   : T extends boolean
@@ -50,7 +53,7 @@ function toTime(value: unknown): string | undefined {
   return time instanceof Date && !Number.isNaN(time.getTime()) ? time.toISOString() : undefined;
 }
 
-/** Returns undefined if the text is not JSON. */
+/** Parses JSON, or returns undefined if the text is not JSON. */
 export function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -1,4 +1,8 @@
-/** What could not be examined. One cause is one gap, and a gap spoils only the answers that depend on it. */
+/**
+ * Defines gaps: the parts of an AWS account that the custody report could not examine, usually because a call
+ * failed. Failures with a common cause are merged into one gap. A gap affects only the answers that depend on
+ * it.
+ */
 import type { Topic } from './calls.ts';
 import { DENIED_BY_SCP } from './recording.ts';
 
@@ -9,11 +13,14 @@ export interface Gap {
   readonly region: string;
   /** A phrase such as `kms:DescribeKey failed with AccessDeniedException`. */
   readonly reason: string;
-  /** The ARN of the affected key or resource. Without it, some of them may be missing from the report. */
+  /**
+   * The ARN of the affected key or resource. If it is absent, keys or resources may be missing from the
+   * report.
+   */
   readonly arn?: string;
-  /** If the gap is one failed call, this is the prefix that IAM gives its service. */
+  /** The service's IAM prefix, if the gap is one failed call. */
   readonly service?: string;
-  /** If the gap is one failed call, this is the code of its error. */
+  /** The error code, if the gap is one failed call. */
   readonly error?: string;
 }
 
@@ -23,15 +30,16 @@ export const EVERYTHING: readonly Topic[] = ['keys', 'expiry', 'hsms', 'data', '
 /** About 20 services are called in each Region. If half of them fail in one way, they share a cause. */
 const MANY_SERVICES = 10;
 
-/** Each service has its own code for a call that a policy does not allow. */
+/** Whether an error code means "access denied". Each service has its own code for that. */
 const isDenial = (error: string): boolean =>
   /Denied|Unauthorized|NotAuthorized|AuthorizationError|Forbidden/.test(error);
 
 /**
- * Replaces the failed calls by one gap wherever many services fail alike in one Region of an account.
+ * Merges the gaps of a Region into one if many services fail there in the same way.
  *
- * One probe cannot find a denied Region, because a policy that denies Regions usually exempts some services.
- * That of Control Tower exempts KMS. So all calls are made, and what they return is kept.
+ * A single probe cannot detect a denied Region, because policies that deny Regions usually exempt some
+ * services. For example, Control Tower's policy exempts KMS. So all calls are made, and their results are
+ * kept.
  */
 export function joinGaps(gaps: readonly Gap[]): readonly Gap[] {
   const alike = Map.groupBy(gaps, ({ account, region, error }) =>

@@ -1,4 +1,7 @@
-/** Examines CloudHSM, and CloudTrail's events about HSMs and imports. */
+/**
+ * Reads an AWS account's CloudHSM backups, and its CloudTrail events about HSMs and key imports. The custody
+ * report uses them to find shared backups, and keys that may have been exported from CloudHSM.
+ */
 import type { CallResult } from './calls.ts';
 import type { Access } from './keys.ts';
 import { policyOpenings } from './outsiders.ts';
@@ -50,7 +53,7 @@ async function examineBackup(regional: Scope, backup: Backup): Promise<HsmBackup
     arn,
     actions: ['cloudhsm:DescribeBackups', 'cloudhsm:CreateCluster'],
   });
-  // The cluster of a copy is in the Region of the original.
+  // If the backup is a copy from another Region, its cluster is in the source Region.
   const cluster = backup.SourceCluster ?? backup.ClusterId ?? 'A cluster without a name';
   return {
     id,

@@ -1,4 +1,7 @@
-/** Examines the KMS keys of a Region. */
+/**
+ * Describes the KMS keys in one Region of an AWS account, for the custody report: where their material is,
+ * whether they are about to become unusable, and which external principals can use them.
+ */
 import type { CallResult } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
 import { type Opening, policyOpenings, toAccounts } from './outsiders.ts';
@@ -18,7 +21,10 @@ export const protections = [
 ] as const;
 export type Protection = (typeof protections)[number];
 
-/** The ways in for outsiders. If the search is not complete, there may be more. */
+/**
+ * The external access to a key or resource. Each opening is one means of access. If `isComplete` is false,
+ * there may be more.
+ */
 export interface Access {
   readonly openings: readonly Opening[];
   readonly isComplete: boolean;
@@ -41,12 +47,12 @@ export interface AwsKey {
   readonly aliases: readonly string[];
   readonly protection: Protection;
   readonly created: string | undefined;
-  /** The key store, as a phrase. */
+  /** A description of the custom key store, for display. */
   readonly store: string | undefined;
   readonly risk: KeyRisk | undefined;
   /** The ARNs of the other keys with the same key material. */
   readonly replicas: readonly string[];
-  /** It is undefined if the key is deleted, or belongs to an account outside the report. */
+  /** Undefined if the key is deleted, or belongs to an account outside the report. */
   readonly access: Access | undefined;
   readonly isDeleted?: true;
 }
@@ -83,10 +89,16 @@ const KEY_USE = [
   'DeriveSharedSecret',
 ].map((action) => `kms:${action}`);
 
-/** Whether an ARN is that of an alias of AWS, such as `alias/aws/ebs`. Its first use creates its key. */
+/**
+ * Whether an ARN names the alias of an AWS managed key, such as `alias/aws/ebs`. AWS creates the key on first
+ * use.
+ */
 export const isAliasOfAws = (arn: string): boolean => /^arn:(?:[^:]*:){4}alias\/aws\//.test(arn);
 
-/** Returns the ARN of a key or alias. A short name is one in the resource's own account and Region. */
+/**
+ * Returns the ARN of a key or alias. An ID or alias name is resolved in the resource's own account and
+ * Region.
+ */
 export function qualifyKey(name: string, resource: { arn: string; account: string; region: string }): string {
   if (name.startsWith('arn:')) return name;
   const { arn, account, region } = resource;
@@ -97,7 +109,10 @@ export const keyIdOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') +
 
 export const isMultiRegion = (arn: string): boolean => keyIdOf(arn).startsWith('mrk-');
 
-/** Describes keys by their ARN only, because DescribeKey on an unused alias of AWS would create a key. */
+/**
+ * Describes all keys of a Region. It never passes an alias to DescribeKey, because that would create the AWS
+ * managed key behind an unused alias.
+ */
 export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
   const { Keys = [] } = (await scope.call(PROBE.call, PROBE.input)) ?? {};
   if (Keys.length === 0) return [];
@@ -110,7 +125,7 @@ export async function examineKeys(scope: Scope): Promise<readonly AwsKey[]> {
   return Promise.all(arns.map((arn) => examineKey(scope.about(arn), arn, names(arn))));
 }
 
-/** Describes a key of the scope's account. A key that KMS does not find is deleted, which is not a gap. */
+/** Describes a key of the scope's account. If KMS does not find the key, it is reported as deleted. */
 export async function examineKey(scope: Scope, arn: string, aliases: readonly string[]): Promise<AwsKey> {
   const place = { arn, account: scope.account.id, region: scope.region, aliases };
   const { error = '' } = await scope.tryCall('kms:DescribeKey', { KeyId: arn });
@@ -157,8 +172,8 @@ const undescribed = {
 } as const;
 
 /**
- * Describes a key of an account outside the report. Its policy may allow DescribeKey to other accounts, but
- * KMS shows them neither that policy nor earlier key material. An error does not prove that it is deleted.
+ * Describes a key of an account outside the report. The key policy may allow DescribeKey, but KMS never shows
+ * other accounts that policy or earlier key material. An error does not prove that the key is deleted.
  */
 export async function examineForeignKey(scope: Scope, arn: string, account: string): Promise<AwsKey> {
   const { output: { KeyMetadata: key = {} } = {}, error } = await scope.tryCall('kms:DescribeKey', {
@@ -219,7 +234,7 @@ async function examineAccess(scope: Scope, arn: string): Promise<Access> {
   const { Policy } = (await scope.call('kms:GetKeyPolicy', { KeyId: arn, PolicyName: 'default' })) ?? {};
   scope.require(Policy, "A key's policy");
   const { Grants = [] } = (await scope.call('kms:ListGrants', { KeyId: arn, Limit: 100 })) ?? {};
-  // A grant to a service can hide its real grantee, whose account is then the issuer's or the source's.
+  // A grant to a service can hide its real grantee, so also count the issuing account and the source account.
   const grantees = Grants.flatMap((grant) => [
     grant.GranteePrincipal,
     grant.IssuingAccount,

@@ -1,10 +1,16 @@
-/** The form of a row in the table of kinds, and the code that examines the resources of a row. */
+/**
+ * The generic code that examines one kind of AWS resource, such as SQS queues, for the custody report. A
+ * `KindRow` describes how to list the resources of a kind, read their key setting, and find their external
+ * access ("openings"). `defineKind` turns it into a function. kinds.ts has most of the rows.
+ */
 import type { Access } from './keys.ts';
 import type { KindName } from './lifetimes.ts';
 import type { Opening } from './outsiders.ts';
 import type { Scope } from './scope.ts';
 
-/** A key as a resource names it: by its ARN, its id, an alias or the ARN of an alias. */
+/**
+ * A resource's encryption setting. `key` is a key ARN, key ID, alias or alias ARN, as the resource gives it.
+ */
 export type KeySetting = 'none' | 'aws-owned' | 'aws-managed' | 'unknown' | { readonly key: string };
 
 export interface KindFacts {
@@ -16,12 +22,12 @@ export interface KindFacts {
   readonly noOperators?: 'stated' | 'on Nitro';
 }
 
-/** The facts that decide whether AWS holds a data key, if it keeps that key while a resource is in use. */
+/** The inputs that determine whether AWS has a resource's data key in memory: see ../judge/held-keys.ts. */
 export interface Usage {
   readonly isInUse: boolean;
   /** Resources under one KMS key share their data key if they have a link in common, such as an id. */
   readonly links: readonly string[];
-  /** The name of the resource from which it was made, and whose data key it may have inherited. */
+  /** The name of the resource that this one was created from, and whose data key it may have inherited. */
   readonly source?: string | undefined;
 }
 
@@ -31,10 +37,10 @@ export interface FoundResource extends KindFacts {
   readonly account: string;
   readonly region: string;
   readonly settings: readonly KeySetting[];
-  /** It is undefined if the ways to share this kind are not examined. */
+  /** Undefined if the report does not examine how this kind of resource is shared. */
   readonly access: Access | undefined;
   readonly usage: Usage;
-  /** The reason why AWS would refuse to move it to another key, as a clause. */
+  /** Why AWS would refuse to move the resource to another key, as a clause that follows "because". */
   readonly obstacle?: string;
 }
 
@@ -44,9 +50,12 @@ interface KindRow<Item> extends KindFacts {
   list(scope: Scope): Promise<readonly Item[] | undefined>;
   name(item: Item): string | undefined;
   arn(name: string, scope: Scope, item: Item): string;
-  /** The setting is undefined if a call failed, and `unknown` if a field is missing or has a new value. */
+  /**
+   * Returns the encryption setting: undefined if a call failed, or `unknown` if a field is missing or has an
+   * unrecognised value.
+   */
   key(item: Item, found: Named): Later<KeySetting | readonly KeySetting[] | undefined>;
-  /** It returns undefined if access depends only on what is not examined. */
+  /** Returns the external access, or undefined if access depends only on settings that are not examined. */
   openings?(item: Item, found: Named): Later<readonly Opening[] | undefined>;
   /** By default, a resource is in use, and shares its data key with no other. */
   usage?(item: Item): Usage;
@@ -106,13 +115,13 @@ export function keyOr(key: string | undefined, otherwise: KeySetting): KeySettin
   return key ? { key } : otherwise;
 }
 
-/** Reads the common pair of a flag and a key. */
+/** Converts an "is encrypted" flag and a key name to a setting. */
 export function keyIf(isEncrypted: boolean | undefined, key: string | undefined): KeySetting {
   if (isEncrypted === undefined) return 'unknown';
   return isEncrypted ? keyOr(key, 'unknown') : 'none';
 }
 
-/** Reads an enum. A value that is not among the cases is not known. */
+/** Converts an enum value to a setting. A value that is not among the cases gives `unknown`. */
 export const byType = (type: string | undefined, cases: Readonly<Record<string, KeySetting>>): KeySetting =>
   (type !== undefined && Object.hasOwn(cases, type) && cases[type]) || 'unknown';
 

@@ -1,10 +1,10 @@
 /**
- * The table of the AWS resources that are listed by Region. buckets.ts, ebs.ts and rds.ts have the rows of
- * S3, EBS and RDS.
+ * The table of the regional AWS resources that the custody report examines. buckets.ts, ebs.ts and rds.ts
+ * have the rows of S3, EBS and RDS.
  *
  * Each service reports encryption in its own way, and a missing key can mean no encryption, a key that AWS
  * owns, or a key that AWS manages. A wrong guess would misjudge the data. So each kind has a row with
- * functions that list its resources, read their key setting, and find the ways in for outsiders ("openings").
+ * functions that list its resources, read their key setting, and find their external access ("openings").
  * kind.ts runs the rows. A setting that a row does not recognise is reported as not known.
  */
 import { ebsKinds } from './ebs.ts';
@@ -18,7 +18,7 @@ const itself = (name: string): string => name;
 const byPolicy = ({ arn, scope }: Named, policy: string | undefined, ...actions: readonly string[]) =>
   policyOpenings(scope, policy, { arn, actions });
 
-/** These services also need a route through the network, which is not examined. */
+/** Marks openings as conditional, for services that also require a network route, which is not examined. */
 const ifReachable = (openings: readonly Opening[]): readonly Opening[] =>
   openings.map((opening) => ({ doubt: 'depending on the network', ...opening }));
 
@@ -30,7 +30,10 @@ const domainStatus = async ({ scope, name }: Named) =>
   (await scope.call('es:DescribeDomain', { DomainName: name }))?.DomainStatus;
 const listVaults = async (scope: Scope) => (await scope.call('backup:ListBackupVaults', {}))?.BackupVaultList;
 
-/** DynamoDB can also report a table as not found because it is not active. Such a table is not deleted. */
+/**
+ * Returns a table's resource policy. DynamoDB also reports "not found" for a table that is not active, which
+ * must not be mistaken for a deletion.
+ */
 async function tablePolicy({ scope, name, arn }: Named): Promise<string | undefined> {
   const { output } = await scope.tryCall('dynamodb:DescribeTable', { TableName: name });
   const { TableStatus = 'ACTIVE' } = output?.Table ?? {};
@@ -46,7 +49,10 @@ const LOCKED = 'a locked vault can refuse to delete its backups';
 /** AWS Backup encrypts these under the vault's key, whatever protects their source (lifetimes.ts). */
 const INDEPENDENT_BACKUPS = ['S3', 'EFS', 'Timestream', 'VirtualMachine'];
 
-/** Returns the issuers of the tokens of a Region's EKS clusters. The row of EKS records the gaps. */
+/**
+ * Returns the OIDC issuers of a Region's EKS clusters. Failed calls are ignored here, because the row for EKS
+ * records them.
+ */
 export async function listClusterIssuers(scope: Scope): Promise<readonly string[]> {
   const { clusters = [] } = (await scope.tryCall('eks:ListClusters', {})).output ?? {};
   const replies = await Promise.all(clusters.map((name) => scope.tryCall('eks:DescribeCluster', { name })));

@@ -1,4 +1,4 @@
-/** The least IAM policy that allows every call of the table. */
+/** Builds the least-privilege IAM policy that allows every call of the custody report on AWS (calls.ts). */
 import { type CallName, callRow, calls } from './calls.ts';
 
 const LIST_FUNCTIONS = 'lambda:ListFunctions';

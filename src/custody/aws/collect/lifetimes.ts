@@ -1,7 +1,8 @@
 /**
- * Declares for each kind of resource how long AWS holds its data key, with the source. A kind that has no row
- * here cannot be defined. Where AWS describes one key for a running resource, or states no limit, the worst
- * is assumed. ../../data-keys.ts has the rule that turns a lifetime into a level.
+ * Lists how long AWS keeps the data key of each kind of resource in memory, with the AWS document that says
+ * so. A kind that has no row here cannot be defined. Where AWS describes one key for a running resource, or
+ * states no limit, the worst is assumed. ../../data-keys.ts has the rule that turns a lifetime into an answer
+ * of the custody report.
  */
 import { type DataKeyLifetime, VOLUME_KEY_LIFETIME } from '../../data-keys.ts';
 
@@ -142,5 +143,5 @@ export const lifetimes = {
   },
 } as const satisfies Readonly<Record<string, DeclaredLifetime>>;
 
-/** The name of one resource of a kind. */
+/** The singular name of a kind of resource, such as `S3 bucket`. */
 export type KindName = keyof typeof lifetimes;

@@ -1,4 +1,7 @@
-/** Examines the keys that resources name, but that KMS did not list: deleted ones, and other accounts'. */
+/**
+ * Examines the KMS keys that AWS resources refer to but that ListKeys did not return: deleted keys, and keys
+ * of other accounts.
+ */
 import { type AwsKey, examineForeignKey, examineKey, isAliasOfAws, qualifyKey } from './keys.ts';
 import type { FoundResource, Named } from './kind.ts';
 import type { Scope } from './scope.ts';
@@ -14,7 +17,7 @@ export const keysNamedBy = (resources: readonly FoundResource[]): Set<string> =>
     ),
   );
 
-/** Describes each such key once, however many resources name it. */
+/** Describes each key that the resources refer to and that is not in `listed`. Each key is examined once. */
 export async function examineNamedKeys(
   home: Scope,
   resources: readonly FoundResource[],
@@ -29,15 +32,16 @@ async function examineNamedKey(home: Scope, arn: string): Promise<readonly AwsKe
   const [, region, account = '', type] = KEY_ARN.exec(arn) ?? [];
   if (region === undefined || !home.examines(region) || isAliasOfAws(arn)) return [];
   const scope = home.about(arn, region);
-  // Only a key's own account learns that it is deleted. That account also lists its aliases.
+  // Only the key's own account can find out that the key is deleted, or list its aliases.
   const owner = scope.inAccount(account);
   if (owner === undefined) return [await examineForeignKey(scope, arn, account)];
   return type === 'key' ? [await examineKey(owner, arn, [])] : [];
 }
 
 /**
- * Whether a snapshot is under a key that AWS manages. EC2 and RDS refuse to share such a snapshot, so no call
- * needs to ask. Source: "Share an Amazon EBS snapshot" and "Sharing encrypted snapshots" in their guides.
+ * Whether a snapshot is under a key that AWS manages. EC2 and RDS refuse to share such a snapshot, so its
+ * sharing attributes need not be read. Source: "Share an Amazon EBS snapshot" and "Sharing encrypted
+ * snapshots" in their guides.
  */
 export async function isUnderKeyOfAws(key: string | undefined, { arn, scope }: Named): Promise<boolean> {
   if (key === undefined) return false;

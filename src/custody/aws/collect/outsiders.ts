@@ -1,14 +1,16 @@
 /**
- * Finds the outsiders that a policy on AWS lets in.
+ * Finds the external principals that an AWS resource policy, key policy or trust policy gives access to. Each
+ * such means of access is an "opening".
  *
- * Lockholm's own server refuses a policy that it cannot parse, and has no organizations or VPC endpoints.
- * Here AWS enforces the policy, so every doubt counts against the owner:
+ * The code reuses Lockholm's policy evaluator. But AWS enforces these policies, and supports features that
+ * Lockholm lacks, such as organizations and VPC endpoints. So the worst case is assumed wherever the
+ * evaluator is unsure:
  *
- * - An Allow that cannot be parsed may let everybody in.
+ * - An Allow that cannot be parsed may grant access to everyone.
  * - A Deny that cannot be parsed is ignored.
  * - Every condition may hold, unless it names accounts.
  *
- * A way in is public only if it is not limited to fixed callers or networks (policy/public.ts).
+ * An opening is public only if it is not limited to fixed callers or networks (policy/public.ts).
  */
 import type { AccountId } from '../../../base/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../../base/scheduling/step-budget.ts';
@@ -25,21 +27,23 @@ import {
 import { parseJson } from './fields.ts';
 import type { Scope } from './scope.ts';
 
-/** A way in for somebody outside the examined accounts. */
+/** A means of access for a principal outside the examined accounts. */
 export interface Opening {
-  /** Whether it has no limit to fixed callers or networks. */
+  /** Whether the access is not limited to fixed callers or networks. */
   readonly isPublic: boolean;
   /** A phrase such as `everybody` or `account 111122223333`. */
   readonly to: string;
   /** A phrase such as `its policy`. */
   readonly by: string;
-  /** If this is set, the way may be closed. It is a phrase such as `depending on aws:SourceIp`. */
+  /** Set if the access is conditional. It is a phrase such as `depending on aws:SourceIp`. */
   readonly doubt?: string;
-  /** Set if it stands for a statement that could not be parsed, which may or may not be public. */
+  /** Set if the opening stands for a statement that could not be parsed, which may or may not be public. */
   readonly isUnparsed?: true;
-  /** Set if a service of AWS makes the calls. S3's block on public access never stops those. */
+  /** Set if an AWS service makes the calls. S3 Block Public Access never stops such calls. */
   readonly isThroughService?: true;
-  /** The issuer of an EKS cluster. If an examined account has that cluster, this is not a way in. */
+  /**
+   * The OIDC issuer of an EKS cluster. If the cluster is in an examined account, the access is not external.
+   */
   readonly clusterIssuer?: string;
 }
 
@@ -56,7 +60,7 @@ export const toParty = (to: string, by: string, doubt?: string): Opening => ({
   ...(doubt && { doubt }),
 });
 
-/** Returns an opening for each of the accounts that is not examined. They are given by id or in an ARN. */
+/** Returns an opening for each account that is outside the report. `names` are account IDs or ARNs. */
 export const toAccounts = (
   scope: Scope,
   names: readonly (string | undefined)[],
@@ -80,9 +84,9 @@ const otherAccounts = (scope: Scope, names: readonly (string | undefined)[]): re
   );
 
 export interface Guarded {
-  /** If it ends in `/`, it stands for every ARN that begins with it. */
+  /** The resource's ARN. If it ends in `/`, it stands for every ARN with that prefix. */
   readonly arn: string;
-  /** The actions that reveal the data, use the key, or let the caller grant itself that. */
+  /** The actions that reveal the data, use the key, or let the caller grant itself such access. */
   readonly actions: readonly string[];
 }
 
@@ -91,7 +95,7 @@ const NOT_UNDERSTOOD = 'which has a statement that is not understood';
 
 /**
  * Returns the openings of a bucket's policy that remain under RestrictPublicBuckets. If the policy is public,
- * S3 lets in only its own services and the owner's account, so even named accounts lose their access.
+ * S3 allows only AWS services and the owner's account, so even named accounts lose their access.
  */
 export function restrictPublic(openings: readonly Opening[]): readonly Opening[] {
   if (openings.some(({ isPublic, doubt }) => isPublic && !doubt))
@@ -102,7 +106,7 @@ export function restrictPublic(openings: readonly Opening[]): readonly Opening[]
   });
 }
 
-/** Returns the ways in which a resource policy, key policy or trust policy may let outsiders in. */
+/** Returns the external access that a resource policy, key policy or trust policy may allow. */
 export function policyOpenings(scope: Scope, text: string | undefined, guarded: Guarded): readonly Opening[] {
   // Kinesis returns an empty object if a stream has no policy.
   if (!text || text === '{}') return [];
@@ -123,7 +127,10 @@ export function policyOpenings(scope: Scope, text: string | undefined, guarded: 
   ];
 }
 
-/** An Allow counts whichever resource it names, because some services need none. */
+/**
+ * Parses a statement, or returns undefined if that fails. An Allow is applied to every resource, because some
+ * services do not require a Resource element.
+ */
 function readStatement(given: unknown): Statement | undefined {
   // Drop a Deny with NotPrincipal, because AWS may exempt more callers from it than we would.
   if (!isObject(given) || (given.Effect === 'Deny' && 'NotPrincipal' in given)) return undefined;
@@ -142,7 +149,10 @@ function readStatement(given: unknown): Statement | undefined {
 
 const CLOUDFRONT = 'cloudfront.amazonaws.com';
 
-/** An origin access identity has an ARN without an account, which our parser refuses. */
+/**
+ * Replaces CloudFront origin access identities with the CloudFront service principal. Their ARNs have no
+ * account, so the policy parser would reject them.
+ */
 function renameCloudFront(value: unknown): unknown {
   if (!isObject(value)) return value;
   const isIdentity = (arn: unknown) => typeof arn === 'string' && /^arn:[\w-]+:iam::cloudfront:/.test(arn);
@@ -171,7 +181,9 @@ function coversAny({ action }: Statement, actions: readonly string[]): boolean {
  */
 const STRANGER = 'any-stranger';
 
-/** Returns the openings for strangers, and for each other account that the statements name. */
+/**
+ * Returns the openings for arbitrary external accounts, and for each other account that the statements name.
+ */
 function callerOpenings(
   scope: Scope,
   statements: readonly Statement[],
@@ -205,15 +217,15 @@ function callerOpenings(
 }
 
 /**
- * Returns the statements as they apply to somebody who is none of the fixed callers, and in none of the fixed
- * networks. A Deny of all but one VPC then limits a policy just as a condition of its Allow would.
+ * Returns the statements as they apply to the public: a caller that matches none of the fixed callers or
+ * networks. A Deny of all but one VPC then restricts a policy just as a condition on its Allow would.
  */
 const forThePublic = (statements: readonly Statement[]): readonly Statement[] =>
   statements
     .filter(({ conditions }) => !conditions.some(admitsOnlyFixed))
     .map((each) => ({ ...each, conditions: each.conditions.filter((one) => !exemptsOnlyFixed(one)) }));
 
-/** Anybody can send such a request, so a policy that allows it is open without doubt. */
+/** Condition values that any caller can produce. A policy that allows such a request is certainly open. */
 const ordinaryRequest: ReadonlyMap<string, readonly string[]> = new Map([
   ['aws:securetransport', ['true']],
   ['s3:tlsversion', ['1.3']],
@@ -222,7 +234,10 @@ const ordinaryRequest: ReadonlyMap<string, readonly string[]> = new Map([
   ['s3:authtype', ['REST-HEADER']],
 ]);
 
-/** Returns a function that tells whether the principals of an account get in. Undefined means never. */
+/**
+ * Returns a function that checks whether an account's principals have access. That function returns undefined
+ * if they never do.
+ */
 function compileReach(
   scope: Scope,
   statements: readonly Statement[],
@@ -265,7 +280,10 @@ const needsOrganization = ({ conditions }: Statement): boolean =>
 const CALLER_ACCOUNT = /^(?:aws:principal|kms:caller)account$/i;
 const NAMES_ACCOUNT = /^(?:aws:principal(?:account|arn)|kms:calleraccount|aws:source(?:account|owner|arn))$/i;
 
-/** Every principal of an account. Like a root user, it can give itself any identity-based policy. */
+/**
+ * Returns the set of all principals of an account. The set is treated like a root user, because the account
+ * can give itself any identity-based policy.
+ */
 const callersOf = (account: string): CallerSet => ({
   principal: { account: account as AccountId, isRoot: true, names: [], source: [] },
   mayBeNamed: (name) => name.startsWith(`AWS:${account}:`),
@@ -281,16 +299,14 @@ const callersOf = (account: string): CallerSet => ({
 });
 
 /**
- * An issuer of EKS serves one cluster, so even a policy that accepts all its tokens is not public. The form
- * is strict, because anybody can have a host such as `oidc.eks.example.com`.
+ * Matches the OIDC issuer of an EKS cluster. Such an issuer serves one cluster, so even a policy that accepts
+ * all its tokens is not public. The pattern is strict, because anybody can have a host such as
+ * `oidc.eks.example.com`.
  */
 const CLUSTER_ISSUER =
   /^oidc[.-]eks\.[a-z]+(?:-[a-z]+){1,3}-\d\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)\/id\/\w+$/;
 
-/**
- * Returns the outsiders that come through a service or an identity provider, and not with an account of their
- * own.
- */
+/** Returns the openings for callers that come through an AWS service or an identity provider. */
 function delegatedOpenings(scope: Scope, statement: Statement): readonly Opening[] {
   const { principal, conditions } = statement;
   return (principal?.values ?? []).flatMap(({ kind, name }): readonly Opening[] => {
@@ -319,7 +335,10 @@ function delegatedOpenings(scope: Scope, statement: Statement): readonly Opening
   });
 }
 
-/** Cognito's audience is one identity pool, and `authenticated` excludes the guests of that pool. */
+/**
+ * Whether the conditions require a signed-in user of one Cognito identity pool. The audience selects the
+ * pool, and `authenticated` excludes its guests.
+ */
 function needsSignInToPool(conditions: readonly Condition[]): boolean {
   const requires = (claim: string, form: RegExp) =>
     conditions.some(

@@ -1,5 +1,5 @@
 /**
- * Connects AWS's SDK to a resolved profile. The clients get their endpoint, Region, CA and credentials
+ * Configures AWS SDK clients from an AWS profile. The clients get their endpoint, Region, CA and credentials
  * explicitly, because the SDK's own resolution differs from that of the `aws` command. For example, it takes
  * `endpoint_url` from the profile in AWS_PROFILE, whichever profile a client names.
  */
@@ -75,7 +75,10 @@ export async function openProfile(
   return connectProfile(resolved, region, askCode);
 }
 
-/** `region` replaces the profile's. Rejects with a ProfileError if the CA bundle cannot be read. */
+/**
+ * Connects to a resolved profile. `region` overrides the profile's Region. Rejects with a ProfileError if the
+ * CA bundle cannot be read.
+ */
 export async function connectProfile(
   resolved: ResolvedProfile,
   region: string | undefined,
@@ -129,7 +132,10 @@ export const endpointSettings = (
   ...(endpoint && { endpoint }),
 });
 
-/** Uses the role of the container or instance only if no source is configured, and never if one fails. */
+/**
+ * Opens a session from the profile's credential source. The container's or instance's role is used only if no
+ * source is configured, and never as a fallback for a source that fails.
+ */
 async function openOwnOrMachine(resolved: ResolvedProfile, providers: SessionProviders): Promise<Session> {
   const source = resolved.findSource();
   if (source !== undefined) return openSession(source, providers);
@@ -155,7 +161,7 @@ async function loadWithSdk(
     case 'login':
       return fromLoginCredentials({ ...location, clientConfig: clientSettings('Signin') })();
     case 'container': {
-      // An endpoint without TLS is on this machine. It is asked directly, since a proxy would see the key.
+      // An endpoint without TLS is local. Call it directly, because a proxy would see the credentials.
       const remote = remoteContainer();
       return remote ? fromRemoteContainer(remote, clientSettings('STS').requestHandler) : fromHttp()();
     }
@@ -193,7 +199,9 @@ function remoteContainer(): URL | undefined {
   return !path && url?.startsWith('https:') ? new URL(url) : undefined;
 }
 
-/** The SDK's provider for containers accepts neither a proxy nor certificate authorities. */
+/**
+ * Fetches container credentials over HTTPS. The SDK's own provider supports neither proxies nor custom CAs.
+ */
 async function fromRemoteContainer(url: URL, handler: SdkHandler): Promise<SdkCredentials> {
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } =
     process.env;

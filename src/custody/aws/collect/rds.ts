@@ -1,4 +1,7 @@
-/** The kinds of resource of RDS and Aurora. */
+/**
+ * Describes how the custody report on AWS lists RDS and Aurora databases and snapshots, reads their keys, and
+ * finds who they are shared with. kind.ts runs these definitions.
+ */
 import {
   arnOf,
   byType,
@@ -20,7 +23,10 @@ interface RdsStorage {
   readonly KmsKeyId?: string;
 }
 
-/** RDS reports the flag as false under a key that it owns. So the type, if present, takes precedence. */
+/**
+ * Returns the encryption setting. RDS reports the flag as false under an AWS owned key, so the encryption
+ * type takes precedence if it is present.
+ */
 const rdsKey = ({
   StorageEncryptionType: type,
   StorageEncrypted,
@@ -34,7 +40,7 @@ const rdsKey = ({
 const canBeShared = async (item: RdsStorage & { SnapshotType?: string }, snapshot: Named): Promise<boolean> =>
   item.SnapshotType !== 'automated' && !(await isUnderKeyOfAws(item.KmsKeyId, snapshot));
 
-/** RDS does not say from which snapshot a database was restored, so any two may share a data key. */
+/** RDS does not report which snapshot a database was restored from, so any two may share a data key. */
 const links = ['any database'];
 
 const unlessManual = (type: string | undefined): string | undefined =>

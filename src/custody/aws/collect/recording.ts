@@ -1,6 +1,7 @@
 /**
- * The calls of one run, with what was kept of their answers (docs/internals/formats/aws-recording.md). A
- * report is a function of a recording, so a saved one gives the same report without credentials.
+ * Records the AWS calls of one run of the custody report, with the response fields that are kept
+ * (docs/internals/formats/aws-recording.md). The report depends only on the recording, so a saved recording
+ * reproduces the report without credentials.
  */
 import { isObject } from '../../../base/text/json.ts';
 import { type CallName, callRow } from './calls.ts';
@@ -8,10 +9,12 @@ import { keepFields, parseJson } from './fields.ts';
 
 const FORMAT = 'lockholm-aws-recording-1';
 
-/** This code replaces AWS's if the message names a service control policy, because no message is kept. */
+/**
+ * Replaces AWS's error code if the message mentions a service control policy, because messages are not kept.
+ */
 export const DENIED_BY_SCP = 'DeniedByServiceControlPolicy';
 
-/** The first call in each Region. Its answer is needed anyway, so it costs nothing. */
+/** The first call in each Region, which tests that the Region is reachable. Its response is needed anyway. */
 export const PROBE = { call: 'kms:ListKeys', input: { Limit: 1000 } } as const;
 
 export const isNetworkError = (code: string): boolean => /^E[A-Z_]+$|^TimeoutError$/.test(code);
@@ -25,7 +28,7 @@ export interface AwsAccount {
   readonly only: readonly string[];
   /** The host that answered, if it is not one of AWS. */
   readonly otherHost?: string;
-  /** Set if the account could not be entered: the role, and the code of the error. */
+  /** Set if the account's role could not be assumed. It names the role and the error code. */
   readonly refusal?: string;
 }
 
@@ -44,7 +47,7 @@ export interface AwsReply {
 }
 
 /**
- * Sends one request, and resolves with the whole answer. Rejects with an error that has AWS's code as its
+ * Sends one request, and resolves with the whole response. Rejects with an error that has AWS's code as its
  * name.
  */
 export type SendToAws = (request: AwsRequest) => Promise<unknown>;
@@ -65,6 +68,7 @@ type Identity = { readonly [Name in keyof AwsRequest]?: unknown };
 const identify = ({ account, region, call, input }: Identity): string =>
   JSON.stringify({ account, region, call, input });
 
+/** A cache of AWS responses that can be saved to a file and replayed. */
 export class Recording {
   readonly head: RecordingHead;
   readonly #send: SendToAws | undefined;
@@ -78,7 +82,7 @@ export class Recording {
     this.#send = send;
   }
 
-  /** Throws RecordingError. */
+  /** Parses a saved recording. Throws RecordingError if the text is not one. */
   static parse(text: string): Recording {
     const file = parseJson(text);
     if (!isObject(file) || file.format !== FORMAT || !Array.isArray(file.calls))
@@ -107,8 +111,9 @@ export class Recording {
   }
 
   /**
-   * Returns the network's error if a Region does not answer. Each call to it would wait for its timeouts, so
-   * later accounts record the same error without a call. The home Region has answered during the sign-in.
+   * Returns the network error if a Region is unreachable, and otherwise undefined. Each call to such a Region
+   * would wait for a timeout, so later accounts record the same error without a call. The home Region is not
+   * probed, because it responded during sign-in.
    */
   async probe({ id, home }: AwsAccount, region: string): Promise<string | undefined> {
     if (region === home) return undefined;
@@ -186,7 +191,7 @@ function appendPage(earlier: Record<string, unknown> | undefined, page: Record<s
 export function errorName(error: unknown): string {
   const { name, code, message }: Record<string, unknown> = isObject(error) ? error : { name: error };
   if (typeof message === 'string' && message.includes('service control policy')) return DENIED_BY_SCP;
-  // SQS can report a denial under its code for a missing queue. Only the message tells them apart.
+  // SQS can report a denial under its code for a missing queue. Only the message distinguishes them.
   if (typeof message === 'string' && message.includes('or you do not have access')) return 'NotFoundOrDenied';
   const found = typeof code === 'string' && (name === 'Error' || name === 'AggregateError') ? code : name;
   return typeof found === 'string' && /^[\w.]{1,80}$/.test(found) ? found : 'Error';

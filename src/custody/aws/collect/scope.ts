@@ -1,4 +1,7 @@
-/** Makes calls in one Region of one account, and records what could not be examined. */
+/**
+ * Makes the custody report's AWS calls in one Region of one account. Anything that could not be examined,
+ * such as the result of a denied call, is recorded as a "gap".
+ */
 import { type CallInput, type CallName, type CallResult, callRow, type Topic } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
 import { EVERYTHING, type Gap } from './gaps.ts';
@@ -6,6 +9,7 @@ import type { AwsAccount, AwsReply, Recording } from './recording.ts';
 
 export type { Gap };
 
+/** An account, a Region and optionally one resource, to which calls and their gaps are attributed. */
 export class Scope {
   readonly account: AwsAccount;
   readonly region: string;
@@ -27,7 +31,7 @@ export class Scope {
     return this.#isComplete;
   }
 
-  /** The accounts of one report count as one owner's. */
+  /** Whether the account is in the report. All accounts of a report are assumed to have the same owner. */
   isOwn = (account: string): boolean => this.#recording.head.accounts.some(({ id }) => id === account);
 
   examines = (region: string): boolean =>
@@ -47,8 +51,10 @@ export class Scope {
   }
 
   /**
-   * If the call fails, it records a gap and returns the pages that arrived, or undefined. `parent` is the ARN
-   * of a resource that the call names, if any other failure may hide more than that resource.
+   * Makes a call. If the call fails, records a gap and returns the pages that arrived, or undefined.
+   *
+   * @param parent The ARN of the resource whose contents the call lists. A "not found" error is attributed to
+   *   that resource, and any other error to this scope.
    */
   async call<Name extends CallName>(
     call: Name,
@@ -65,8 +71,8 @@ export class Scope {
   }
 
   /**
-   * Returns the error of a failed call, and records no gap for it. If the Region does not answer, it records
-   * that gap, makes no call, and returns neither output nor error.
+   * Makes a call, and returns its error instead of recording a gap. If the Region is unreachable, it records
+   * a gap for the Region, and returns neither output nor error.
    */
   async tryCall<Name extends CallName>(
     call: Name,

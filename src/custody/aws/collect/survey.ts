@@ -1,4 +1,8 @@
-/** Examines the accounts of a recording. The same code runs against AWS and over a saved file. */
+/**
+ * Collects everything that the custody report needs about one AWS account: keys, resources, roles, HSM
+ * backups and CloudTrail events, plus the "gaps" that could not be examined. All calls go through a
+ * `Recording`, so the same code runs against AWS and against a saved file.
+ */
 import { unescape as decodePercents } from 'node:querystring';
 import { examineBuckets } from './buckets.ts';
 import { findDeleted } from './deletions.ts';
@@ -27,7 +31,10 @@ export interface AccountSurvey {
   /** The enabled Regions that the user left out. */
   readonly skipped: readonly string[];
   readonly keys: readonly AwsKey[];
-  /** The keys that its resources name, but that it did not list. Another account may have listed them. */
+  /**
+   * The keys that the account's resources refer to, but that ListKeys did not return. They may belong to
+   * another account of the report.
+   */
   readonly namedKeys: readonly AwsKey[];
   readonly resources: readonly FoundResource[];
   readonly roles: readonly AwsRole[];
@@ -35,7 +42,7 @@ export interface AccountSurvey {
   readonly clusterIssuers: readonly string[];
   readonly backups: readonly HsmBackup[];
   readonly events: readonly TrailEvent[];
-  /** It is empty unless tags were asked for. */
+  /** Empty unless tags were requested. */
   readonly tags: readonly RegionTags[];
   readonly gaps: readonly Gap[];
 }
@@ -101,7 +108,10 @@ export async function surveyAccount(
   });
 }
 
-/** Leaves out what was deleted during the run. A deleted key stays if data is lost with it. */
+/**
+ * Removes resources and keys that were deleted during the run. A deleted key stays if a resource still uses
+ * it.
+ */
 function withoutDeleted(survey: AccountSurvey): AccountSurvey {
   const deleted = findDeleted(survey.gaps);
   const exists = ({ arn }: { readonly arn?: string }) => !deleted.has(arn);
@@ -158,7 +168,7 @@ async function examineRoles(home: Scope): Promise<readonly AwsRole[]> {
   return Roles.map(({ Arn: arn = '', RoleName: name = arn, AssumeRolePolicyDocument: encoded }) => {
     const scope = home.about(arn);
     scope.require(encoded, "A role's trust policy");
-    // IAM encodes the policy as in a URL.
+    // IAM returns the policy URL-encoded.
     const openings = policyOpenings(scope, encoded && decodePercents(encoded), { arn, actions: ASSUME });
     return { name, arn, account: home.account.id, access: { openings, isComplete: scope.isComplete } };
   });

@@ -9,13 +9,16 @@ export interface Tag {
 export interface RegionTags {
   readonly account: string;
   readonly region: string;
-  /** Set if the list is incomplete. It is a gap only if a selection depends on it. */
+  /** Set if the list is incomplete. That affects the report only if the user selects resources by tag. */
   readonly error: string | undefined;
-  /** The tags by `tagIndex`. AWS omits what never had a tag. */
+  /** The tags of each resource, keyed by `tagIndex`. AWS omits resources that never had a tag. */
   readonly tags: ReadonlyMap<string, readonly Tag[]>;
 }
 
-/** AWS writes a snapshot's ARN with or without the account, and a log group's with or without `:*`. */
+/**
+ * Normalizes an ARN for lookup. AWS writes a snapshot's ARN with or without the account, and a log group's
+ * with or without `:*`.
+ */
 export const tagIndex = (arn: string): string => arn.replace(/:\*$/, '').split(':').toSpliced(4, 1).join(':');
 
 export async function readTags(scope: Scope): Promise<readonly RegionTags[]> {

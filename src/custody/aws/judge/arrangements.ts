@@ -1,15 +1,16 @@
 /**
- * Describes each kind of protection on AWS as facts, and judges them with the same rules as a Lockholm
- * server.
+ * Determines whether AWS can read data under each kind of protection (an "arrangement"), such as an AWS
+ * managed key or an external key store. Each arrangement is described as custody facts (../../facts.ts), and
+ * evaluated with the same rules as a Lockholm server.
  *
- * Each kind gets two levels. The first assumes that AWS can read the memory of its machines. The second
- * excludes the services for which AWS states that its operators have no access. A government that can order
- * AWS gets the same answers as AWS.
+ * Each arrangement gets two answer levels. The first assumes that AWS can read the memory of its machines.
+ * The second excludes the services for which AWS states that its operators have no access. A government that
+ * can compel AWS gets the same answers as AWS.
  *
- * In the first, a CloudHSM store counts as a key that AWS has, although AWS cannot extract the material. AWS
- * stores backups of the cluster with its users and keys, owns the HSMs that restore them, and knows the
- * password of `kmsuser` in them. A new password or a deleted key changes only the running cluster, so AWS can
- * keep a working copy for ever. Source: CloudHSM user guide, "AWS CloudHSM cluster backups".
+ * At the first level, a CloudHSM key store counts as a key that AWS has, although AWS cannot extract the
+ * material. AWS stores backups of the cluster with its users and keys, owns the HSMs that restore them, and
+ * has the `kmsuser` password for them. A new password or a deleted key changes only the running cluster, so
+ * AWS can keep a working copy permanently. Source: CloudHSM user guide, "AWS CloudHSM cluster backups".
  */
 
 import type { Actor } from '../../actors.ts';
@@ -24,7 +25,10 @@ import type { Protection } from '../collect/keys.ts';
 import type { KindFacts } from '../collect/kind.ts';
 import type { DataKeyState } from './held-keys.ts';
 
-/** AWS's API cannot show `in-front`, which is encryption on your own machine. It appears only in advice. */
+/**
+ * A kind of protection. `in-front` is client-side encryption on your own machine. AWS's API cannot show it,
+ * so it appears only in recommendations.
+ */
 export type Arrangement = Protection | 'in-front';
 
 export interface TwoLevels {
@@ -47,7 +51,10 @@ const material = 'material';
 const holds = (process: string): FactWithoutBasis => ({ fact: 'mem', process, secret: material });
 const uses = (process: string): FactWithoutBasis => ({ fact: 'live', process, key });
 
-/** ../../data-keys.ts explains why a data key that the service holds counts as key material. */
+/**
+ * The name of a resource's data key. If the service holds it, it counts as key material: see
+ * ../../data-keys.ts.
+ */
 const DATA_KEY = 'data key';
 const heldDataKey: readonly FactWithoutBasis[] = [
   heldKeyFact(SERVICE, DATA_KEY),
@@ -59,12 +66,12 @@ const heldDataKey: readonly FactWithoutBasis[] = [
 const serverSide: readonly FactWithoutBasis[] = [uses(KMS), { fact: 'passes', process: SERVICE, key }];
 
 const arrangements: Readonly<Record<Exclude<Arrangement, 'unknown'>, readonly FactWithoutBasis[]>> = {
-  // Data that needs no key is as exposed as data whose key lies beside it.
+  // Unencrypted data is modelled as data whose key is stored in plaintext on the same disk.
   none: [
     { fact: 'place', place: 'disk', kind: 'disk', host: SERVICE },
     { fact: 'stored', secret: material, place: 'disk', under: CLEAR },
   ],
-  // The key is in an account of AWS, whose administrators can use it as any customer uses theirs.
+  // The key is in an account that AWS owns, so AWS's administrators can use it through the API.
   'aws-owned': [
     holds(KMS),
     ...serverSide,
@@ -83,8 +90,9 @@ const arrangements: Readonly<Record<Exclude<Arrangement, 'unknown'>, readonly Fa
 };
 
 /**
- * Each machine runs one process of the same name. The rules need a root user on each. On AWS's machines that
- * is the maker of the hardware, so that sealed memory can keep AWS out.
+ * The facts that all arrangements share. Each machine runs one process of the same name. The rules need a
+ * root user on each. On AWS's machines that is the maker of the hardware, so that sealed memory can keep AWS
+ * out.
  */
 const machines: readonly FactWithoutBasis[] = [
   { fact: 'party', party: AWS, kind: 'host-provider', owner: AWS },
@@ -111,7 +119,8 @@ const actor: Actor = { id: AWS, kind: 'host-provider', parties: [AWS], isOperato
 const judged = new Map<string, Level>();
 
 function levelWith(arrangement: Arrangement, dataKey: DataKeyState, sealed: readonly string[]): Level {
-  // The best key of KMS is an external one. If AWS can read for ever even then, the real key does not matter.
+  // An external key is the best case in KMS. If AWS has permanent access even then, the actual key does not
+  // matter.
   if (arrangement === 'unknown')
     return levelWith('external', dataKey, sealed) === 'for-ever' ? 'for-ever' : 'not-known';
   if (dataKey === 'not known') {
@@ -135,7 +144,8 @@ function levelWith(arrangement: Arrangement, dataKey: DataKeyState, sealed: read
 }
 
 /**
- * Returns the levels of data in a service. With `noOperators: 'stated'`, they are also those of a key alone.
+ * Returns the two levels for data that a service stores under this arrangement. With `noOperators: 'stated'`,
+ * the result also applies to the key itself.
  */
 export function judgeArrangement(
   arrangement: Arrangement,
@@ -157,7 +167,7 @@ export interface ProtectionWords {
   readonly use: string;
   /** Would you see that? */
   readonly seen: string;
-  /** Can you cut it off? */
+  /** Can you revoke AWS's access? */
   readonly cutOff: string;
 }
 
@@ -167,7 +177,10 @@ const inKms = {
   cutOff: 'Only by asking AWS to disable or delete the key',
 } as const;
 
-/** You have no say over AWS's keys. If AWS keeps its word, its access ends when the data is deleted. */
+/**
+ * Customers cannot control AWS's own keys. If AWS's statements hold, its access ends when the data is
+ * deleted.
+ */
 const BY_DELETING = 'Only by asking AWS to delete the data';
 
 export const protectionWords: Readonly<Record<Protection, ProtectionWords>> = {

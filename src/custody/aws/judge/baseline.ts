@@ -1,6 +1,7 @@
 /**
- * Compares a report with an earlier one. The baseline excuses only what it certainly had: what it could not
- * read counts as new, and what the report cannot read never counts as better.
+ * Compares a custody report on AWS with an earlier one (the baseline), so that a check can fail only on
+ * regressions. Uncertainty never hides a regression: anything that the baseline could not read counts as new,
+ * and anything that the current report cannot read never counts as improved.
  */
 import { type Level, levelWords } from '../../levels.ts';
 import { protections } from '../collect/keys.ts';
@@ -15,7 +16,7 @@ export interface Change {
   readonly change: (typeof changeKinds)[number];
   readonly arn: string;
   readonly text: string;
-  /** Set if a resource changed. It is the present level, or the last one if the resource is gone. */
+  /** Set if a resource changed: its current answer level, or its last one if the resource is gone. */
   readonly level?: Level;
   /** Set if a finding changed. */
   readonly finding?: FindingKind;
@@ -24,7 +25,7 @@ export interface Change {
 export interface Comparison {
   /** The time of the baseline. */
   readonly at: string;
-  /** What is worse comes first, then what is new, better, and gone. */
+  /** The changes, in the order worse, new, better, gone. */
   readonly changes: readonly Change[];
 }
 
@@ -71,7 +72,10 @@ function compareResources(before: ComparedReport, now: ComparedReport): readonly
   return [...changed, ...gone.map((each) => describe('gone', each))];
 }
 
-/** Under the same key, a disk gets worse if it or a relative is attached. */
+/**
+ * Whether AWS now holds the resource's data key. That happens without a change of KMS key if the disk, or one
+ * that shares its data key, is attached.
+ */
 const isNewlyHeld = (was: JudgedResource, now: JudgedResource): boolean =>
   now.possible === 'for-ever' && was.possible !== 'for-ever';
 
@@ -82,12 +86,15 @@ const describeHolding = (was: JudgedResource, now: JudgedResource): Change => ({
   level: now.possible,
 });
 
-/** The signs of the cheap way come and go with CloudTrail's 90 days, while the key stays the same. */
+/**
+ * Returns a finding's identity across reports. `cheap-way` (exported from CloudHSM) is treated as `imported`,
+ * because its evidence expires with CloudTrail's 90 days while the key stays the same.
+ */
 const identifyFinding = ({ kind, arn }: AwsFinding): string =>
   `${kind === 'cheap-way' ? 'imported' : kind} ${arn}`;
 
 function compareFindings(before: ComparedReport, now: ComparedReport): readonly Change[] {
-  // A block on public access that cannot be read counts as off, so a gap can also add a finding.
+  // An unreadable Block Public Access setting counts as off, so a failed call can also add a finding.
   const unsure = new Set(before.gaps.filter(({ topics }) => topics.includes('access')).map(({ arn }) => arn));
   const isCertain = ({ kind, arn }: AwsFinding) =>
     (kind !== 'public' && kind !== 'other-accounts') || !(unsure.has(arn) || unsure.has(undefined));
@@ -114,7 +121,7 @@ function compareFindings(before: ComparedReport, now: ComparedReport): readonly 
   return [...changed, ...gone.map((each) => describe('gone', each))];
 }
 
-/** Returns a sentence, or undefined if the finding is no worse. */
+/** Returns a sentence that explains how the finding got worse, or undefined if it did not. */
 function explainWorsening(was: AwsFinding, now: AwsFinding): string | undefined {
   if (was.kind === 'imported' && now.kind === 'cheap-way') return 'This evidence is new.';
   const cause = now.causes.find((each) => !was.causes.includes(each));

@@ -1,10 +1,10 @@
 /**
- * Looks for signs of the "cheap way": a key is generated in CloudHSM, exported and imported into KMS, and the
- * HSM is then deleted to save its cost.
+ * Looks for evidence that an imported KMS key was exported from CloudHSM. In this pattern, a key is generated
+ * in CloudHSM, exported and imported into KMS, and the HSM is then deleted to save its cost.
  *
- * No API reports where imported material came from, so the signs are evidence and never proof. One sign is in
- * CloudTrail's events, which last 90 days. The other is the last backup of the cluster, which AWS keeps for
- * ever. The HSM may be in any examined account or Region.
+ * No API reports where imported material came from, so the evidence is never proof. One source is
+ * CloudTrail's events, which last 90 days. The other is the cluster's last backup, which AWS keeps
+ * indefinitely. The HSM may be in any examined account or Region.
  */
 import type { HsmBackup, TrailEvent } from '../collect/hsms.ts';
 import { type AwsKey, keyIdOf } from '../collect/keys.ts';
@@ -20,7 +20,8 @@ const days = (time: string): number => Date.parse(time) / 86_400_000;
 const minute = (time: string): string => `${time.slice(0, 16).replace('T', ' ')} UTC`;
 
 /**
- * Returns a function that finds the signs for an imported key, or undefined if there is none but the import.
+ * Returns a function that finds the evidence for an imported key. That function returns undefined if the
+ * import itself is the only evidence.
  */
 export function cheapWayFinder(
   backups: readonly HsmBackup[],
@@ -54,7 +55,10 @@ export function cheapWayFinder(
   };
 }
 
-/** An HSM is backed up when it is deleted, so only a backup from the days around the import is a sign. */
+/**
+ * Returns the backup that is closest to one of the dates, within `CLOSE_DAYS`. An HSM is backed up when it is
+ * deleted, so only a backup from around the import is evidence.
+ */
 function closestBackup(backups: readonly HsmBackup[], dates: readonly number[]): HsmBackup | undefined {
   const distance = ({ created }: HsmBackup) =>
     created
@@ -82,7 +86,9 @@ function hsmLives(events: readonly TrailEvent[]): readonly HsmLife[] {
   });
 }
 
-/** Finds an import during the life of such an HSM, and returns the three events. */
+/**
+ * Finds an import during the life of a short-lived HSM, and returns the creation, import and deletion events.
+ */
 function findSequence(
   imports: readonly TrailEvent[],
   lives: readonly HsmLife[],

@@ -1,4 +1,7 @@
-/** Finds what needs a decision, most important first. */
+/**
+ * Builds and ranks the findings of the custody report on AWS: imported keys, unencrypted data, public or
+ * cross-account access, and data whose key is about to become unusable.
+ */
 import type { Topic } from '../collect/calls.ts';
 import type { Access, KeyRisk } from '../collect/keys.ts';
 import type { Opening } from '../collect/outsiders.ts';
@@ -21,7 +24,9 @@ interface FindingRow {
   readonly title: string;
   readonly why: string;
   readonly next: string;
-  /** A gap in one of these topics can hide such a finding. */
+  /**
+   * The parts of the examination that this kind depends on. If one is incomplete, findings may be missing.
+   */
   readonly needs: readonly Topic[];
 }
 
@@ -69,16 +74,19 @@ export interface AwsFinding {
   readonly kind: FindingKind;
   /** The ARN of the key, resource, role or backup. */
   readonly arn: string;
-  /** One sentence, which begins with its name. */
+  /** One sentence, which begins with the name of the key, resource, role or backup. */
   readonly text: string;
   readonly evidence: readonly string[];
-  /** Phrases such as `is disabled`, one for each way in or risk. A baseline is compared by them. */
+  /**
+   * Phrases such as `is disabled`, one for each means of access or risk. They are compared with those of a
+   * baseline report.
+   */
   readonly causes: readonly string[];
-  /** Whether it may turn out to be harmless. Such findings come last in their kind. */
+  /** Whether the finding may turn out to be harmless. Such findings come last in their kind. */
   readonly isDoubtful: boolean;
   /** The day on which data becomes unreadable. */
   readonly due?: string;
-  /** The resources under it, if it is a key. */
+  /** For a finding about a key, the resources that are encrypted under it. */
   readonly data: readonly { readonly name: string; readonly arn: string }[];
 }
 
@@ -124,7 +132,7 @@ export function collectFindings(
           text: `${resourceName(each)} is not encrypted.`,
         }),
       ),
-    // A replica has the same key material, so it also opens the data under the others.
+    // A replica has the same key material, so it also decrypts the data under the other replicas.
     ...keys.flatMap((key) => ofAccess(`Key ${key.name}`, key, under(key.arn, ...key.replicas))),
     ...resources.flatMap((resource) => ofAccess(resourceName(resource), resource)),
     ...backups.flatMap((backup) => ofAccess(`HSM backup ${backup.id}`, backup)),
@@ -134,7 +142,7 @@ export function collectFindings(
   return rankFindings(found, resources);
 }
 
-/** Returns the roles without the openings for the accounts' own EKS clusters. */
+/** Returns the roles, without the access that they grant to the accounts' own EKS clusters. */
 function rolesOf(surveys: readonly AccountSurvey[]): readonly AwsRole[] {
   const own = new Set<string | undefined>(surveys.flatMap(({ clusterIssuers }) => clusterIssuers));
   return surveys
@@ -146,8 +154,8 @@ function rolesOf(surveys: readonly AccountSurvey[]): readonly AwsRole[] {
 }
 
 /**
- * The kind of finding with the most data at stake comes first. Within a kind, certain findings come first,
- * then the earliest dates, and then those with the most data.
+ * Sorts the findings. The kind of finding with the most data at stake comes first. Within a kind, certain
+ * findings come first, then the earliest dates, and then those with the most data.
  */
 function rankFindings(
   found: readonly AwsFinding[],

@@ -1,11 +1,18 @@
-/** Finds the resources whose data key AWS has in memory, because they or their relatives are in use. */
+/**
+ * Finds the AWS resources whose data key AWS has in memory. That is the case if the resource is in use, or
+ * shares its data key with one that is, as a snapshot does with an attached volume. AWS can then read the
+ * data under any KMS key: see ../../data-keys.ts.
+ */
 import { holdsDataKey } from '../../data-keys.ts';
 import type { Gap } from '../collect/gaps.ts';
 import { qualifyKey } from '../collect/keys.ts';
 import type { FoundResource } from '../collect/kind.ts';
 import { lifetimes } from '../collect/lifetimes.ts';
 
-/** It is `not known` if a relative may be missing from the report, because of a gap or a deletion. */
+/**
+ * Whether AWS has a resource's data key in memory. The state is `not known` if a related resource may be
+ * missing from the report, because a call failed or the resource was deleted.
+ */
 export type DataKeyState = 'held' | 'not held' | 'not known';
 
 /** Returns a function that gives the state of each of these resources. */
@@ -63,6 +70,9 @@ function keyOf(resource: FoundResource): string {
   return `${resource.region} ${typeof setting === 'string' ? setting : qualifyKey(setting.key, resource)}`;
 }
 
-/** A copy under another KMS key gets a new data key, so a link counts only under the same one. */
+/**
+ * Returns the IDs through which a resource may share its data key, qualified by its KMS key. A copy under
+ * another KMS key gets a new data key.
+ */
 const linksOf = (resource: FoundResource): readonly string[] =>
   resource.usage.links.map((link) => `${keyOf(resource)} ${link}`);

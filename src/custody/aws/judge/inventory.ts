@@ -1,4 +1,8 @@
-/** Joins resources with their keys, across Regions and accounts, and gives each its levels. */
+/**
+ * Builds the inventory of the custody report on AWS. It matches resources with their keys across Regions and
+ * accounts, and gives each an answer level, which says whether AWS can read it. Anything that could not be
+ * examined is listed as a "gap".
+ */
 
 import type { Topic } from '../collect/calls.ts';
 import { type Gap, joinGaps } from '../collect/gaps.ts';
@@ -23,11 +27,11 @@ export interface JudgedKey extends AwsKey, TwoLevels {
 }
 
 export interface JudgedResource extends Omit<FoundResource, 'settings' | 'noOperators' | 'usage'>, TwoLevels {
-  /** If it has several keys, this is the worst of them. */
+  /** If the resource has several keys, this is the weakest protection among them. */
   readonly protection: Protection;
   /** The ARNs of its keys, or their names if they were not found. */
   readonly keys: readonly string[];
-  /** Whether AWS has a data key in memory that opens all of it. */
+  /** Whether AWS has a data key in memory that decrypts the whole resource. */
   readonly dataKey: DataKeyState;
   /** Set if all its keys are deleted, its setting covers all its data, and AWS does not hold its data key. */
   readonly isLost?: true;
@@ -48,7 +52,7 @@ interface Resolved {
 
 /** Returns the keys and resources, each with the worst first. */
 export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
-  // A key that its own account listed comes last, and so replaces the same key without its aliases.
+  // Listed keys come last, so that they replace the descriptions in `namedKeys`, which lack aliases.
   const described = [...surveys.flatMap((each) => each.namedKeys), ...surveys.flatMap((each) => each.keys)];
   const keys = withReplicas([...new Map(described.map((key) => [key.arn, key])).values()]);
   const byName = new Map(keys.flatMap((key) => namesOfKey(key).map((name) => [name, key])));
@@ -78,7 +82,7 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
     const protection = protections.find((each) => found.some((one) => one.protection === each)) ?? 'unknown';
     const named = [...new Set(found.flatMap(({ key }) => key ?? []))];
     const levels = judgeArrangement(protection, noOperators, dataKey);
-    // A key that is not known may be worse than the worst that is known.
+    // An unknown key may be weaker than all known ones.
     const isDoubtful = levels.ifStatementsHold === 'no' && found.some((one) => one.protection === 'unknown');
     // A bucket whose default key is deleted may still have older objects under other keys.
     const isLost =
@@ -133,8 +137,8 @@ export function hasUnknownKeys({ keys, resources, gaps }: AwsInventory): boolean
 }
 
 /**
- * A deleted multi-Region key can be replicated again from any key with the same id. While one remains, the
- * data is not lost, and AWS still has its key material.
+ * Marks deleted keys that a replica can restore. A deleted multi-Region key can be replicated again from any
+ * key with the same id. While one remains, the data is not lost, and AWS still has its key material.
  */
 function withReplicas(keys: readonly AwsKey[]): readonly AwsKey[] {
   const idOf = ({ account, arn }: AwsKey) => `${account} ${keyIdOf(arn)}`;
@@ -151,8 +155,8 @@ function withReplicas(keys: readonly AwsKey[]): readonly AwsKey[] {
 }
 
 /**
- * Adds a gap for each name whose key was not found. If the name is an alias, and the aliases of its Region
- * could not be listed, the existing gap is the cause, and now also spoils what depends on keys.
+ * Adds a gap for each key name that was not found. If the name is an alias whose Region's aliases could not
+ * be listed, that existing gap gets the topic `keys` instead.
  */
 function addUnresolved(gaps: readonly Gap[], names: ReadonlyMap<string, FoundResource>): readonly Gap[] {
   const hidingAliases = gaps.filter(

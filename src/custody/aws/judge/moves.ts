@@ -1,4 +1,7 @@
-/** Ranks data by what is at stake, and plans each move that AWS would accept and that gains a level. */
+/**
+ * Plans which AWS resources to move to a key that AWS cannot obtain, most important data first. A move is
+ * recommended only if AWS supports it and it improves the custody answer.
+ */
 
 import type { Level } from '../../levels.ts';
 import { prices } from '../../prices.ts';
@@ -9,7 +12,10 @@ import type { JudgedResource } from './inventory.ts';
 import { MIGRATE_COMMAND } from './remedies.ts';
 import { offersKeyStore } from './sources.ts';
 
-/** Neither contents nor sizes are read, so the weight of a resource is that of its kind. */
+/**
+ * The weights by which resources are ranked. Contents and sizes are not read, so a weight depends only on the
+ * kind of resource.
+ */
 const STORE = 100;
 const DISK_OR_COPY = 10;
 const OTHER = 1;
@@ -18,8 +24,8 @@ const REPLACE = 'Create a replacement that is encrypted under KEY, copy the data
 const EXPIRE = 'Change the encryption key to KEY, and let the older data expire.';
 
 /**
- * The weight of each kind, and the step that also moves its existing data. KEY stands for the new key. A kind
- * has no step if it is of use only while AWS holds its data key.
+ * The weight of each kind, and the step that moves its existing data. KEY stands for the new key. A kind has
+ * no step if AWS must hold its data key whenever it is in use.
  */
 const kinds: Readonly<Record<KindName, readonly [weight: number, step?: string]>> = {
   'S3 bucket': [
@@ -70,7 +76,7 @@ export interface Move extends Pick<JudgedResource, 'kind' | 'name' | 'arn' | 'ac
   readonly becomes: Level;
 }
 
-/** A resource that AWS can read for ever, and for which no move is recommended. */
+/** A resource to which AWS has permanent access, and for which no move is recommended. */
 export interface Unmoved {
   readonly arn: string;
   /** A clause that follows "because". */
@@ -95,7 +101,7 @@ function planMove(resource: JudgedResource): Move | Unmoved {
   if (step === undefined || dataKey === 'held')
     return { arn, because: 'AWS holds the data key while the data is in use' };
   if (obstacle) return { arn, because: obstacle };
-  // Each step gives the data a new data key, so it does not matter if a hidden relative has the old one.
+  // Each step creates a new data key, so it does not matter if an unlisted resource shares the old one.
   const becomes = judgeArrangement('external').possible;
   const move = { kind, name, arn, account, region, from };
   if (offersKeyStore(arn.split(':')[1] ?? '', 'external'))
@@ -104,7 +110,10 @@ function planMove(resource: JudgedResource): Move | Unmoved {
   return { arn, because: 'this partition of AWS has no external key stores' };
 }
 
-/** The heaviest kinds come first, then the worst protection, and then what outsiders can reach. */
+/**
+ * Plans a move for each resource to which AWS has permanent access. Moves are sorted by weight, then by
+ * weakest protection, and then by whether there is external access.
+ */
 export function planMoves(resources: readonly JudgedResource[]): MovePlan {
   const isShared = ({ access }: JudgedResource) => Number(Boolean(access?.openings.length));
   const planned = resources

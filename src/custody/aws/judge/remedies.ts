@@ -1,4 +1,6 @@
-/** The changes that the report offers, with AWS's list prices and what each does not stop. */
+/**
+ * The remediations that the custody report on AWS recommends, each with AWS's list price and its limitations.
+ */
 
 import type { Level } from '../../levels.ts';
 import { HOURS_PER_YEAR, prices } from '../../prices.ts';
@@ -8,7 +10,7 @@ import { offersKeyStore } from './sources.ts';
 export interface AwsRemedy {
   readonly title: string;
   readonly what: string;
-  /** The level of data that is encrypted again in this way. */
+  /** The answer level for data that is re-encrypted in this way. */
   readonly becomes?: Level;
   /** The kind of key store that it needs, which some partitions lack. */
   readonly store?: 'cloudhsm' | 'external';
@@ -26,7 +28,10 @@ const perKey = `${dollars(prices.key.usd)} a month for each key`;
 /** KMS needs two HSMs in a cluster to create a key. */
 const STORE_HSMS = 2;
 
-/** It does not deny ImportKeyMaterial, which is the only way to restore material that has expired. */
+/**
+ * A service control policy that prevents new keys with imported material. It does not deny ImportKeyMaterial,
+ * which is the only way to restore expired material.
+ */
 const guardrail = {
   Version: '2012-10-17',
   Statement: [

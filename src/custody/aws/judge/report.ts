@@ -1,4 +1,9 @@
-/** The report on AWS accounts. `--json` prints this value, and the other outputs are made from it. */
+/**
+ * Builds the custody report on AWS accounts, which shows whether AWS or external principals can read their
+ * data, and evaluates `--fail-if` checks against it. `--json` prints an `AwsReport`, and the other formats
+ * are rendered from it. A "gap" is anything that could not be examined, and its "topics" are the parts of the
+ * report that it makes incomplete.
+ */
 import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
 import type { Topic } from '../collect/calls.ts';
 import type { Protection } from '../collect/keys.ts';
@@ -46,13 +51,15 @@ export interface AwsReport extends AwsInventory {
 
 export interface ReportOptions {
   readonly selection?: Selection | undefined;
-  /** An earlier run. It is judged under the same selection. */
+  /** An earlier run to compare with. The same selection is applied to it. */
   readonly baseline?:
     | { readonly head: RecordingHead; readonly surveys: readonly AccountSurvey[] }
     | undefined;
 }
 
-/** Throws SelectionError if the selection matches nothing. */
+/**
+ * Builds the report from the collected account data. Throws SelectionError if the selection matches nothing.
+ */
 export function buildAwsReport(
   head: RecordingHead,
   surveys: readonly AccountSurvey[],
@@ -105,7 +112,8 @@ function spoiledTopics({ gaps, keys, resources }: AwsInventory): ReadonlySet<Top
   if (spoiled.has('backups')) spoiled.add('hsms');
   // The HSMs matter only for keys that may be imported.
   if (!keys.some(({ protection }) => protection === 'imported')) spoiled.delete('hsms');
-  // A key or resource that is missing from the report may be open. Each of the others has its own answer.
+  // A key or resource that is missing from the report may have external access. The listed ones record their
+  // own completeness.
   const mayMissSome = gaps.some((gap) => canHideData(gap) || (!gap.arn && gap.topics.includes('keys')));
   if (mayMissSome || [...keys, ...resources].some(({ access }) => access?.isComplete === false))
     spoiled.add('access');
@@ -120,7 +128,7 @@ const canHideData = ({ topics, arn }: Gap): boolean => topics.includes('data') &
  */
 function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefined {
   const found = new Set(resources.filter(({ isLost }) => !isLost).map(({ possible }) => possible));
-  // An account that has only keys keeps them for data elsewhere.
+  // If an account has keys but no data, the keys presumably protect data elsewhere.
   const hasOnlyKeys =
     found.size === 0 && (keys.length > 0 || gaps.some(({ topics }) => topics.includes('keys')));
   if (hasOnlyKeys || gaps.some(canHideData)) found.add('not-known');
@@ -130,7 +138,7 @@ function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefine
 /** A condition of `--fail-if`. */
 export type AwsCheck = { readonly level: Level } | { readonly finding: FindingKind };
 
-/** Returns undefined if the text is neither a level nor a kind of finding. */
+/** Parses a `--fail-if` condition. Returns undefined if the text is neither a level nor a kind of finding. */
 export function parseAwsCheck(text: string): AwsCheck | undefined {
   const finding = findingKinds.find((kind) => kind === text);
   const level = parseLevel(text);
@@ -143,7 +151,10 @@ const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
   'other-accounts': 'public',
 };
 
-/** Returns 3 if the condition holds, 4 if the report cannot exclude that, and otherwise 0. */
+/**
+ * Returns the exit code of a check: 3 if the condition holds, 4 if the report cannot rule it out, otherwise
+ * 0.
+ */
 export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
   const holds = levelStyles['for-ever'].exitCode;
   const notKnown = levelStyles['not-known'].exitCode;
@@ -159,8 +170,8 @@ export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
 }
 
 /**
- * With a baseline, a condition holds only for what is new or worse. Gaps count even if the baseline had them
- * too, because anything may have changed behind them.
+ * Runs a check against a baseline: the condition holds only for what is new or worse. Gaps count even if the
+ * baseline had them too, because they may hide a change.
  */
 function checkChanges(report: AwsReport, { changes }: Comparison, check: AwsCheck): 0 | 3 | 4 {
   const regressions = changes.filter(isRegression);

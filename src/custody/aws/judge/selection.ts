@@ -1,11 +1,12 @@
 /**
- * Narrows a report to the data that the user selects with `--only` and `--except`.
+ * Narrows the custody report on AWS to the data that the user selects with `--only` and `--except`.
  *
- * A selection must not hide what it cannot decide. So a resource whose tags cannot be read stays in the
- * report, and so does every gap that is not about one thing that was left out.
+ * A selection must not hide anything that it cannot evaluate. So a resource whose tags cannot be read stays
+ * in the report. So does every "gap" (something that could not be examined), unless it concerns only an
+ * excluded item.
  *
- * `--only` narrows the resources alone. Any key may protect older objects of a selected bucket, and any role
- * may read them, so keys and roles stay unless `--except` names them. A key that a selected resource names
+ * `--only` narrows only the resources. Any key may protect older objects of a selected bucket, and any role
+ * may read them, so keys and roles stay unless `--except` names them. A key that a selected resource uses
  * always stays.
  */
 import { EVERYTHING, type Gap } from '../collect/gaps.ts';
@@ -19,7 +20,7 @@ export type Selector = { readonly text: string } & (
   | { readonly tag: string; readonly value: string }
 );
 
-/** It selects what matches any of `only`, or everything if there are none, and none of `except`. */
+/** Selects items that match one of `only` and none of `except`. An empty `only` matches everything. */
 export interface Selection {
   readonly only: readonly Selector[];
   readonly except: readonly Selector[];
@@ -47,7 +48,7 @@ export function parseSelector(text: string): Selector {
 export const needsTags = ({ only, except }: Selection): boolean =>
   [...only, ...except].some((selector) => 'tag' in selector);
 
-/** In a pattern, `*` stands for any text. */
+/** Whether the text matches the pattern, in which `*` stands for any text. */
 export function matchesPattern(pattern: string, text: string): boolean {
   const [first = '', ...middle] = pattern.split('*');
   const last = middle.pop();
@@ -64,11 +65,11 @@ export function matchesPattern(pattern: string, text: string): boolean {
 interface Candidate {
   readonly kind: string;
   readonly arn: string;
-  /** It is undefined where tags are not read: for roles, and for keys of accounts outside the report. */
+  /** Undefined if tags are not read for the item: for roles, and for keys of accounts outside the report. */
   readonly regionTags: RegionTags | undefined;
 }
 
-/** Returns undefined if the answer depends on tags that could not be read. */
+/** Whether the selector matches. Returns undefined if that depends on tags that could not be read. */
 function matches(selector: Selector, { kind, arn, regionTags }: Candidate): boolean | undefined {
   if ('arn' in selector) return matchesPattern(selector.arn, arn);
   if ('kind' in selector) return matchesPattern(selector.kind, kindId(kind));
@@ -84,10 +85,11 @@ export interface Selected {
 }
 
 /**
- * Applies a selection. Throws SelectionError if it, or one of its selectors, certainly matches nothing.
+ * Applies a selection. Throws SelectionError if the selection, or one of its selectors, certainly matches
+ * nothing.
  *
- * A baseline excuses what it contains, so for it the rules are reversed: what is in doubt is left out, and it
- * may be empty.
+ * For a baseline, uncertain items are left out instead of kept, because anything in a baseline is exempt from
+ * checks. A baseline's selection may also be empty.
  */
 export function select(
   whole: AwsInventory,
@@ -140,7 +142,7 @@ export function select(
   const mayMissSome = gaps.some(({ arn, topics }) => !arn && topics.includes('data'));
   const certain = problems.find(({ mayBeHidden }) => !mayBeHidden && !mayMissSome);
   if (certain) throw new SelectionError(`${certain.text}.`);
-  // Without these gaps, a refused call would turn the error of a mistyped selector into a pass.
+  // Without these gaps, a denied call would make a check with a mistyped selector pass.
   const place = { account: surveys[0]?.id ?? '', region: 'all Regions' };
   const undecided = problems.map(({ text }): Gap => ({ ...place, topics: EVERYTHING, reason: text }));
   return { inventory: { keys, resources, gaps: [...unread.map(tagGap), ...gaps, ...undecided] }, leftOut };
@@ -152,7 +154,10 @@ function explainUnmatched(selector: Selector, data: readonly Candidate[]): strin
   return `${selector.text} matches no resource that was found${hint}`;
 }
 
-/** It spoils no check, because the resources that it concerns are all judged. */
+/**
+ * Returns the gap for unreadable tags. It affects no check, because the resources concerned all stay
+ * selected.
+ */
 const tagGap = ({ account, region, error }: RegionTags): Gap => ({
   topics: ['names'],
   account,

@@ -1,4 +1,7 @@
-/** This module has AWS's statements and the law as dated facts, and lists what the report never examines. */
+/**
+ * The reference texts of the custody report on AWS: AWS's own statements and the relevant laws, each with a
+ * source and a date, and the list of what the report never examines.
+ */
 
 import { lifetimes } from '../collect/lifetimes.ts';
 
@@ -110,7 +113,9 @@ export const awsStatements: readonly DatedFact[] = [
   },
 ];
 
-/** Says how long AWS holds the data key of each kind of resource. Kinds with one declaration share a row. */
+/**
+ * How long AWS holds the data key of each kind of resource. Kinds with the same lifetime entry share a row.
+ */
 export const dataKeyFacts: readonly DatedFact[] = [
   ...Map.groupBy(Object.entries(lifetimes), ([, declared]) => declared),
 ].map(([{ lifetime, ...fact }, kinds]) => ({

@@ -1,4 +1,7 @@
-/** One row for each resource and key, and for each other subject of a finding or gap (RFC 4180). */
+/**
+ * Renders the custody report on AWS as CSV (RFC 4180). There is a row for each resource and key, for anything
+ * else that has a finding, and for anything that could not be examined.
+ */
 
 import { printable } from '../../../base/text/printable.ts';
 import { levelWords } from '../../levels.ts';
@@ -28,15 +31,15 @@ const columns = [
 ] as const;
 type CsvRow = { readonly [Column in (typeof columns)[number]]?: string | undefined };
 
-/** A data key that AWS holds opens the resource, whatever its KMS key allows. */
+/** The cells for a resource whose data key AWS holds. That key decrypts it regardless of the KMS key. */
 const heldDataKey: CsvRow = {
   'would you see that': 'No: AWS holds the data key',
   'can you cut it off': 'No: AWS holds the data key',
 };
 
 /**
- * A spreadsheet runs a cell that begins with one of these characters as a formula, unless an apostrophe
- * precedes it.
+ * Quotes a cell. A leading `=`, `+`, `@` or `-` gets an apostrophe, so that spreadsheets do not run a
+ * formula.
  */
 const quote = (text = ''): string =>
   `"${printable(text)

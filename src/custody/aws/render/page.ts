@@ -1,4 +1,7 @@
-/** The report as one page for a board. It has no script, and loads nothing. */
+/**
+ * Renders the custody report on AWS as one self-contained HTML page for non-technical readers. The page has
+ * no scripts, and loads no other resources.
+ */
 
 import { type Html, html } from '../../escape.ts';
 import { type Level, levelStyles, levels, levelWords } from '../../levels.ts';
@@ -36,7 +39,7 @@ import {
   topFindings,
 } from './words.ts';
 
-/** Longer lists are left to the CSV. */
+/** The maximum lengths of the page's lists. The CSV and JSON reports have the full lists. */
 const MOST_FINDINGS = 10;
 const MOST_CHANGES = 25;
 const MOST_ROWS = 500;
@@ -75,7 +78,10 @@ ${gapsSection(report)}
 
 const chip = (level: Level): Html => html`<span class="level ${level}">${levelWords(level)}</span>`;
 
-/** A "No" that rests on AWS's statements has its own words and colour, so that it does not pass for proof. */
+/**
+ * Returns the style and words for a level that relies on AWS's statements. Such a "No" looks different from a
+ * proven one.
+ */
 const statedLook = (level: Level): { readonly style: string; readonly words: string } =>
   level === 'no'
     ? { style: 'on-trust', words: 'No, according to AWS' }
@@ -89,7 +95,7 @@ function statedChip(level: Level): Html {
 const bullets = (items: readonly (string | Html)[]): Html =>
   html`<ul>${items.map((item) => html`<li>${item}</li>`)}</ul>`;
 
-/** On a phone, each row becomes a block whose cells are labelled. */
+/** Renders a table. On a phone, each row becomes a block with labelled cells. */
 function table(head: readonly string[], rows: readonly (readonly (string | Html)[])[]): Html {
   const label = (index: number) => (head[index] ?? '').replace(/[^?]$/, '$&:');
   const cell = (content: string | Html, index: number) =>
@@ -100,7 +106,10 @@ function table(head: readonly string[], rows: readonly (readonly (string | Html)
 <tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody></table>`;
 }
 
-/** No resource is at "No" without AWS's statements, so both bars can show that level in the same way. */
+/**
+ * Renders the bar chart of resources by answer. Both bars can use `statedLook`, because a resource gets "No"
+ * only by relying on AWS's statements.
+ */
 function picture({ resources }: AwsReport): Html {
   const bar = (column: keyof TwoLevels) => {
     const parts = levels.flatMap((level) => {

@@ -1,4 +1,7 @@
-/** The sentences about the selection, the moves and the changes, which the summary and the page share. */
+/**
+ * Sentences of the custody report on AWS about recommended moves to other keys, and about changes since a
+ * baseline. The terminal summary and the HTML page share them.
+ */
 
 import { levelWords, worstLevel } from '../../levels.ts';
 import type { Change, Comparison } from '../judge/baseline.ts';
@@ -9,7 +12,10 @@ import { count } from './words.ts';
 
 export const MOVES_TITLE = 'Recommended steps for data that stays on AWS';
 
-/** Offers the way that keeps AWS out of new data, if the report has a bucket or a key of the customer's. */
+/**
+ * Returns the recommendation to migrate off AWS, or undefined if the report has no bucket and no customer
+ * key.
+ */
 export function migrationText({ resources, keys }: AwsReport): string | undefined {
   const canMigrate =
     resources.some(({ kind }) => kind === 'S3 bucket') ||
@@ -18,7 +24,7 @@ export function migrationText({ resources, keys }: AwsReport): string | undefine
   return `The strongest option for buckets and application keys is to migrate them to your own server, with ${MIGRATE_COMMAND}. Once the applications have also left AWS, AWS cannot read their new data.`;
 }
 
-/** States the whole price of the moves. The server is the larger part, and has no list price. */
+/** Describes the cost of the moves. Your own server is the larger part of it, but has no list price. */
 export function costText({ moves, keys, monthlyUsd }: MovePlan): string {
   const what = count(moves.length, 'resource');
   const onAws =

@@ -1,4 +1,7 @@
-/** The style sheet for phones, desktops and A4 paper. Colour is never the only cue. */
+/**
+ * The style sheet of the custody report on AWS, for phones, desktops and A4 paper. Colour is never the only
+ * cue.
+ */
 import { Html } from '../../escape.ts';
 
 export const awsStyle = new Html(`

@@ -1,4 +1,7 @@
-/** The six ways to keep a key on AWS, which the page compares whichever of them the accounts use. */
+/**
+ * Builds the table that compares AWS's six encryption options ("ways") in the custody report. The table
+ * always has all six, whether or not the accounts use them.
+ */
 import { prices } from '../../prices.ts';
 import {
   judgeArrangement,
@@ -9,7 +12,7 @@ import {
 import type { JudgedResource } from '../judge/inventory.ts';
 import type { AwsReport } from '../judge/report.ts';
 
-/** Its levels are those of the key alone. */
+/** One encryption option. Its answer levels apply to the key itself, and not to the data in a service. */
 export interface ComparedWay extends ProtectionWords, TwoLevels {
   /** The number of the report's resources that use it. */
   readonly resources: number;
@@ -18,7 +21,7 @@ export interface ComparedWay extends ProtectionWords, TwoLevels {
 
 const PER_KEY = `$${prices.key.usd} a month for each key`;
 
-/** Returns the ways, from the one that gives AWS the most to the one that gives it the least. */
+/** Returns the options, ordered from the most access for AWS to the least. */
 export function compareWays({ resources, findings, remedies }: AwsReport): readonly ComparedWay[] {
   const exportedKeys = new Set(findings.filter(({ kind }) => kind === 'cheap-way').map(({ arn }) => arn));
   const wayOf = ({ protection, keys }: JudgedResource) => {

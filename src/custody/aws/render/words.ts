@@ -1,4 +1,4 @@
-/** The sentences that the summary and the page share. */
+/** Sentences of the custody report on AWS that the terminal summary and the HTML page share. */
 import { type Level, levelWords } from '../../levels.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Gap } from '../collect/scope.ts';
@@ -79,13 +79,17 @@ export const findingText = (finding: AwsFinding, most: number): string =>
     .filter(Boolean)
     .join(' ');
 
-/** Returns the first finding, and one that is certainly open to everybody, because that cannot wait. */
+/**
+ * Returns the top-ranked finding, plus the first finding of certain public access, because that is urgent.
+ */
 export function topFindings({ findings }: AwsReport): readonly AwsFinding[] {
   const urgent = findings.find(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful);
   return [...new Set([findings[0] ?? [], urgent ?? []].flat())];
 }
 
-/** What cannot wait comes first: public access, and data that is about to be lost. The first move follows. */
+/**
+ * Returns the recommended next step. Public access and data at risk of loss come before any change of key.
+ */
 export function nextStep(report: AwsReport): string {
   const { gaps, findings, plan } = report;
   const [move] = plan.moves;
@@ -108,7 +112,9 @@ export function nextStep(report: AwsReport): string {
   return 'The answer becomes "No" only if you encrypt the data before AWS receives it.';
 }
 
-/** The report never says "No" about outsiders, because it does not examine every way in. */
+/**
+ * Summarizes the external access. The result is never "No", because not every means of access is examined.
+ */
 export function outsidersText(access: Access | undefined): string {
   if (access === undefined) return 'not examined';
   if (access.openings.length > 0) return 'found';

@@ -1,11 +1,14 @@
 /**
- * Finds the next step: the smallest change that raises an actor's level and leaves the data usable. Each
- * change is applied to the subject's facts and evaluated, so the level that it promises is computed like any
- * other.
+ * Finds the next step that a custody answer recommends: the smallest change that reduces an actor's access to
+ * the data and leaves the data usable. An actor is the person, company or group that the question is about.
+ * To "raise the level" means to move the answer towards "No".
  *
- * Sometimes the data must move to keep out the provider or a government. The step is then the first way to
- * encrypt that keeps them out, as in the conclusion of compare.ts. A smaller move is not advised, because the
- * data would have to move again.
+ * Each candidate change (a `Remedy` from remedies.ts) is simulated and evaluated with the custody rules, so
+ * the answer that it promises is computed like any other.
+ *
+ * Sometimes only moving the data keeps out the provider or a government. The step is then the first
+ * encryption option that keeps them out, as in the conclusion of compare.ts. A smaller move is not
+ * recommended, because the data would have to move again.
  */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
@@ -37,9 +40,9 @@ export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */
   readonly change: string;
   readonly after: Rating;
-  /** In order. A command starts in lower case, and work by hand is a sentence. */
+  /** The steps, in order. A command starts in lower case, and a manual step is a sentence. */
   readonly steps: readonly string[];
-  /** The way to encrypt that the change leads to, if it needs a new key. */
+  /** The encryption option that the change leads to, if it needs a new key. */
   readonly way: WayId | undefined;
   /** Evaluates each advised remedy on its own. */
   changes(): Promise<readonly Change[]>;
@@ -53,26 +56,29 @@ export interface Change {
 
 export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | 'supposed' | 'ladder'> {
   readonly collected: CollectedEvidence;
-  /** The present level of the most able of the actors. */
+  /** The current answer level of the actor that has the most access. */
   readonly level: Level;
   collect(found: FoundSubject, cuts: Cuts): Promise<CollectedEvidence>;
-  /** Lets other calls run between two evaluations. */
+  /** Yields to other requests between two evaluations. */
   pause(): Promise<unknown>;
 }
 
 interface Trial extends AdviceRequest {
-  /** Keyed by the steps that change the subject or its paths. */
+  /**
+   * A cache of the facts after a set of remedies, keyed by the steps that change the data or its permissions.
+   */
   readonly collectedAfter: Map<string, CollectedEvidence>;
 }
 
-/** Each cut costs one search of the graph. */
+/** The maximum number of permissions to remove ("cuts"). Each costs one search of the graph of principals. */
 const MAX_CUTS = 16;
 const MOVE_PROVIDERS_DATA =
   'The commands do not reach what a provider has encrypted through an XKS proxy. Copy that data here under NEW_KEY, and delete it there. If it stays there under a new external key, the provider can read it again.';
 
 /**
- * Returns undefined if no change raises the actor's level. Your own policies decide about your own people, so
- * the only advice about them is a quorum, which no policy can replace.
+ * Returns the recommended change, or undefined if no change raises the actor's level. The owner's own people
+ * are governed by the owner's policies, so the only advice about them is a change that no policy can achieve,
+ * such as a quorum.
  */
 export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
   const { found, collected, level, actors, ladder } = asked;
@@ -118,7 +124,10 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   return undefined;
 }
 
-/** A key host is the advice against an intruder. Against a thief, a seal that needs people is better. */
+/**
+ * Whether to recommend a key host. It protects against an attacker with root. Against a stolen server, manual
+ * unsealing is better, unless the server already uses a key host.
+ */
 function suitsKeyHost({ actors, ladder, machine }: AdviceRequest): boolean {
   const groups = machine.seal.isOnKeyHost ? ['intruder', 'thief'] : ['intruder'];
   return actors.every((actor) => groups.includes(groupOfActor(ladder.judged, actor)));
@@ -170,7 +179,7 @@ async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise
     .join('\n');
   const collected = request.collectedAfter.get(name) ?? (await request.collect(found, cuts));
   request.collectedAfter.set(name, collected);
-  // Your own machine has no hosting company, even if the question supposes one for this server.
+  // Your own machine has no hosting company, even if the question assumes one for this server.
   const supposed = found.supposed?.isOnOwnServer ? [] : request.supposed;
   const { facts, ...inUse } = withFacts(collected, (all) =>
     remedies.reduce((before, { changeFacts }) => changeFacts?.(before) ?? before, [
@@ -185,7 +194,10 @@ async function ladderAfter(request: Trial, remedies: readonly Remedy[]): Promise
   );
 }
 
-/** Cuts each path of the actor where it enters the owner's account, until none is left. */
+/**
+ * Returns remedies that remove the actor's access through the API. Each access path is broken by removing the
+ * first permission on it that the owner controls, until no path is left.
+ */
 async function cutPaths(
   { found, collected, actors, collect }: Trial,
   others: readonly string[],
@@ -203,7 +215,7 @@ async function cutPaths(
     if (next === undefined) break;
     cuts.push(next);
   }
-  // Removing a statement moves those after it, so one command removes all of a policy.
+  // Removing a statement renumbers the later ones, so one command must remove all statements from a policy.
   const groups = Map.groupBy(cuts, ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`));
   return [...groups.values()]
     .flatMap(cutRemedy)

@@ -1,4 +1,8 @@
-/** Answers one question: the level, the path, who would notice, and one next step. */
+/**
+ * Assembles the answer to one custody question, such as "can the provider read this bucket?". The answer has
+ * a level ("Yes, permanently" to "No"), how the access works, who would notice it, and one next step. Its
+ * input is a `Standing`: the evaluated position of the actor that the question is about (../rate/ladder.ts).
+ */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
 import { type Actor, governmentUnder, UNDECLARED_LAW } from '../../../custody/actors.ts';
@@ -26,9 +30,9 @@ export interface Answer extends Rating, Notice {
   readonly next: string;
   /** The answer after the next step. Absent if no step was found that raises the level. */
   readonly after?: Rating;
-  /** The commands and the work by hand that make up the next step. */
+  /** The commands and manual actions that make up the next step. */
   readonly steps: readonly string[];
-  /** The steps of the path. Empty for "No" and "Not known". */
+  /** The steps by which the actor gains access. Empty for "No" and "Not known". */
   readonly proof: readonly Step[];
 }
 
@@ -45,7 +49,10 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
   };
 }
 
-/** Returns what to say if no advice was found, or undefined if there is nothing specific to say. */
+/**
+ * Returns the text that replaces the next step if no advice was found, or undefined if no specific text
+ * applies.
+ */
 export function withoutAdvice(standing: Standing): string | undefined {
   const { level, through, judged, actor } = standing;
   if (groupOfActor(judged, actor) === 'yours') return 'They act for you, so your own policies decide.';

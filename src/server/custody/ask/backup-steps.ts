@@ -1,8 +1,9 @@
 /**
- * The steps after which no backup has data that the server no longer stores.
+ * Builds the custody advice for removing deleted data from all backups: which backups to delete, and how long
+ * to wait for the others to expire.
  *
- * A repository holds the restore points of all tenants, so one tenant's question never leads to pruning it
- * early. The steps give the date on which its retention removes the data.
+ * A backup repository holds the recovery points of all tenants, so one tenant's question never leads to
+ * pruning it early. Instead, the steps give the date on which the repository's retention removes the data.
  */
 
 import { DAY_MS } from '../../../base/clock.ts';
@@ -18,7 +19,7 @@ export interface BackupSteps {
   readonly onlyWaitUntil: string | undefined;
 }
 
-/** The daily snapshot and the pruning may each begin a little late. */
+/** A safety margin, because the daily snapshot and the pruning may each start late. */
 const DELAY_MS = 3_600_000;
 
 const ERASE_BUCKET = [
@@ -39,8 +40,10 @@ const OUTLAST_PULLED_COPY = [
 ];
 
 /**
- * `lastStored` is the last time at which a backup could copy the data, in milliseconds since the epoch. It is
- * undefined if the reader has yet to remove the data from the server.
+ * Returns the steps after which no backup has the data.
+ *
+ * @param lastStored The last time at which a backup could copy the data, in milliseconds since the epoch.
+ *   Undefined if the user has not yet removed the data from the server.
  */
 export function backupSteps({ backups: groups, facts }: Collected, lastStored?: number): BackupSteps {
   const now = Date.parse(facts.at);
@@ -69,21 +72,24 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
   return { steps, onlyWaitUntil: steps.length === 1 ? date : undefined };
 }
 
-/** Returns when a backup's retention removes what it could copy until `lastStored`, if it ever does. */
+/**
+ * Returns when a backup's retention removes the data that existed until `lastStored`, or undefined if it
+ * never does.
+ */
 export const endOfCopies = (backup: KnownBackup, lastStored: number, now: number): number | undefined =>
   backup.kind === 'repository' && hasRetention(backup) && !isOverdue(backup, now)
     ? expiryOf(backup, lastStored)
     : undefined;
 
-/** A state stays until the next daily snapshot is older than the retention. */
+/** Returns when the data of `time` expires: once the following daily snapshot is older than the retention. */
 const expiryOf = ({ days = 0 }: KnownBackup, time: number): number => time + (days + 1) * DAY_MS + DELAY_MS;
 
 const hasRetention = ({ days }: KnownBackup): boolean => days !== undefined;
 
 /**
- * Whether pruning has stopped or fallen behind, so that a date would be a false promise. The record of a
- * repository in a bucket cannot show a delay: it keeps the time of its first point, because the provider may
- * keep that point.
+ * Whether pruning has stopped or fallen behind, so that no expiry date can be promised. A delay cannot be
+ * detected for a repository in a bucket. Its record always shows the time of its first recovery point,
+ * because the bucket's provider may keep that.
  */
 const isOverdue = (repository: KnownBackup, now: number): boolean =>
   repository.isPruningStopped ??

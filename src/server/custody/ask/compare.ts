@@ -1,4 +1,8 @@
-/** Compares the ways to encrypt, by judging a new key of each kind with the facts of this server. */
+/**
+ * Builds the table that compares the encryption options ("ways") on this server. It simulates a new key of
+ * each kind, and evaluates whether the main parties, such as the provider or a government, could read data
+ * under it.
+ */
 
 import {
   type Rating as ApiRating,
@@ -51,12 +55,12 @@ export const toReader = (party: RatedParty): Reader => ({
   ...toApiRating(party),
 });
 
-/** One party's answers for all ways, in their order. */
+/** One party's answers for all encryption options, in the order of `wayIdValues`. */
 interface Column extends RatedParty {
   readonly ratings: readonly Rating[];
 }
 
-/** The operator's comparison is that of the first account. */
+/** Returns the comparison for the tenant who asks. For the operator, it uses the first account. */
 export async function compareEncryption(sources: ReporterParts): Promise<CompareEncryptionResponse> {
   const account = sources.viewer ?? FIRST_ACCOUNT;
   const collector = await Collector.open(sources);
@@ -93,8 +97,8 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
 }
 
 /**
- * Returns a column for each main party of any way. Strangers get one only if some answer about them is not
- * "No".
+ * Returns a column for each main party of any option. External principals get one only if an answer about
+ * them is not "No".
  */
 function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
   const columns = new Map<string, Column>();
@@ -103,7 +107,7 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
       if (columns.has(actor.id)) continue;
       const ratings = ladders.map((each, row) => {
         const rating = ratingOf(each.place(sameActorIn(each.judged, actor)));
-        // The last way does not remove the risk of a break-in, but moves it.
+        // Running your own server does not remove the risk of an attack, but moves it to your machine.
         const isMoved = wayIdValues[row] === 'own-server' && ['intruder', 'thief'].includes(actor.kind);
         const how = rating.level === 'for-now' ? `on your own machine, ${rating.how}` : 'on your own machine';
         return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
@@ -115,7 +119,10 @@ function columnsOf(ladders: readonly Ladder[]): readonly Column[] {
     .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
 }
 
-/** Names the easiest way that keeps the provider and all governments out while the data is in use. */
+/**
+ * Returns the conclusion, which names the easiest option that keeps out the provider and all governments
+ * while the data is in use.
+ */
 function conclusionOf(columns: readonly Column[], audience: Audience): string {
   if (isUndeclared(audience.setUp))
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';

@@ -1,5 +1,7 @@
 /**
- * Turns the proofs of an answer into graphs, which show how far the actor gets and where a remedy cuts in.
+ * Turns the proofs of a custody answer into graphs for the console. A proof is the tree of steps by which an
+ * actor (the person, company or group in question) gets to the data. The graph shows which steps the actor
+ * can take alone, and which step each recommended change would block.
  */
 
 import type { Diagram, DiagramNode, NodeKind } from '../../../base/aws/shapes/lockholm.ts';
@@ -29,8 +31,8 @@ export interface Drawing {
 }
 
 /**
- * Returns the diagram of the deciding question, then those of the other questions that the actor can
- * contribute to.
+ * Returns the diagram for the question that decides the answer (key material, key use or plaintext), followed
+ * by those for the other questions to which the actor can contribute.
  */
 export function diagramsOf(drawing: Drawing): readonly Diagram[] {
   const { ladder, standing } = drawing;
@@ -48,7 +50,10 @@ export function diagramsOf(drawing: Drawing): readonly Diagram[] {
 }
 
 const ACTOR = 'actor';
-/** The key is the relation of a step's atom. Other steps, such as reaching a process, are left out. */
+/**
+ * The kind of node for each relation of a conclusion, such as `has` in `has(m)`. Other steps, such as
+ * reaching a process, are not drawn.
+ */
 const kinds: Readonly<Record<string, NodeKind>> = {
   at: 'machine',
   inside: 'memory',
@@ -65,7 +70,7 @@ class Graph {
   readonly #drawing: Drawing;
   readonly #alone: (atom: Atom) => Step | undefined;
   readonly #nodes = new Map<string, DiagramNode>();
-  /** Each change is shown at the first step that it removes. */
+  /** The changes that are not drawn yet. Each is shown at the first step that it removes. */
   readonly #unplaced: Set<Change>;
 
   constructor(drawing: Drawing) {
@@ -82,7 +87,7 @@ class Graph {
       Label: capitalize(labelOfActor(ladder.judged, actor)),
       IsReached: true,
     });
-    // The path of another party says nothing about why an answer is not known.
+    // Draw no path for "Not known", because another party's path would not explain that answer.
     const path = standing.level === 'not-known' ? undefined : pathOf(standing);
     const Needs = path ? this.#visit(path.step) : [];
     const IsReached = isYes(standing.level);
@@ -154,7 +159,9 @@ class Graph {
         };
   }
 
-  /** A change that removes permits is shown at their call instead. */
+  /**
+   * Whether the change removes this step. A change that removes permissions is drawn at the API call instead.
+   */
   #removes({ cuts, after }: Change, step: Step): boolean {
     const atom = atomOf(step);
     const premises = step.because.map(atomOf).join();

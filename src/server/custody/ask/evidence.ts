@@ -1,7 +1,7 @@
 /**
- * Collects the facts that an answer rests on, including those that the question supposes. If a key is
- * disconnected, locked or awaiting import, it also collects the facts that would hold once the key is in use
- * again.
+ * Collects the custody facts that an answer is based on, including any changes that the question simulates.
+ * If a key is disconnected, locked or awaiting import, it also collects the facts that would hold once the
+ * key is in use again.
  */
 
 import type { Facts } from '../../../custody/facts.ts';
@@ -26,11 +26,13 @@ import {
 import { collectWithCopies } from './made-copies.ts';
 
 export interface CollectedEvidence extends Collected, Evidence {
-  /** The paths through policies that belong to `factsInUse`. */
+  /** The API access paths that belong to `factsInUse`. */
   readonly pathsInUse?: Collected['paths'];
 }
 
-/** The permits in `cuts` are treated as removed. */
+/**
+ * Collects the facts about a key, bucket or other subject. The permissions in `cuts` are treated as removed.
+ */
 export async function collectEvidence(
   sources: ReporterParts,
   shared: Collector,

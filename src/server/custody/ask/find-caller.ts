@@ -1,4 +1,7 @@
-/** Finds the account, issuer, user or role that a question names. find-actors.ts finds all other actors. */
+/**
+ * Resolves the name in a custody question to an API caller: an account, a token issuer, a user or a role.
+ * ../rate/find-actors.ts resolves all other names, such as `provider`.
+ */
 
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '../../../custody/names.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
@@ -13,8 +16,8 @@ import { isActorKind } from '../rate/find-actors.ts';
 import { isPerson, type Person, parsePerson } from '../subjects/person-name.ts';
 
 /**
- * Returns undefined if `who` is another kind of name. Rejects with SubjectError if the user or role does not
- * exist, because a misspelled name must not yield "No".
+ * Returns the caller that `who` names, or undefined if it is another kind of name. Rejects with SubjectError
+ * if the user or role does not exist, because a misspelled name must not yield "No".
  */
 export async function findCaller(sources: Sources, who: string): Promise<NamedCaller | undefined> {
   const { rows, viewer, declared } = sources;
@@ -22,7 +25,8 @@ export async function findCaller(sources: Sources, who: string): Promise<NamedCa
   if (who === HIDDEN_ACCOUNT && viewer !== undefined) return { origin: who };
   if (isActorKind(who)) return undefined;
   const person = parsePerson(who);
-  // An account's id and name are one party, whichever of them a declaration uses.
+  // A user or role that is declared as a party is resolved as that party. Accounts are always resolved here,
+  // because their ID and name must mean the same party.
   if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
   if (person === undefined) return findByName(sources, who);
   const { account, principal } = person;

@@ -1,4 +1,7 @@
-/** The advice against an intruder: a key host. suppose/key-host.ts has its effect. */
+/**
+ * The steps for moving the server's root key to a key host, a separate machine that performs key operations.
+ * Custody answers recommend this against an attacker with root. ../suppose/key-host.ts simulates the effect.
+ */
 
 import { OWN_HARDWARE } from '../../../custody/laws.ts';
 import { declareKeyHost, isDeclared, isOnServer, presentKeyHosts } from '../collect/machines/key-hosts.ts';
@@ -29,7 +32,7 @@ const ROTATE = [
   'Copy the key host’s new seal to its recovery folder, and keep the earlier one there. Never connect that disk to the server.',
 ];
 
-/** Returns the steps after which the key host protects new material. There are none if it does already. */
+/** Returns the steps after which the key host protects new material. The list is empty if it already does. */
 export function keyHostSteps(machine: Machine, people: People) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const isMoved = seals.every(({ isOnKeyHost }) => isOnKeyHost);
@@ -37,7 +40,7 @@ export function keyHostSteps(machine: Machine, people: People) {
   const isLocal = hosts.some((each) => isOnServer(each, machine));
   const undeclared = hosts.filter((each) => !isOnServer(each, machine) && !isDeclared(each, people));
   const removals = [...new Set(seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps))];
-  // The record of a node keeps its copies of the seal until a rotation.
+  // A node's record lists its copies of the seal until the seal is rotated.
   const needsRotation = machine.keyHosts?.since === undefined || (machine.nodes && removals.length > 0);
   const steps = [
     ...(isMoved ? [] : [CONSIDER_COST]),

@@ -1,6 +1,8 @@
 /**
- * Finds all other subjects that hold a subject's data: copies in keys, buckets and pools of blocks, and keys
- * that left a cluster.
+ * Accounts for copies of the data that a custody question is about (the "subject"). The data may have been
+ * re-encrypted under another key, or copied to another bucket or pool of volume blocks, and a key may have
+ * left its HSM cluster. Each such destination is evaluated too. A party that can read a copy gets a "doubt":
+ * a fact that makes its answer for the original at best "Not known".
  */
 
 import { actorsOf } from '../../../custody/actors.ts';
@@ -27,11 +29,14 @@ import { mainParties } from '../rate/main-parties.ts';
 import { transferredKeySubjects } from '../subjects/hsm-subjects.ts';
 import { findWithHistory } from '../subjects/subjects.ts';
 
-/** Each destination costs one evaluation. */
+/** The maximum number of destinations to follow. Each costs one evaluation. */
 const MAX_DESTINATIONS = 16;
 
 interface Destination {
-  /** The name of an HSM's key, the ARN of a key or bucket, or the topic of a pool. */
+  /**
+   * The name of an HSM key, the ARN of a key or bucket, or a pool's name in the audit log index
+   * (`poolTopic`).
+   */
   readonly place: string;
   /** The time of the first copy, in ms since the epoch. */
   readonly since: number;
@@ -45,7 +50,7 @@ interface Parts {
   collect(found: FoundSubject, ofCopies?: FactsOfCopies): Promise<Collected>;
 }
 
-/** Collects a subject's facts. A party that can read where its data was copied to is at best "not known". */
+/** Collects a subject's facts, including the doubts about parties that can read a copy of its data. */
 export async function collectWithCopies(parts: Parts, found: FoundSubject): Promise<Collected> {
   return parts.collect(found, async ({ places }) => {
     const destinations = await holdersOf(parts.sources, found, places);
@@ -55,8 +60,8 @@ export async function collectWithCopies(parts: Parts, found: FoundSubject): Prom
 }
 
 /**
- * Returns every other subject that holds some of this one's data. A new kind of subject does not compile
- * until it says how its data can leave.
+ * Returns every other subject that holds some of this one's data. The switch is exhaustive, so a new kind of
+ * subject must define how its data can leave.
  */
 async function holdersOf(
   sources: Sources,
@@ -70,7 +75,8 @@ async function holdersOf(
         since: 0,
         key: '',
       }));
-    // The collector follows a key from its cluster into KMS. A resource is judged by its keys alone.
+    // The collector already follows a key from its cluster into KMS. A resource is evaluated by its keys
+    // alone.
     case 'hsm-key':
     case 'resource':
       return [];
@@ -84,7 +90,7 @@ async function holdersOf(
   }
 }
 
-/** Returns the places with copies, and with copies of those. */
+/** Returns the places that the data was copied to, directly or through other copies. */
 async function destinationsOf(
   { deliveries }: Sources,
   { kind }: FoundSubject,
@@ -104,7 +110,7 @@ async function destinationsOf(
     for (const { holder: place, of, first, last } of await deliveries(copiesTopic(source))) {
       const from = Math.max(first, since);
       if (last < since || covered.has(place) || (found.get(place)?.since ?? Infinity) <= from) continue;
-      // An object's own row has its earlier keys.
+      // Skip in-place re-encryption, because an object's own row already lists its earlier keys.
       if (of === IN_PLACE && own.includes(place)) continue;
       if (found.set(place, { place, since: from, key: of }).size > MAX_DESTINATIONS)
         return [...found.values()];
@@ -159,8 +165,8 @@ async function bucketDoubts(parts: Parts, found: FoundSubject, { place, since }:
 }
 
 /**
- * Returns the doubts about a copy in a pool. Judging one disk is enough, because its relatives count too. If
- * only a backup still has the pool, the pool's key is judged.
+ * Returns the doubts about a copy in a pool. Evaluating one disk is enough, because that includes its related
+ * disks. If only a backup still has the pool, the pool's key is evaluated.
  */
 async function poolDoubts(parts: Parts, found: FoundSubject, { place, key }: Destination) {
   const { callers, disks, backups } = parts.collector;
@@ -185,7 +191,8 @@ async function namedDoubts(parts: Parts, found: FoundSubject, name: string): Pro
 }
 
 async function copyDoubts(parts: Parts, found: FoundSubject, copy: FoundSubject): Promise<readonly Fact[]> {
-  // The source of a migration has had only what came from it, and not what was copied beside that.
+  // Omit the copy's migration sources: they have had the migrated data, but not data that was copied in
+  // later.
   const collected = await unlessRefused(parts.collect({ ...copy, caller: found.caller, exposures: [] }));
   if (collected === undefined) return untraced(parts);
   const doubt = {
@@ -224,14 +231,15 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
 /** Returns a doubt for each party that may read the copy. If only a group can, all its members count. */
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
   const ladder = new Ladder({ facts }, subject);
-  // The original is judged for governments without your parties, so the copy must be too.
+  // For the original, governments are evaluated without the owner's own parties, so do the same for the copy.
   const ableActors = [...actorsOf(ladder.judged), ...mainParties(ladder.judged)]
     .flatMap((actor) => [...new Set([actor, ladder.withoutYours(actor)])])
     .filter((actor) => !isSafe(ladder.own(actor).level));
   const readers = new Set<string>();
   for (const { parties } of ableActors.toSorted((a, b) => a.parties.length - b.parties.length))
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
-  // Copy the laws of outsiders too, such as the host of the copy's HSMs. The original's facts may lack them.
+  // Copy the jurisdictions of external parties too, such as the host of the copy's HSMs. The original's facts
+  // may lack them.
   const isOutsider = (party: string) => ladder.judged.parties.owner(party) === party;
   return [
     ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),

@@ -1,6 +1,7 @@
 /**
- * Puts a proof into one phrase that follows "can": what is obtained, and in which machine or place. Every
- * word comes from a step of the proof, so the phrase cannot describe a path that the facts do not have.
+ * Summarizes a custody proof in one phrase that follows "can", such as "copy the key from this server's
+ * memory". A proof is the tree of rule applications by which a party gets to the data. Every word comes from
+ * a step of the proof, so the phrase cannot describe access that the facts do not support.
  */
 
 import type { Step } from '../../../custody/explain.ts';
@@ -38,7 +39,7 @@ function firstSecret(step: Step): Step {
   return wrapping ? firstSecret(wrapping) : step;
 }
 
-/** Returns the path through policies, if the deciding step is a call with the caller's own credentials. */
+/** Returns the access path through policies, if the step is an API call with the caller's own credentials. */
 export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | undefined {
   const keeper = step.because[0] && factOf(step.because[0], 'keeper');
   return step.rule === rules.credentialAllowsUse
@@ -46,7 +47,7 @@ export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | 
     : undefined;
 }
 
-/** Returns the party and the device, if the proof takes the key from a backup of that device. */
+/** Returns the party and the hardware HSM, if the proof takes the key from a backup of that HSM. */
 export function deviceBackupIn({ world }: Judged, proof: Step) {
   const keeper = factOf(decidingStep(proof), 'keeper');
   const device = keeper && deviceWith(world.each('stored'), keeper.secret);
@@ -110,7 +111,10 @@ function entryPoint(judged: Judged, step: Step): Location {
   return locate(judged, entered?.process ?? process, step);
 }
 
-/** Whether the proof uses the key by way of the server's machine, with a credential that no file holds. */
+/**
+ * Whether the proof uses the key through the server's machine, with a credential that is not taken from a
+ * file.
+ */
 export function isUseThroughServer(judged: Judged, proof: Step, calls: readonly AccessPath[]): boolean {
   const step = decidingStep(proof);
   if (step.rule !== rules.credentialAllowsUse || ownCall(step, calls) !== undefined) return false;
@@ -118,7 +122,10 @@ export function isUseThroughServer(judged: Judged, proof: Step, calls: readonly 
   return !(credential && factOf(credential, 'stored')) && entryPoint(judged, step).isOnServer;
 }
 
-/** Names the first permit, and the last one if there are several steps. `--why` has all of them. */
+/**
+ * Describes access through the API. It names the permission for the final step, and the last role that is
+ * assumed on the way, if any. `--why` shows all steps.
+ */
 function callPhrase({ steps, isCertain }: AccessPath): string {
   const first = steps[0];
   const last = steps.at(-1);
@@ -151,8 +158,8 @@ interface Location {
 }
 
 /**
- * The engines of a key host that earns no credit count as running on the server too. So the machine that the
- * proof goes through is preferred.
+ * Describes where a process runs. If a key host does not count as separate, its engines are listed on both
+ * machines, so the machine in the proof is preferred.
  */
 function locate(judged: Judged, process: string, step: Step): Location {
   const all = judged.world.each('proc');
@@ -184,7 +191,10 @@ export function isInYourHsms(judged: Judged): boolean {
   return processes.length > 0 && processes.every(({ role, host }) => role === 'hsm' && isYours(judged, host));
 }
 
-/** The key is a secret's name up to its colon: docs/reference/declared-facts.md, "Names". */
+/**
+ * The words for each secret, keyed by its name up to the colon: see docs/reference/declared-facts.md,
+ * "Names".
+ */
 const secrets = new Map([
   ['seal', 'the seal'],
   ['domain-key', 'the domain key'],

@@ -1,6 +1,8 @@
 /**
- * Words the state of a quorum of administrators: why the report does not count it, and the steps after which
- * it does. collect/hsms/quorum-gaps.ts finds the gaps.
+ * Explains in a custody answer why a quorum of HSM administrators does not protect the keys yet, and lists
+ * the steps after which it does. A "gap" is a way around the quorum, such as an unlock code that one
+ * administrator knows. A "family" is a cluster with all clusters restored from its backups.
+ * ../collect/hsms/quorum-gaps.ts finds the gaps.
  */
 
 import { secretsTagCommand, WITH_KEEPER } from '../../../base/aws/secrets-tag.ts';
@@ -53,7 +55,7 @@ const gapWords = ({ kind, cluster, region }: QuorumGap): GapWords =>
     'no HSMs': { because: `${cluster} has no HSMs` },
   })[kind];
 
-/** Returns the quorum of each family that has a key of the subject. */
+/** Returns the quorum of each family that has one of the evaluated keys. */
 const quorumsOf = ({ holdings }: Collected): readonly FamilyQuorum[] => [
   ...new Map(
     holdings.flatMap(({ cluster: { quorum } }) =>
@@ -62,7 +64,9 @@ const quorumsOf = ({ holdings }: Collected): readonly FamilyQuorum[] => [
   ).values(),
 ];
 
-/** Returns the server's backups that are in the way, each with the time at which it no longer is, if any. */
+/**
+ * Returns the server backups that bypass the quorum, each with the time at which it stops doing so, if known.
+ */
 function copiesOf({ serverBackups, lastCopied }: FamilyQuorum, { backups, facts }: Collected) {
   const now = Date.parse(facts.at);
   return backups
@@ -119,7 +123,10 @@ export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
       : [];
   });
 
-/** Returns the change after which every quorum counts. Undefined if they do already, or never can. */
+/**
+ * Returns the change after which every quorum counts. Returns undefined if all already count, or one never
+ * can.
+ */
 export function quorumAdvice(
   collected: Collected,
 ): { readonly what: string; readonly steps: readonly string[] } | undefined {
@@ -138,7 +145,7 @@ export function quorumAdvice(
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
   const mustWait = open.some(hasEarlierBackups) || gaps.some(({ kind }) => kind === 'unlock code');
   const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then, the holder keeps the former unlock code, which opens them.`;
-  // While a gap is open, more backups become earlier ones.
+  // Offer early deletion only if no gap is open, because until then each new backup bypasses the quorum too.
   const shortcut = gaps.length === 0 ? earlyDeletionSteps(open.flatMap(({ backups }) => backups)) : [];
   const steps = [...work, ...shortcut, ...(mustWait ? [wait] : []), ...serverBackupSteps(lasting)];
   const what = gaps.some(({ kind }) => kind === 'no quorum')
@@ -171,7 +178,10 @@ function removalSteps({ backups }: FamilyQuorum): readonly string[] {
   ];
 }
 
-/** These steps follow the wait, because until then a new backup would copy the earlier ones of the HSMs. */
+/**
+ * Returns the steps that remove old server backups. They must follow the wait, because until then a new
+ * server backup would copy the old HSM backups.
+ */
 function serverBackupSteps(backups: readonly KnownBackup[]): readonly string[] {
   if (backups.length === 0) return [];
   return [

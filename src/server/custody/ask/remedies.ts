@@ -1,14 +1,15 @@
 /**
- * Lists the remedies: the changes that can improve an answer, such as revoking a grant or moving the data to
- * a new key. advice.ts chooses among them.
+ * Defines the remedies: the changes that can improve a custody answer, such as revoking a grant or moving the
+ * data to a new key. advice.ts chooses among them.
  *
- * Advice is harmful if a user follows it and does not get the promised level. So no remedy states its own
- * result. Each has the steps to print, and a model of their effect: permits to treat as removed (`cuts`), a
- * change of the subject, or a change of the facts. advice.ts applies that model and evaluates the rules
- * again. The steps of a remedy MUST achieve everything that its model assumes.
+ * Advice is harmful if a user follows it and does not get the promised answer. So no remedy states its own
+ * result. Each has the steps to print, and a model of their effect: permissions to treat as removed (`cuts`),
+ * a change to the evaluated key or data (the "subject"), or a change to the facts about the system. advice.ts
+ * applies that model and evaluates the custody rules again. The steps of a remedy MUST achieve everything
+ * that its model assumes.
  *
- * There are three groups. `cutRemedy` removes permissions, `remediesInPlace` keeps the present keys, and
- * `moveTo` encrypts the data again under a new key.
+ * There are three groups. `cutRemedy` removes permissions, `remediesInPlace` keeps the current keys, and
+ * `moveTo` re-encrypts the data under a new key.
  */
 
 import { parseStep } from '../../../base/text/next-step.ts';
@@ -44,7 +45,7 @@ import { closeSeal, separateFiles } from './seal-remedy.ts';
 
 export interface Remedy {
   readonly what: string;
-  /** Words in capitals are for the reader to fill in. */
+  /** The steps to print. Words in capitals are placeholders for the user to fill in. */
   readonly steps: readonly string[];
   readonly cuts?: Cuts;
   readonly changeSubject?: (found: FoundSubject) => FoundSubject;
@@ -66,12 +67,15 @@ const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
 const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
   facts.filter((fact) => !isGone(fact));
 
-/** Whether the owner of the account can remove the permit. A bucket's ARN has no account. */
+/**
+ * Whether the account's owner can remove the permission. Bucket ARNs name no account, so they are not
+ * checked.
+ */
 export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
   kind !== 'identity policy' &&
   (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
 
-/** Returns the remedy that removes permits of one kind from one resource. */
+/** Returns the remedy that removes permissions of one kind from one resource. */
 export function cutRemedy(cuts: Cuts): readonly Remedy[] {
   if (cuts[0] === undefined) return [];
   const { kind, on } = cuts[0];
@@ -121,7 +125,7 @@ export function remediesInPlace(situation: Situation): readonly Remedy[] {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
-  // No slot of the seal stops a thief who has the pre-shared key of a key host.
+  // No change to the seal's slots stops an attacker who has stolen the pre-shared key of a key host.
   const seal = machine.seal.isOnKeyHost ? [] : [closeSeal(machine, people, facts)];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
   return [
@@ -169,7 +173,7 @@ function turnOnTls(facts: readonly Fact[]): readonly Remedy[] {
   ];
 }
 
-/** Returns the remedy after which no one user or administrator of the HSMs can export the key. */
+/** Returns the remedy after which no single HSM user or administrator can export the key. */
 export function requireQuorum({ collected }: Situation): readonly Remedy[] {
   const advice = quorumAdvice(collected);
   const changeSubject = (found: FoundSubject) => ({
@@ -214,8 +218,8 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
 }
 
 /**
- * Removes the copies of objects under their earlier keys, those of the deleted sources of a volume or
- * snapshot, and those of deleted key material.
+ * Returns the remedy that removes leftover copies: objects under their earlier keys, the deleted sources of a
+ * volume or snapshot, and deleted key material.
  */
 function removeCopies({ found, collected }: Situation): readonly Remedy[] {
   const { earlier = [] } = found;
@@ -224,7 +228,7 @@ function removeCopies({ found, collected }: Situation): readonly Remedy[] {
     const material = found.keys.flatMap(({ materials }) => materials).find((each) => each.id === id);
     return material?.storagePeriods.at(-1)?.end?.time;
   });
-  // For each thing, the last time at which a backup could copy it, or undefined if it still can.
+  // For each leftover, the last time at which a backup could copy it, or undefined if a backup still can.
   const times = [...deletions, ...earlier.map(({ lastStored }) => lastStored), ...collected.deletedSources];
   if (times.length === 0) return [];
   const known = times.filter((time) => time !== undefined);
@@ -262,7 +266,10 @@ const ERASE_OBJECTS = [
   ...ERASE_ROWS,
 ];
 
-/** A rekey leaves no version under the old key, but the source of a copy may still be under it. */
+/**
+ * Returns the steps that erase rows under earlier keys. Re-encryption leaves no version under the old key,
+ * but the source of a copied object may still be under it.
+ */
 const eraseEarlierRows = ({ earlier = [] }: Pick<FoundSubject, 'earlier'>): readonly string[] => [
   ...new Set(
     earlier.flatMap(({ servedBy }) =>
@@ -290,8 +297,8 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remedy[] {
 }
 
 /**
- * Replaces the subject's keys with one new key. The bucket, the parties and their history are unchanged. A
- * volume is judged as attached, because it is of no use otherwise.
+ * Returns a function that replaces the subject's keys with one new key. The bucket, the parties and their
+ * history are unchanged. A volume is evaluated as attached, because it is of no use otherwise.
  */
 const underNewKey =
   (at: string, way: Way) =>
@@ -340,7 +347,9 @@ const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly st
   ...backupSteps(collected).steps,
 ];
 
-/** The new key is judged as if no device had it. */
+/**
+ * Returns warnings not to create the new key in the same hardware HSM, because the simulation assumes that.
+ */
 const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly string[] =>
   [
     ...new Set(
@@ -351,7 +360,7 @@ const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly s
       `Create no new key in the device ${name}. A backup of the device ${name} keeps the old key, and opens every copy of the data that is still under it.`,
   );
 
-/** Each way has two phrases: one for moving existing data, and one for choosing the way for new data. */
+/** The descriptions of each encryption option: one for moving existing data, and one for new data. */
 const movesFor = (audience: Audience) => ({
   'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
   'own-hsms': [
@@ -368,7 +377,7 @@ const movesFor = (audience: Audience) => ({
 
 const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 
-/** Returns the remedy that encrypts the data again in another way. */
+/** Returns the remedy that re-encrypts the data with another encryption option. */
 export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remedy {
   const isNew = wayNamed(situation.found.name) !== undefined;
   const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);

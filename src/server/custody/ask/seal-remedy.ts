@@ -1,4 +1,7 @@
-/** The advice against a thief of the whole machine: a seal that needs people or another machine. */
+/**
+ * The changes that custody answers recommend against a stolen server or backup: a seal that needs people or
+ * another machine to unseal, and keeping secrets apart from the data and its backups.
+ */
 import { basename } from 'node:path';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../custody/facts.ts';
@@ -17,7 +20,7 @@ const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
 const OR_ANOTHER_MACHINE =
   'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#another-kms.';
 
-/** Returns the remedy that leaves nothing on any machine of the server that opens the seal. */
+/** Returns the remedy after which no machine of the server can unseal by itself. */
 export function closeSeal(machine: Machine, people: People, facts: readonly Fact[]) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
@@ -50,8 +53,8 @@ export function closeSeal(machine: Machine, people: People, facts: readonly Fact
 }
 
 /**
- * The new holders have the operator's law. Without one, they would let every government into answers that
- * had none.
+ * Returns the step that declares a jurisdiction for the new share holders, unless they inherit the
+ * operator's. Without one, every government could compel them, which would make other answers worse.
  */
 function declareHolders(people: People): readonly string[] {
   const laws = people.each('law');
@@ -60,7 +63,10 @@ function declareHolders(people: People): readonly string[] {
     : [];
 }
 
-/** Returns the remedy that takes secrets out of the places in which they lie together with other files. */
+/**
+ * Returns the remedy that moves secrets out of the folders and disks that they share with the data or a
+ * backup.
+ */
 export function separateFiles(facts: readonly Fact[]) {
   const together = facts.filter(isFromFilesTogether);
   const hasSeal = together.some(({ fact }) => fact === 'stored');

@@ -1,4 +1,8 @@
-/** The two sentences after the level of an answer: the path, and who would notice. */
+/**
+ * Builds the two sentences that follow the level of a custody answer: how the actor (the person, company or
+ * group in question) gets to the data, and whether the owner would notice. The input is the actor's
+ * `Standing`, its evaluated position (../rate/ladder.ts).
+ */
 
 import type { Actor } from '../../../custody/actors.ts';
 import { doubtOf } from '../../../custody/doubts.ts';
@@ -28,7 +32,10 @@ import {
 
 const MAX_NAMES = 1;
 
-/** Explains a standing. `calls` are the paths through policies and grants. */
+/**
+ * Returns the sentence that gives the reason for an answer. `calls` are the access paths through policies and
+ * grants.
+ */
 export function pathSentence(standing: Standing, calls: readonly AccessPath[]): string {
   const { level, through, judged, actor, cells } = standing;
   const name = capitalize(nameOfActor(judged, actor));
@@ -69,7 +76,9 @@ function agentWords(judged: Judged, actor: Actor, proof: Step): string {
   return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberWords(judged, members) : name} can`;
 }
 
-/** Returns a remark if the government can order these members only because their law is not declared. */
+/**
+ * Returns a remark if the government can order these members only because their jurisdiction is not declared.
+ */
 function assumedLawWords({ world }: Judged, government: Actor, members: readonly string[]): string {
   const hasLaw = (member: string) => world.each('law').some(({ party }) => party === member);
   return government.id === UNDECLARED_AUTHORITY || members.filter(canHaveLaw).every(hasLaw)
@@ -116,7 +125,10 @@ export interface Notice {
   readonly isOnlyInLog?: boolean;
 }
 
-/** The sentence is empty if the actor cannot read the data without you, or is one of your own parties. */
+/**
+ * Returns whether and how the owner would notice. The sentence is empty if the actor cannot read the data
+ * without the owner, or is one of the owner's own parties.
+ */
 export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Notice {
   const { level, judged, actor, cells, by, from } = standing;
   if (groupOfActor(judged, actor) === 'yours') return { noticed: '' };
@@ -135,7 +147,7 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
     return {
       noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
     };
-  // Whichever path the answer shows, the key host's record is read only once an intrusion is suspected.
+  // The key host's records are read only once an intrusion is suspected, whichever path the answer shows.
   if (isThroughKeyHost(standing) && isUnseen(standing)) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;

@@ -1,4 +1,8 @@
-/** Asks the graph of principals about one action. */
+/**
+ * Implements `lockholm policy who-can`: lists the principals that can perform one action on a key, bucket or
+ * disk, directly or by assuming roles. It searches the graph in ../collect/callers/reach.ts, in which a
+ * "gate" is a resource with its policies.
+ */
 import { ServiceError } from '../../../base/errors.ts';
 import { parseKeyId } from '../../../base/ids.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -20,13 +24,14 @@ export interface Permitted {
   readonly paths: ReadonlyMap<string, Path>;
 }
 
-/** Policies match actions regardless of case, but grants and gates need the exact names. */
+/** Maps lower-case actions to their exact names. Policies ignore case, but grants and gates do not. */
 const actionNames: ReadonlyMap<string, string> = new Map(
   Array.from(effectsByAction(services).keys(), (action) => [action.toLowerCase(), action]),
 );
 
 /**
- * The action's service decides whether `name` is a key, a bucket or a disk. Rejects with NotFoundException.
+ * Returns who can perform the action `given` on the resource `name`. The action's service determines whether
+ * `name` is a key, a bucket or a disk. Rejects with NotFoundException if the resource does not exist.
  */
 export async function whoCan(sources: Sources, given: string, name: string): Promise<Permitted> {
   const action = actionNames.get(given.toLowerCase()) ?? given;

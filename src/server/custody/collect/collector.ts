@@ -1,5 +1,7 @@
 /**
- * Collects all facts about a subject, such as a key or a bucket, from the running server.
+ * Collects the input of the custody rules from the running server, for one subject: the key, bucket, object,
+ * volume or cluster being evaluated. The input is a list of facts, such as "this secret is stored in that
+ * backup" or "this party (a person, company or role) is root on that host".
  *
  * The rules see only these facts, so a copy or a party that is missing here can yield a false "No". The
  * subfolders each describe one part of the system, and `Collector.collect` is the one place that combines
@@ -36,12 +38,13 @@ import type { TheftParts } from './secrets/stolen.ts';
 import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
 import { findContext, keyUseFacts, ownAccount, type SubjectContext } from './subject.ts';
 
+/** The facts about one subject, with the details that notes and advice need. */
 export interface Collected {
   readonly facts: Facts;
   readonly relatives: readonly Disk[];
-  /** See `Question`. */
+  /** See `Question.deletedSources`. */
   readonly deletedSources: readonly (number | undefined)[];
-  /** Paragraphs about presigned reads, and about reads that contradict the paths. */
+  /** Paragraphs about reads through presigned URLs, and about recorded reads that `paths` cannot explain. */
   readonly readNotes: readonly string[];
   /** Paragraphs about the XKS proxies that expose the key. */
   readonly proxyNotes: readonly string[];
@@ -57,7 +60,10 @@ export interface Collected {
   readonly unreachable: UnreachableClusters;
   /** Whether an account of the subject has migrated from AWS. */
   readonly hasLeftAws?: boolean;
-  /** Checks the `sole` facts among these as if they were declared. See `withUntracedImports` in copies.ts. */
+  /**
+   * Checks the `sole` facts in the list as if they were declared: see `withUntracedImports` in
+   * copies/copies.ts.
+   */
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
 
@@ -85,9 +91,7 @@ export class Collector {
     return new Collector({ ...this.#sources, hsm }, this.#common);
   }
 
-  /**
-   * Returns a collector for another description of the server, with these declarations besides the real ones.
-   */
+  /** Returns a collector for a simulated server, with these declarations in addition to the real ones. */
   withMachine({ machine, declared }: Pick<Common, 'machine' | 'declared'>): Collector {
     const common = this.#common;
     const added = { people: common.people.with(declared), declared: [...common.declared, ...declared] };
@@ -100,7 +104,7 @@ export class Collector {
   get disks(): Disks {
     return this.#common.disks;
   }
-  /** Undefined unless the operator has reported a theft. */
+  /** The data for the report on a theft. Undefined unless the operator has reported one. */
   get theft(): TheftParts | undefined {
     const { stolen, disks, machine } = this.#common;
     const { rows, isMaterialWithheld } = this.#sources;
@@ -115,7 +119,7 @@ export class Collector {
   get backups(): readonly KnownBackup[] {
     return this.#common.backups;
   }
-  /** The changes of declarations that the journal has, but the history lacks. */
+  /** The changes of declarations that are in the audit log, but missing from the history in the database. */
   get lostDeclarations(): readonly DeclarationsEntry[] {
     return this.#common.lostDeclarations;
   }
@@ -137,26 +141,30 @@ export class Collector {
   }
 
   /**
-   * Returns the facts about a subject. The permits in `cuts` are treated as removed. `ofCopies` returns the
-   * facts that follow from copies of the subject's data. Callers MUST NOT add a party to the result, because
-   * that party would lack its laws.
+   * Returns the facts about a subject. Callers MUST NOT add a party to the result, because that party would
+   * lack its jurisdictions.
+   *
+   * @param cuts Permissions to treat as removed.
+   * @param ofCopies Returns the facts that follow from copies of the subject's data.
    */
   async collect(asked: Question, cuts: Cuts = [], ofCopies?: FactsOfCopies): Promise<Collected> {
     // 1. Find every key, place and cluster that has had the subject's material or content.
     const context = await findContext(this.#sources, this.#common, asked, cuts);
     // 2. Gather the facts about machines, secrets, callers, backups and HSMs.
     const gathered = await gatherFacts(context);
-    // 3. If there are custodians, replace the powers of confined staff with shares of a quorum.
+    // 3. If there are custodians, restricted staff need their approval, so replace staff powers with quorum
+    // shares.
     const guarded = withCustodians(gathered, this.#common, this.#sources);
-    // 4. Add the facts that depend on those so far, such as the places that a thief can read.
+    // 4. Add the facts that depend on the previous ones, such as the places on a stolen server.
     const complete = await withDependentFacts(guarded, context);
-    // 5. Apply the declared set-up. This comes last, because all parties inherit their laws from it.
+    // 5. Apply the declared deployment. This comes last, because all parties inherit their jurisdictions from
+    // it.
     const facts = await applySetUp(complete, context, ofCopies);
     return withNotes(facts, context);
   }
 }
 
-/** Copies can add parties, so their facts are added before the set-up is applied. */
+/** Applies the declared deployment. The facts about copies are added first, because they can add parties. */
 async function applySetUp(
   facts: readonly Fact[],
   context: SubjectContext,
@@ -168,7 +176,7 @@ async function applySetUp(
   return distinctFacts([...applied, ...callers.untiedFacts(applied)]);
 }
 
-/** Returns the accounts of the subject and of its keys, with their laws. */
+/** Returns the accounts of the subject and of its keys, with their jurisdictions. */
 function accountsOf({ related: { question, keys }, accounts, sources }: SubjectContext) {
   const { bucketKeys = [], disk } = question;
   const ids = new Set([...keys, ...bucketKeys, ...(disk ? [disk] : [])].map(({ account }) => account));

@@ -1,5 +1,7 @@
 /**
- * Reads the data that all subjects of a page share: the machine, the declarations, backups and principals.
+ * Reads the server state that is the same for every key or bucket in a custody report: the machine, the
+ * backups, the principals, and the declarations (the operator's statements about people and machines). It is
+ * read once for each page of the report.
  */
 
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
@@ -54,10 +56,13 @@ export interface Common {
   readonly stolen: Stolen | undefined;
 }
 
-/** If `again` is set, the HSMs are not queried again. If `reach` is given, that graph is reused. */
+/**
+ * Reads the shared state. If `again` is set, the HSMs are not queried again. If `reach` is given, that graph
+ * of principals is reused.
+ */
 export async function readCommon(sources: Sources, again: boolean, reach?: Reach): Promise<Common> {
   const { rows } = sources;
-  // Read the journal before the rows. Otherwise a declaration that is recorded in between looks like a lost
+  // Read the audit log before the rows. Otherwise a declaration that is recorded in between looks like a lost
   // row.
   const entries = await sources.declarationsEntries();
   const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =

@@ -1,4 +1,8 @@
-/** Step 4 of `Collector.collect`: the facts that depend on all those of the steps before. */
+/**
+ * Step 4 of `Collector.collect`: adds the custody facts that are computed from the facts of the earlier
+ * steps. For example, an attacker who steals a machine can read every place that those facts put on that
+ * machine.
+ */
 
 import type { Fact } from '../../../custody/facts.ts';
 import { withUntracedImports } from './copies/copies.ts';
@@ -14,7 +18,10 @@ import { settingFileFacts } from './secrets/setting-files.ts';
 import { theftFacts } from './secrets/theft.ts';
 import type { SubjectContext } from './subject.ts';
 
-/** The thief's facts come after those about files, because it reads every place that is on a machine. */
+/**
+ * Returns `facts` with the dependent facts added. The facts about a stolen server come after those about
+ * secret files, because they must cover those files too.
+ */
 export async function withDependentFacts(
   facts: readonly Fact[],
   context: SubjectContext,

@@ -1,13 +1,17 @@
-/** The result of looking up a subject by name. */
+/**
+ * The result of looking up a subject by name. A subject is what a custody question is about: a key, bucket,
+ * object, volume, snapshot or HSM cluster.
+ */
 
 import type { AccountId } from '../../../base/ids.ts';
 import type { ClusterRecord } from '../../services/cloudhsm/index.ts';
 import type { Question } from './question.ts';
 import type { KeyName } from './secrets/key-history.ts';
 
+/** The number of objects that are encrypted under one key material. */
 export interface ObjectsUnder {
   readonly material: string;
-  /** Undefined for the S3 root of the bucket's account, and for keys that clients send. */
+  /** The KMS key. Undefined for SSE-S3 and SSE-C. */
   readonly key: KeyName | undefined;
   readonly objects: number;
 }
@@ -31,17 +35,17 @@ export interface FoundSubject extends Question {
   readonly name: string;
   readonly account: AccountId;
   readonly aliases: readonly string[];
-  /** The materials under which the objects of a bucket are encrypted, or a single object. */
+  /** For a bucket or an object, the materials that its content is encrypted under. */
   readonly under: readonly ObjectsUnder[];
   readonly cluster?: ClusterRecord;
-  /** The changes that a question or a remedy supposes, besides those to `keys`. */
+  /** The changes that a question or a recommendation simulates, in addition to any changes to `keys`. */
   readonly supposed?:
     | {
         readonly isDisconnected?: boolean;
-        /** Whether you have the only outside copy of a new key. */
+        /** Whether the owner has the only external copy of a new imported key. */
         readonly hasSoleCopy?: boolean;
         readonly isOnOwnServer?: boolean;
-        /** Whether its HSMs have a quorum of administrators without a gap. */
+        /** Whether the subject's HSMs have a quorum of administrators that cannot be bypassed. */
         readonly hasQuorum?: boolean;
         /** Whether the server has a key host that protects new material. */
         readonly hasKeyHost?: boolean;

@@ -1,4 +1,8 @@
-/** Step 2 of `Collector.collect`: the facts that follow directly from the server and the subject. */
+/**
+ * Step 2 of `Collector.collect`: gathers the custody facts that follow directly from the server's state, for
+ * one key, bucket or other subject. They describe its machines, people, secrets, API callers, backups and
+ * HSMs.
+ */
 
 import { recorded, withBasis } from '../../../custody/basis.ts';
 import type { Fact } from '../../../custody/facts.ts';
@@ -19,8 +23,9 @@ import { secretFacts } from './secrets/secrets.ts';
 import { keyUseFacts, type SubjectContext } from './subject.ts';
 
 /**
- * The order matters where two facts describe one party or process, because lookups take the first. So the
- * declarations come first, then the machines that run the engines, then the server, and then the rest.
+ * Returns the facts. The order matters where two facts describe one party or process, because lookups take
+ * the first. So the declarations come first, then the machines that run the engines, then the server, and
+ * then the rest.
  */
 export async function gatherFacts(context: SubjectContext): Promise<readonly Fact[]> {
   const { sources, people, machine, callers, related, owners, outsiders, tenants, backupGroups } = context;

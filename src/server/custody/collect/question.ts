@@ -1,4 +1,7 @@
-/** The input of the collector: a subject, with its keys and their history. */
+/**
+ * The input of the custody collector: a subject (the key, bucket, object, volume or cluster to evaluate),
+ * with the keys that protect it now and those that protected it before.
+ */
 
 import type { Exposure } from '../../../base/aws/migration.ts';
 import type { Subject } from '../../../custody/judge.ts';
@@ -7,7 +10,7 @@ import type { StoredBucket } from '../../services/s3/index.ts';
 import type { BucketKeyOf } from './secrets/bucket-keys.ts';
 import type { KeyHistory } from './secrets/key-history.ts';
 
-/** The subject to judge, with its keys. */
+/** The subject to evaluate, with its keys. */
 export interface Question {
   readonly subject: Subject;
   readonly keys: readonly KeyHistory[];
@@ -17,62 +20,65 @@ export interface Question {
    * materials.
    */
   readonly materials?: readonly string[];
-  /** The other materials that its objects were under before. */
+  /** The other materials that the subject's objects were encrypted under before. */
   readonly earlier?: readonly EarlierMaterial[];
   readonly earlierBuckets?: readonly EarlierBucket[];
-  /** The sources from which the content, or a key that is itself the subject, was migrated. */
+  /** The systems from which the content, or the key itself, was migrated. */
   readonly exposures?: readonly SubjectExposure[];
   /**
    * The earliest time at which content of the bucket or object can have existed, in milliseconds since the
    * epoch.
    */
   readonly contentSince?: number;
-  /** Set for a bucket that serves nothing, but whose deleted objects are still on the disk or in a backup. */
+  /** Set for an empty bucket whose deleted objects are still on the disk or in a backup. */
   readonly isEmptied?: boolean;
   /** The keys of the buckets that the report is about. */
   readonly bucketKeys?: readonly BucketKeyOf[];
   readonly disk?: DiskSubject | undefined;
   /**
-   * The collector adds these: the disks that may have content of `disk`, or the attached volumes of a key.
+   * The disks that may have content of `disk`, or the attached volumes of a key. The collector fills this in.
    */
   readonly relatives?: readonly Disk[];
   /**
-   * The collector adds an item for each source of `disk` that only backups have: the last time at which one
-   * received its blocks, or undefined if that is not recorded yet.
+   * One item for each source of `disk` that exists only in backups: the last time at which a backup received
+   * its blocks, or undefined if that is not recorded yet. The collector fills this in.
    */
   readonly deletedSources?: readonly (number | undefined)[];
   /**
-   * The collector adds the earliest time at which a data key of the content of `disk` can have existed, in
-   * milliseconds since the epoch. It is infinite if there is no such key.
+   * The earliest time at which a data key of `disk`'s content can have existed, in milliseconds since the
+   * epoch, or infinity if there is no such key. The collector fills this in.
    */
   readonly dataKeysSince?: number;
 }
 
-/** The caller that a question is about. It becomes a party, even if it has no access. */
+/** The API caller that a question is about. It is added to the facts even if it has no access. */
 export interface NamedCaller {
-  /** An origin, or the ARN of a user or role. */
+  /** An account ID, `issuer HOST`, `*` for any account, `anybody`, or the ARN of a user or role. */
   readonly origin: string;
-  /** For a user or role, its name in deliveries. */
+  /** For a user or role, its name in the audit log's record of who received data (`Delivery.holder`). */
   readonly holder?: string;
 }
 
 export interface DiskSubject extends Disk {
   /**
-   * The remedy that is being tried. `replaced` means that the owner has deleted all of its earlier copies.
-   * `expired` means that no backup has its deleted sources any more.
+   * The remediation that is being simulated. `replaced` means that the owner has deleted all earlier copies
+   * of the disk. `expired` means that no backup has its deleted sources any more.
    */
   readonly supposed?: 'replaced' | 'expired';
-  /** Whether to judge the replacement as attached, even if this disk is not. */
+  /** Whether to evaluate the replacement as attached, even if this disk is not. */
   readonly willBeAttached?: boolean;
 }
 
-/** Times are milliseconds since the epoch. */
+/** A key material that objects were encrypted under in the past. */
 export interface EarlierMaterial {
-  /** Undefined if the history is not known. */
+  /** The key and the material, or undefined if the history is not known. */
   readonly under: { readonly key: KeyHistory; readonly material: string } | undefined;
-  /** Undefined while the database may have a row under it. */
+  /**
+   * The last time at which the database had a row under the material, in milliseconds since the epoch.
+   * Undefined while it may still have one.
+   */
   readonly lastStored: number | undefined;
-  /** Whether an object still has the object key of that time. */
+  /** Whether an object was only rewrapped, and so still has the data key from that time. */
   readonly isRewrapped: boolean;
   /**
    * The bucket that may still serve content under this material, as an older version or as the source of a
@@ -83,15 +89,15 @@ export interface EarlierMaterial {
 
 /** A bucket that the content has been in. Its readers count even after the last row there is erased. */
 export interface EarlierBucket {
-  /** Undefined if the history was too long, or if its key is hidden from the tenant who asks. */
+  /** Undefined if the history was truncated, or if the key used there is hidden from the tenant who asks. */
   readonly name: string | undefined;
   /** Milliseconds since the epoch, or 0 if the bucket has been deleted. */
   readonly created: number;
-  /** False if it has been deleted, or is hidden from the tenant who asks. */
+  /** False if the bucket has been deleted, or is hidden from the tenant who asks. */
   readonly isVisible: boolean;
 }
 
 export interface SubjectExposure extends Exposure {
-  /** Set if a key was not migrated from there itself, but was the destination of a ReEncrypt. */
+  /** Set if the key was not migrated itself, but was the destination of a ReEncrypt from a migrated key. */
   readonly isInherited?: boolean;
 }

@@ -1,6 +1,10 @@
 /**
- * The interface through which the collectors read the running server. `operator/` implements it. Nothing here
- * changes a key.
+ * The interface through which the custody report reads the running server: its machine, seal, backups, audit
+ * log and HSMs. `server/operator/custody/` implements it, and ../tenant/ restricts it to one account. Nothing
+ * here changes a key.
+ *
+ * A declaration is a statement by the operator about something that the server cannot observe, such as who is
+ * root on a machine. The seal protects the root key, and each of its slots is one method of unsealing.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
@@ -17,7 +21,7 @@ import type { Declared, DeclaredSince, SuppliedIssuer } from '../records/declara
 import type { KeyHosts } from '../records/key-hosts.ts';
 import type { HsmFacts } from './hsms/hsm-facts.ts';
 
-/** The secrets that files of the settings can have, other than the seal. */
+/** The secrets, other than the seal, that can be in files named by the configuration. */
 export type FileSecret =
   | 'bucket-credentials'
   | 'database-password'
@@ -25,9 +29,10 @@ export type FileSecret =
   | 'key-host-key'
   | 'init-material';
 
+/** The machine that the server runs on, and the other machines that it works with. */
 export interface Machine {
   readonly host: string;
-  /** The user of the operating system that runs the front and the engines. */
+  /** The operating system user that runs the API process and the engines. */
   readonly user: string;
   readonly endpoint: string;
   /** Whether clients of other machines can connect. */
@@ -39,21 +44,22 @@ export interface Machine {
     readonly isThere: boolean;
     readonly inDataFolder: boolean;
     /**
-     * Set if this machine uses a key host. `earlierSealSteps` then remove the copies of a seal from this one.
+     * Set if this machine uses a key host. `earlierSealSteps` then remove the copies of a seal from this
+     * machine.
      */
     readonly isOnKeyHost?: true;
     /**
-     * The ids of its present slots, without quorums that were never proved. If absent, it counts as a plain
-     * file.
+     * The IDs of the current slots, except quorums whose shares were never verified. If absent, the seal
+     * counts as a plain key file.
      */
     readonly slots?: readonly string[];
-    /** Whether the seal needs its share holders, because nothing on the machine opens it. */
+    /** Whether unsealing needs the share holders, because nothing on the machine can unseal. */
     readonly needsQuorum?: boolean;
-    /** The present and former slots that a quorum, a device or another service can open. */
+    /** The current and former slots that a quorum, a PKCS#11 token or another service can open. */
     readonly heldSlots?: readonly string[];
     /**
-     * The steps that remove old seals and slots from the machine. Set only if those can still be opened
-     * unattended.
+     * The steps that remove old seals and slots from the machine. Set only if those can still unseal
+     * automatically.
      */
     readonly earlierSealSteps?: readonly string[];
     /** When its root key was last replaced, in milliseconds since the epoch. */
@@ -61,15 +67,15 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
-  /** Whether the recovery folder, with the first account's root access key, may be in the machine. */
+  /** Whether the recovery folder, with the first account's root access key, may still be on the machine. */
   readonly hasRecoveryKey?: boolean;
   /** The other accounts whose root access keys `lockholm init` may have put in that folder. */
   readonly companyAccounts?: readonly string[];
-  /** The company's own sign-in, which no step after a theft may remove. */
+  /** The company's own single sign-on settings. The steps after a theft must not remove them. */
   readonly signIn?: Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;
-  /** The secrets that the present settings use. */
+  /** The secrets that the current configuration uses. */
   readonly settingSecrets?: readonly FileSecret[];
-  /** The machines of the kinds that every tenant's report may name. Read it with `registerOf`. */
+  /** The registered machines that every tenant's report may name. Read them with `registerOf`. */
   readonly registered?: readonly RegisteredMachine[];
   /** Present if the server or one of its nodes uses a key host, or has used one. */
   readonly keyHosts?: KeyHosts;
@@ -91,27 +97,29 @@ export interface Machine {
 export type NodeHost = Pick<Machine, 'host' | 'user' | 'seal'>;
 
 /**
- * A backup, which may hold all that the server stored from `created` to `completed`. Times are milliseconds
- * since the epoch.
+ * A backup, which may hold everything that the server stored between `created` and `completed`. Times are
+ * milliseconds since the epoch.
  */
 export interface KnownBackup {
   readonly id: string;
   readonly path: string;
   readonly created: number;
-  /** Absent for a lone snapshot. `unknown` stands for the backups whose records a rollback may have lost. */
+  /** Absent for an on-demand backup. `unknown` stands for backups whose records a rollback may have lost. */
   readonly kind?: 'repository' | 'unknown' | 'database';
   /**
-   * A repository's retention. A state stays for up to a day longer, because whole days are pruned. It is
-   * absent if the server no longer writes to the repository, which then never expires.
+   * A repository's retention in days. Data stays for up to a day longer, because whole days are pruned.
+   * Absent if the server no longer writes to the repository, which then never expires.
    */
   readonly days?: number;
   /** Set while damage keeps the repository from being pruned, so that nothing in it expires. */
   readonly isPruningStopped?: true;
-  /** The HSM clusters that it has images of, by id, and whether the seal opens any of them. */
+  /**
+   * The HSM clusters that the backup has images of, by ID, and whether the seal decrypts any of those images.
+   */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
   /**
-   * The images of clusters on other machines. `since` is the time of the oldest, and `hostOpens` is about
-   * that machine's seal.
+   * The images of clusters on other machines. `since` is the time of the oldest. `hostOpens` is true if that
+   * machine's seal decrypts them.
    */
   readonly remoteImages?: readonly {
     readonly clusterId: string;
@@ -120,7 +128,7 @@ export interface KnownBackup {
     readonly since: number;
     readonly hostOpens: boolean;
   }[];
-  /** For the pulled copy, the parties that have it. The server's user is not among them. */
+  /** For the off-site backup, the parties that have it. The server's user is not among them. */
   readonly holders?: readonly string[];
   /** Undefined for a repository, and if the end was not recorded. */
   readonly completed: number | undefined;
@@ -134,15 +142,20 @@ export interface KnownBackup {
    * it.
    */
   readonly where: 'machine' | 'moved' | 'bucket' | 'database';
-  /** Set if its bucket is known to keep what was pruned. Any other bucket may. */
+  /** Set if the backup's bucket is known to keep pruned data. Other buckets may do so too. */
   readonly keepsVersions?: true;
 }
 
-/** A place that can be taken or read without the whole machine, and what lies in it. */
+/**
+ * A place that can be stolen or read without the rest of the machine, and everything that is stored in it.
+ */
 export interface FilesTogether {
   /** The data folder, the bucket of the objects, or `backup:ID`. */
   readonly place: string;
-  /** The names of places, `seal` for a copy of the seal that opens alone, and `hsm-files`. */
+  /**
+   * The contents: names of other places, `seal` for a copy of the seal that unseals by itself, and
+   * `hsm-files`.
+   */
   readonly has: readonly string[];
 }
 
@@ -154,18 +167,21 @@ export interface Credentials {
 
 export interface Sources {
   readonly rows: Rows;
-  /** The tenant who asks. The sources then have nothing of other accounts. Absent for the operator. */
+  /** The tenant who asks. If set, the sources contain no data of other accounts. Absent for the operator. */
   readonly viewer?: AccountId;
   readonly now: () => number;
   readonly machine: () => Promise<Machine>;
   /** Whether other servers share the store, each with its own clock. */
   readonly isNode?: boolean | undefined;
   readonly declared: readonly Declared[];
-  /** Replaces the laws that accounts have declared for themselves, in a question that supposes a set-up. */
+  /**
+   * The jurisdictions that replace those declared by the accounts, if a question simulates another
+   * deployment.
+   */
   readonly supposedLaws?: readonly Law[];
   /** Returns the history of declarations, oldest first. The last entry is current. */
   readonly declarations: () => Promise<readonly DeclaredSince[]>;
-  /** Returns the journal entries that record a change of the declarations. */
+  /** Returns the audit log entries that record a change of the declarations. */
   readonly declarationsEntries: () => MaybePromise<readonly DeclarationsEntry[]>;
   /** Returns all completed backups, including deleted ones. */
   readonly backups: () => Promise<readonly KnownBackup[]>;
@@ -176,15 +192,18 @@ export interface Sources {
   readonly sessionKeysSince: () => number;
   /** Whether the data folder was created with `--dev`. */
   readonly isDevFolder: () => boolean;
-  /** Returns the issuers whose keys come from files. Of other accounts' files, a tenant has only the name. */
+  /**
+   * Returns the token issuers whose signing keys come from files. For other accounts' files, a tenant gets
+   * only the issuer's name.
+   */
   readonly suppliedIssuers: () => MaybePromise<readonly SuppliedIssuer[]>;
   /** Returns warnings about the server, which every viewer may read. */
   readonly warnings: () => Promise<readonly string[]>;
   /** Whether rows that were deleted are still to be erased from the store's files. */
   readonly erasurePending: () => Promise<boolean>;
-  /** Whether the front has cached a bucket key. `wrapped` is the wrapped key in base64. */
+  /** Whether the API process has cached a bucket key. `wrapped` is the wrapped key in base64. */
   readonly isBucketKeyOpen: (wrapped: string) => boolean;
-  /** Whether the key material with this row id is not used yet, because the backup lacks it. */
+  /** Whether the key material with this row ID is not in use yet, because it has not been backed up. */
   readonly isMaterialWithheld: (rowId: string) => boolean;
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   readonly deliveries: (topic: string) => Promise<readonly Delivery[]>;

@@ -1,4 +1,7 @@
-/** Step 1 of `Collector.collect`: finds every key, place, cluster and account that concerns a subject. */
+/**
+ * Step 1 of `Collector.collect`: finds every key, storage place, HSM cluster and account that is relevant to
+ * a subject, which is the key, bucket, object, volume or cluster that the custody report evaluates.
+ */
 
 import type { AccountId } from '../../../base/ids.ts';
 import type { Fact } from '../../../custody/facts.ts';
@@ -30,12 +33,12 @@ import type { Sources } from './sources.ts';
 
 type KeyAccess = Awaited<ReturnType<Callers['accessTo']>>;
 
-/** Everything that the later steps know about the server and one subject. */
+/** The input of the later steps: the server's state, and everything that is related to one subject. */
 export interface SubjectContext extends MachineContext, Common {
   readonly sources: Sources;
   /** The accounts that own the subject's keys. */
   readonly owners: readonly (AccountCredentials & { readonly id: AccountId })[];
-  /** The distinct parties that stand for those accounts. */
+  /** The names by which custody facts refer to the owners of those accounts. */
   readonly tenants: readonly string[];
   /** The other accounts that can use one of the keys. */
   readonly outsiders: readonly AccountCredentials[];
@@ -47,7 +50,7 @@ export interface SubjectContext extends MachineContext, Common {
   readonly hsmExports: HsmExports;
 }
 
-/** The permits in `cuts` are treated as removed. */
+/** Builds the context for a subject. The permissions in `cuts` are treated as removed. */
 export async function findContext(
   sources: Sources,
   common: Common,
@@ -100,7 +103,7 @@ export async function findContext(
   };
 }
 
-/** Returns the facts about the use of a key through the API. There are none unless it is usable now. */
+/** Returns the facts about the use of a key through the API. There are none unless the key is usable now. */
 export function keyUseFacts(
   { machine, people, holdings, now }: SubjectContext,
   key: KeyHistory,
@@ -128,8 +131,8 @@ function otherAccount({ callers, credentials, proxies }: Common, id: string): Ac
 }
 
 /**
- * Finds the clusters that hold each material, and its exports. `known` has the lineage ids of the materials
- * that come from this server's clusters.
+ * Finds the clusters that hold each material, and the material's exports. `known` has the lineage IDs of the
+ * materials that come from this server's clusters.
  */
 async function findHoldings({ hsm, rows }: Sources, { people }: Common, keys: readonly KeyHistory[]) {
   const holdings: ClusterWithMaterial[] = [];

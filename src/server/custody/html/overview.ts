@@ -1,4 +1,7 @@
-/** The findings and the overview table of the HTML report. */
+/**
+ * Renders the summary sections of the HTML custody report: the comparison of encryption options, the
+ * findings, and the table of who can read each key, bucket or cluster (each "subject").
+ */
 
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/escape.ts';
@@ -17,7 +20,7 @@ import { shortName } from '../report/words.ts';
 import { namesOf } from '../words/party-names.ts';
 import { ratingCell } from './subject.ts';
 
-/** Renders the ways to encrypt, with equal cells merged. */
+/** Renders the comparison of encryption options, with equal cells merged. */
 export function comparison(found: CompareEncryptionResponse): Html {
   const { Account, SetUp, Parties, Ways, Conclusion, Supposed } = found;
   const rows = Ways.map(({ Id, Name, About, Ratings }, row) => {

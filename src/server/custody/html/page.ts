@@ -1,4 +1,7 @@
-/** The custody report as an HTML page. */
+/**
+ * Renders the custody report, which shows who can read each key and bucket (each "subject"), as one HTML
+ * page.
+ */
 
 import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { parseStep } from '../../../base/text/next-step.ts';
@@ -103,7 +106,10 @@ function answerSection(found: AskCustodyResponse): Html {
   return html`<section>${bold(first)}${assumptions}${next.map(bold)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
 }
 
-/** Sections are folded if there are several, so the path of the first finding is shown above them. */
+/**
+ * Renders the access path for the first finding. It is shown above the subjects' sections, because those are
+ * collapsed if there are several.
+ */
 function easiestPath({ subjects, validAt }: Report): Html {
   const subject = findingsOf(subjects)[0]?.subjects[0] ?? subjects[0];
   if (subject === undefined || subjects.length < 2) return html``;
@@ -120,7 +126,9 @@ ${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">$
 </tbody></table>`;
 }
 
-/** Renders the claims about each arrangement, with the number of subjects in this report that use it. */
+/**
+ * Renders the claims about each encryption option, with the number of subjects in this report that use it.
+ */
 function crosswalkTable({ subjects }: Report): Html {
   return html`<table class="stacked"><thead><tr><th scope="col">Encryption option</th><th scope="col">Common claim</th><th scope="col">AWS states</th><th scope="col">In Lockholm</th><th scope="col">Why it differs</th></tr></thead><tbody>
 ${crosswalk.map((row) => {

@@ -1,4 +1,7 @@
-/** Draws the paths from parties to the data as chains of boxes, from top to bottom because ARNs are long. */
+/**
+ * Draws the access paths in the HTML custody report. Each shows the steps by which a party, such as the
+ * hosting provider, gets to the data. The boxes run from top to bottom, because ARNs are long.
+ */
 
 import type { Step } from '../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../custody/escape.ts';
@@ -20,7 +23,7 @@ export function pathPictures(subject: SubjectReport, at: string, what: string): 
     const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
     return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
   });
-  // Strangers come first, because their access is the least expected.
+  // External principals come first, because their access is the least expected.
   const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'strangers');
   found.sort((a, b) => isExpected(a) - isExpected(b) || compareLevels(a.level, b.level));
   const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));

@@ -1,5 +1,6 @@
 /**
- * The style sheet for phones, desktops and A4 paper, in light and dark mode. Colour is never the only cue.
+ * The style sheet of the HTML custody report, for phones, desktops and A4 paper, in light and dark mode.
+ * Colour is never the only cue.
  */
 import { Html } from '../../../custody/escape.ts';
 

@@ -1,4 +1,7 @@
-/** A subject's section of the page: the answers, followed by collapsed details. */
+/**
+ * Renders the section of the HTML custody report about one "subject" (a key, bucket, volume or cluster): who
+ * can read it, followed by collapsed details.
+ */
 
 import { type Html, html } from '../../../custody/escape.ts';
 import { questions } from '../../../custody/judge.ts';
@@ -21,8 +24,8 @@ interface SectionOptions {
 }
 
 /**
- * Renders subjects with the same answers. If there are several sections, each is folded, since the table
- * above them has the answers.
+ * Renders one section for subjects that have the same answers. If the page has several sections, each is
+ * collapsed, because the overview table has the answers.
  */
 export function subjectSection(
   alike: readonly SubjectReport[],
@@ -84,7 +87,10 @@ ${figureList(COST_TITLE, cost)}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }
 
-/** KMS reports the ids of its materials. The other ids exist only in facts. */
+/**
+ * Returns a material's display name. Only the IDs of KMS materials are shown, because other IDs are internal
+ * to the report.
+ */
 const materialWords = (id: string): Html | string =>
   /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thing(id));
 

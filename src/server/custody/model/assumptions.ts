@@ -1,6 +1,7 @@
 /**
- * Lists the worst-case assumptions of a report, each with the `lockholm custody declare` that would replace
- * it.
+ * Lists the worst-case assumptions that a custody report had to make, because the operator has not declared
+ * something that the server cannot observe, such as who hosts the machine. Each comes with the
+ * `lockholm custody declare` command that would replace it.
  */
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { OPERATORS_HOST, withDefaults } from '../../../custody/defaults.ts';
@@ -14,9 +15,9 @@ import { tenantKinds } from '../words/party-names.ts';
 export interface Assumption {
   readonly about: string;
   readonly assumed: string;
-  /** The names of the parties or things concerned. */
+  /** The names of the people, companies, machines or secrets concerned. */
   readonly names: readonly string[];
-  /** The command that declares it for one of the names. Words in capitals are for the reader to fill in. */
+  /** The command that declares it for one of the names. Words in capitals are placeholders. */
   readonly declare: string;
 }
 
@@ -48,8 +49,8 @@ export const isHostingAssumed = (all: readonly Assumption[], host: string): bool
 export function missingOptions(all: readonly Assumption[]): readonly string[] {
   const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
   const options = [
-    // Skip `root`. Once administrators are named, it stands for their predecessors, to whom a new law does
-    // not apply.
+    // Skip `root`. Once administrators are named, it stands for their predecessors, to whom a new
+    // jurisdiction does not apply.
     ['--law LAW', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
     ['--law owner=LAW', tenantKinds],
@@ -62,7 +63,7 @@ export function missingOptions(all: readonly Assumption[]): readonly string[] {
 /** Returns the command with these options. */
 export const declareCommand = (...options: readonly string[]): string =>
   ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
-/** Returns the command that declares the law that a party is under. */
+/** Returns the command that declares a party's jurisdiction. */
 export const declareLaw = (party: string): string => declareCommand('--law', `${party}=LAW`);
 /** Returns the command that declares who runs an issuer. */
 export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
@@ -71,7 +72,10 @@ export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
   declareCommand('--only-copy', `${material}=${party}`);
 
 const isThief = (party: string): boolean => party.startsWith('thief-');
-/** A place without a machine, such as a bucket, is put on a host that no declaration can name. */
+/**
+ * Whether a host is a real machine. Places without a machine, such as buckets, get a default host that cannot
+ * be declared.
+ */
 const isMachine = (host: string): boolean => host !== OPERATORS_HOST;
 const hostsIn = (facts: readonly Fact[]): readonly string[] =>
   [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')]
@@ -150,7 +154,8 @@ const topics: readonly Topic[] = [
     assumed: 'one of the operator’s people',
     names: (facts) => {
       const declared = factsOfKind(facts, 'keeper').filter(({ basis }) => basis.basis === 'declared');
-      // The holders of slots and the suppliers of an issuer's keys count besides any declared keeper.
+      // The holders of the seal's slots and the suppliers of an issuer's keys always count, whatever is
+      // declared.
       return assumedOf(facts, 'keeper')
         .filter(
           ({ party, secret }) =>
@@ -189,7 +194,7 @@ const topics: readonly Topic[] = [
   },
 ];
 
-/** Returns the assumptions in the facts of several subjects, including those that the defaults add. */
+/** Returns the assumptions in several lists of facts, including those that the worst-case defaults add. */
 export const assumptionsOf = (of: readonly Facts[]): readonly Assumption[] =>
   mergedAssumptions(
     of.flatMap((given) => {

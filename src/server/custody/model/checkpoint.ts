@@ -1,4 +1,8 @@
-/** A report's statements about the log's checkpoint and its witnesses. */
+/**
+ * The custody report's statements about how far the audit log can be trusted. A checkpoint is a signed hash
+ * of the log, and a witness is an external server that cosigns checkpoints, so that removed entries are
+ * detected.
+ */
 import { TlogError } from '../../../base/tlog/error.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
@@ -12,7 +16,10 @@ interface LogFacts {
   readonly warnings: readonly string[];
 }
 
-/** A failure yields a warning and no checkpoint, because the report is needed most after an attack. */
+/**
+ * Returns the log's newest checkpoint, with warnings about its witnesses. A failure yields a warning instead
+ * of an error, because the report is needed most after an attack.
+ */
 export async function describeLog(tree: ReportTree): Promise<LogFacts> {
   try {
     const { note, key, size, time, witnesses } = await tree.confirmed();
@@ -24,7 +31,8 @@ export async function describeLog(tree: ReportTree): Promise<LogFacts> {
         .map((witness) => warningOf(witness, size)),
     };
   } catch (error) {
-    // Tenants read this, and other errors may name the operator's machines.
+    // Show only a TlogError's message, because tenants read this, and other errors may name the operator's
+    // machines.
     const cause =
       error instanceof TlogError
         ? `The log does not match its own tree: ${error.message}`
@@ -43,7 +51,8 @@ function warningOf({ key, size, time, disagrees }: WitnessState, newest: number)
 }
 
 /**
- * Says how far the checkpoint is behind the report. A tenant's report does not have the size of the journal.
+ * Describes how far the checkpoint is behind the report. A tenant's report lacks the log's size, and gets
+ * only the time.
  */
 export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
   if (checkpoint?.time === undefined) return 'of unknown age';
@@ -52,7 +61,10 @@ export function checkpointAge({ time, journalEntries, checkpoint }: Report['vali
   return `${seconds} s${entries > 0 ? ` and ${entries} entries` : ''} behind this report`;
 }
 
-/** The server cannot know who runs a witness, so witnesses never improve `seenBy`. */
+/**
+ * Describes how the witnesses protect the log. They never improve an answer's `seenBy`, because the operator
+ * may run them.
+ */
 export function witnessSentence(validAt: Report['validAt']): string {
   const names = validAt.checkpoint?.witnesses ?? [];
   const protection =

@@ -1,4 +1,7 @@
-/** The cost of an arrangement at list price, which explains why people choose the cheap one. */
+/**
+ * Computes what keys and HSMs would cost on AWS at list price. The custody report shows these figures,
+ * because cost is a common reason to choose weaker protection.
+ */
 
 import { HOURS_PER_YEAR, type Price, prices } from '../../../custody/prices.ts';
 import type { HsmHours } from '../collect/hsms/hsm-facts.ts';
@@ -68,7 +71,7 @@ export function keyCosts(facts: {
 const BILLED_ROTATIONS = 2;
 const MONTH_MS = (HOURS_PER_YEAR / 12) * 3_600_000;
 
-/** Return US dollars for one month. */
+/** Returns a key's monthly cost in US dollars. `hsmMonth` does the same for HSMs. */
 export const keyMonth = (rotations: number): number =>
   (1 + Math.min(rotations, BILLED_ROTATIONS)) * prices.key.usd;
 export const hsmMonth = ({ present }: HsmHours): number =>

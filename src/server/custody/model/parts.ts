@@ -1,4 +1,7 @@
-/** The parts of a running server that the custody report uses. */
+/**
+ * The parts of a running server that the custody report needs: the data sources, the audit log, and the
+ * options of a simulation.
+ */
 
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';

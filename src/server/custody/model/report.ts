@@ -1,6 +1,10 @@
 /**
- * The data model of the report (docs/audit/custody-report.md, "Generate a report"). `--json` prints it in the
- * form defined in packed.ts.
+ * The data model of the custody report (docs/audit/custody-report.md, "Generate a report"). `--json` prints
+ * it in the form defined in ../report/packed.ts.
+ *
+ * The report has one section for each "subject": a key, bucket, object, volume or HSM cluster. For each
+ * subject, it states which "actors" can read it. An actor is a "party" (a person, company or role), or a
+ * group of parties such as a government and all that it can compel.
  */
 
 import type { PartyGroup, TheftItemKind } from '../../../base/aws/shapes/lockholm.ts';
@@ -16,12 +20,17 @@ import type { Cost, Figure } from './cost.ts';
 export const REPORT_FORMAT = 'lockholm-custody-report';
 export const REPORT_VERSION = 2;
 
+/** A period in which a party could have copied a key material. */
 export interface Exposure {
   readonly material: string;
   readonly party: string;
   readonly from?: string;
   readonly to?: string;
 }
+/**
+ * The detailed verdicts for one actor: whose help it needs to obtain the key (M), use it (U), or see
+ * plaintext (P).
+ */
 export interface RowReport {
   readonly actor: { readonly id: string; readonly kind: string; readonly parties: readonly string[] };
   readonly cells: Readonly<Record<Question, CellReport>>;
@@ -70,7 +79,7 @@ export interface LineageReport {
   readonly objects?: number;
 }
 
-/** The ways to manage keys that the report distinguishes. crosswalk.ts compares them. */
+/** The encryption options that the report distinguishes. ../report/crosswalk.ts compares them. */
 export const arrangements = [
   'default key',
   'customer managed key',
@@ -84,7 +93,7 @@ export const arrangements = [
 ] as const;
 export type ArrangementName = (typeof arrangements)[number];
 
-/** The states of a volume or snapshot that are findings. */
+/** The states of a volume or snapshot that the report lists as findings. */
 export const diskStates = { shared: 'shared', outlivesKey: 'attached under an unusable key' } as const;
 
 export interface SubjectReport {
@@ -96,7 +105,7 @@ export interface SubjectReport {
   readonly state?: string;
   /** Caveats: why an answer is not known, what it does not cover, and what to do. */
   readonly notes: readonly string[];
-  /** Those of the notes that the answers depend on. Reports of version 0.5.0 lack this member. */
+  /** The notes that the answers depend on. Reports of version 0.5.0 lack this member. */
   readonly assumptions?: readonly string[];
   /** Subjects in the same group have the same rows, except for their exposure periods. */
   readonly group: string;
@@ -105,10 +114,10 @@ export interface SubjectReport {
   /** The verdicts behind the levels. */
   readonly rows: readonly RowReport[];
   readonly exposed: readonly Exposure[];
-  /** How parties outside the account get to it through the API. */
+  /** How parties outside the account can access the subject through the API. */
   readonly paths: readonly AccessPath[];
   readonly lineage: readonly LineageReport[];
-  /** The outputs of the subject's KMS keys, counted from the journal. Absent if it has no KMS key. */
+  /** The outputs of the subject's KMS keys, counted from the audit log. Absent if it has no KMS key. */
   readonly handedOut?: {
     readonly ciphertexts: number;
     readonly received: readonly {
@@ -120,9 +129,12 @@ export interface SubjectReport {
   readonly cost: readonly Figure[];
   /** AWS's list price for a month of each key and set of HSMs that the subject needs. */
   readonly monthlyUsd: Readonly<Record<string, number>>;
-  /** The facts of the first subject of the group, which is `judged`. */
+  /** The facts that the answers are derived from. They describe `judged`, the first subject of the group. */
   readonly facts: readonly Fact[];
-  /** The same once its keys are connected, unlocked or imported again. Absent if they are in use. */
+  /**
+   * The facts once the subject's keys are connected, unlocked or imported again. Absent if the keys are in
+   * use.
+   */
   readonly factsInUse?: readonly Fact[];
   readonly judged: Subject;
 }
@@ -156,16 +168,16 @@ export interface ReportCheckpoint {
 /** A theft of seal and data that the operator has reported. */
 export interface TheftReport {
   readonly reported: string;
-  /** Sentences about what no step can take back. */
+  /** Sentences about what stays exposed permanently. */
   readonly forEver: string;
-  /** Everything through which the thief reads new data, in the order in which to end it. */
+  /** Everything through which the thief can still read new data, in the order in which to fix it. */
   readonly remaining: readonly {
     /** Empty for the server itself. */
     readonly account: string;
     readonly kind: TheftItemKind;
     readonly name: string;
     readonly why: string;
-    /** A command starts in lower case, and work by hand is a sentence. */
+    /** The steps that fix it. A command starts in lower case, and a manual step is a sentence. */
     readonly steps: readonly string[];
   }[];
 }
@@ -184,9 +196,9 @@ export interface Report {
   readonly endpoint: string;
   /** Whether the report assumes that the host is switched off: server/custody/suppose/stopped-server.ts. */
   readonly stopped: boolean;
-  /** Reasons why the answers are less certain than they look. They belong before the answers. */
+  /** Reasons why the answers are less certain than they look. Show them before the answers. */
   readonly warnings: readonly string[];
-  /** It is in the last page of a report on everything. */
+  /** Present only on the last page of a full report, if a theft was reported. */
   readonly theft?: TheftReport;
   /** Sentences about the custodians' rules, and the ways around them. */
   readonly custodians: readonly string[];

@@ -1,4 +1,7 @@
-/** The JSON schema (draft 2020-12) of a report. */
+/**
+ * The JSON schema (draft 2020-12) of the custody report, as `lockholm custody report --json` prints it.
+ * report.ts documents the members.
+ */
 import Type from 'typebox';
 import { partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/lockholm.ts';
 import { factDefinitions, strictObject as object } from '../../../custody/facts-file.ts';

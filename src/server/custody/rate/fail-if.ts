@@ -1,6 +1,8 @@
 /**
- * The conditions of `--fail-if`: `PARTY LEVEL` (docs/audit/custody-report.md, "Check the answers in CI"). A
- * condition holds if the party's answer is that level or a worse one, or is not known.
+ * Parses and evaluates the conditions of `lockholm custody report --fail-if` (docs/audit/custody-report.md,
+ * "Check the answers in CI"). A condition has the form `PARTY LEVEL`, such as `US government for-now`. It
+ * holds for a key or bucket (a "subject") if that party's answer is the given level or a worse one, or is not
+ * known.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -89,7 +91,8 @@ function rate(subject: SubjectReport, at: string, party: string): Rating | Subje
 }
 
 /**
- * Rates a party that the subject's facts do not name. It has the access of `anybody` and of `any account`.
+ * Returns the answer for a party that the subject's facts do not name. It has the access of `anybody` and of
+ * `any account`.
  */
 function rateAbsent(subject: SubjectReport, at: string): Rating {
   const ladder = new Ladder(evidenceOf(subject, at), subject.judged);

@@ -1,7 +1,8 @@
 /**
- * Finds the actor that a question names: a party by its declared name, a kind of actor in plain words
- * (`hosting company`), or an authority by its law. If no party of that kind is declared but there may be one,
- * the answer supposes one.
+ * Resolves the name in a custody question to "actors": the people, companies or groups whose access is
+ * evaluated. The name can be a declared party, a role in plain words (`hosting company`), or a government
+ * (`US government`). If the question names a role that is not declared but may exist, such a party is
+ * assumed.
  */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
@@ -96,7 +97,7 @@ function otherActors(judged: Judged, who: string): Named {
   throw unknownActor(who, [...mainParties(judged), ...all]);
 }
 
-/** An actor that has only what anybody has. */
+/** Returns an actor that has only public access. */
 const outsider = (id: string): Actor => ({ id, kind: id, parties: [], isOperators: false });
 
 /**
@@ -142,7 +143,10 @@ const lawForms = [
   /^(?:(?<law>.+) )?(?<noun>\w+)$/,
 ];
 
-/** Extracts `us` from `us government`. Returns '' for any government, and undefined for other names. */
+/**
+ * Extracts the jurisdiction from a government's name: `us` from `us government`. Returns '' for any
+ * government, and undefined for other names.
+ */
 function lawIn(name: string): string | undefined {
   for (const form of lawForms) {
     const { noun = '', law = '' } = form.exec(name)?.groups ?? {};
@@ -151,7 +155,10 @@ function lawIn(name: string): string | undefined {
   return undefined;
 }
 
-/** An unknown law is refused, because a misspelled one must not yield "No". */
+/**
+ * Returns the governments that were asked about. Throws SubjectError for an unknown jurisdiction, because a
+ * misspelled one must not yield "No".
+ */
 function governments(judged: Judged, asked: string): Named {
   const law = asked === UNDECLARED_LAW ? asked : parseLaw(asked);
   if (law === undefined && asked !== '') throw new SubjectError(unknownLaw(asked));
@@ -167,9 +174,9 @@ interface Supposition {
 }
 
 /**
- * Assumes a hosting or backup provider, which most servers have, if none is declared. A provider that is
- * declared without its machine is linked to the machine too, because the answer would otherwise be a false
- * "no".
+ * Returns the facts that assume a hosting or backup provider, which most servers have, if none is declared. A
+ * provider that is declared without its machine is linked to the machine too, because the answer would
+ * otherwise be a false "No".
  */
 function supposition(
   kinds: readonly string[],

@@ -1,13 +1,18 @@
 /**
- * Places an actor on the ladder of custody/levels.ts. Two rules apply beyond its own verdicts:
+ * Turns the output of the custody rules into an answer level, from "Yes, permanently" to "No"
+ * (custody/levels.ts). It does so for one subject, such as a key or bucket, and any actor: a party (a person,
+ * company or role) or a group of parties. "You" means the data's owner.
  *
- * 1. A government is the parties under its law, without yours. Any government can order its own residents, so
- *    counting you would give the same "Yes" for every way to encrypt. If it needs an order to you, it gets
- *    "Only through you". A government that cannot order you keeps those of your people who are declared under
- *    its law, because it can order them without you.
- * 2. A "No" must hold while the data is in use. A disconnected key store keeps everybody out, but only until
- *    you need the data again. If reconnecting the key store or reimporting the key would change a "No",
- *    it becomes "Only through you".
+ * The level follows from the actor's verdicts on three questions: can it obtain the key material (M), use the
+ * key (U), or see plaintext (P)? Two further rules apply:
+ *
+ * - A government is evaluated without your own parties. Any government can compel its residents, so counting
+ *   you would give the same "Yes" for every encryption option. If a government needs to serve an order on
+ *   you, it gets "Only through you". A government that cannot compel you keeps those of your people who are
+ *   declared to be in its jurisdiction, because it can compel them without you.
+ * - A "No" must hold while the data is in use. A disconnected key store keeps all parties out, but only until
+ *   you need the data again. If reconnecting the key store or reimporting the key would change a "No", the
+ *   answer becomes "Only through you".
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -30,7 +35,7 @@ import { verdictsOf } from '../../../custody/table.ts';
 import type { RowReport } from '../model/report.ts';
 import { sameActorIn } from './main-parties.ts';
 
-/** The facts about a subject. */
+/** The facts about a subject, from which the custody rules derive who has access. */
 export interface Evidence {
   readonly facts: Facts;
   /** The facts once its keys are connected, unlocked or imported again. Absent if they are in use now. */
@@ -51,23 +56,28 @@ export const withFacts = (
   resumedBy,
 });
 
+/** An actor's answer level for one subject, with everything that is needed to explain it. */
 export interface Standing {
   readonly level: Level;
-  /** Your part, if the level rests on one of the two rules. */
+  /**
+   * The owner's involvement that the actor needs, if the level results from one of the two rules in the
+   * header.
+   */
   readonly through?: 'order' | Resumption;
-  /** The facts, the coalition and the verdicts that the level rests on. They depend on `through`. */
+  /** The evaluation, the actor and the verdicts that the level is based on. They depend on `through`. */
   readonly judged: Judged;
   readonly actor: Actor;
   readonly cells: RowReport['cells'];
   /** The question that decides the level, and the time from which its verdict holds. */
   readonly by: Question;
   readonly from: 'now' | 'nextStart';
-  /** The ways to which the actor contributes and that need others. */
+  /** The means of access to which the actor contributes, and for which it needs help. */
   readonly ways: readonly Way[];
-  /** Whether one of the two rules gives the actor a way besides `ways`. */
+  /** Whether the actor also has access through the owner, by one of the two rules in the header. */
   readonly isAlsoThroughYou?: boolean;
 }
 
+/** Evaluates the facts about one subject, and returns the standing of any actor. */
 export class Ladder {
   readonly judged: Judged;
   readonly #verdicts: ReturnType<typeof verdictsOf>;
@@ -76,7 +86,7 @@ export class Ladder {
   readonly #cells = new Map<string, RowReport['cells']>();
   #inUse: Ladder | undefined;
 
-  /** Evaluates the facts. Throws TooManyWays, and so may `place`. */
+  /** Evaluates the facts. Throws TooManyWays if they are too complex, and so may `place`. */
   constructor({ facts, factsInUse, resumedBy = 'reconnect' }: Evidence, subject: Subject) {
     this.judged = judge(facts, subject);
     this.#verdicts = verdictsOf(this.judged);
@@ -84,7 +94,9 @@ export class Ladder {
     this.#resumedBy = resumedBy;
   }
 
-  /** Returns the standing of an actor under both rules. `only` selects one question. */
+  /**
+   * Returns the standing of an actor, with both rules from the header applied. `only` selects one question.
+   */
   place(actor: Actor, only?: Question): Standing {
     const own = this.own(this.withoutYours(actor), only);
     if (!isSafe(own.level)) return own;
@@ -103,21 +115,23 @@ export class Ladder {
       : own;
   }
 
-  /** Returns the actor that is the most able, with its standing. `actors` MUST NOT be empty. */
+  /** Returns the actor with the most access, and its standing. `actors` MUST NOT be empty. */
   placeWorst(actors: readonly Actor[]): { readonly actor: Actor; readonly standing: Standing } {
     return actors
       .map((actor) => ({ actor, standing: this.place(actor) }))
       .reduce((a, b) => (compareLevels(b.standing.level, a.standing.level) < 0 ? b : a));
   }
 
-  /** Returns the standing that the actor's six verdicts give, without the two rules. */
+  /**
+   * Returns the standing that follows from the actor's verdicts alone, without the two rules in the header.
+   */
   own(actor: Actor, only?: Question): Standing {
     const cells = this.cellsOf(actor);
     const level = only ? levelOfVerdict(only, cells[only]) : levelOf(cells);
     const deciding = (only ? [only] : questions).filter(
       (each) => levelOfVerdict(each, cells[each]) === level,
     );
-    // An actor with the material can also use the key, so the ways to use it include those to the material.
+    // Prefer U, because the ways to use a key include all ways to obtain its material.
     const by = level === 'only-through' && deciding.includes('U') ? 'U' : (deciding[0] ?? 'M');
     const { fromNextStart: _, ...now } = cells[by];
     const ways = deciding
@@ -136,9 +150,9 @@ export class Ladder {
   }
 
   /**
-   * Returns a government without your parties. If it cannot order you, it keeps those who are declared to be
-   * under its law, such as a contractor abroad, and those of whom neither law nor role is known. Any other
-   * actor is returned as it is.
+   * Returns a government without the owner's parties. If it cannot compel the owner, it keeps those who are
+   * declared to be in its jurisdiction, such as a contractor abroad, and those whose role is unknown. Any
+   * other actor is returned unchanged.
    */
   withoutYours(actor: Actor): Actor {
     const { kind, owner } = this.judged.parties;
@@ -160,7 +174,8 @@ export class Ladder {
 }
 
 /**
- * Returns the path that shows a standing. For "No" it is the path of other parties, and there may be none.
+ * Returns the access path that explains a standing. For "No", it is the path of other parties, and there may
+ * be none.
  */
 export function pathOf({ judged, actor, by, from }: Standing): Path | undefined {
   const paths = explain(judged, actor, by, from);

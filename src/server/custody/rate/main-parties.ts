@@ -1,7 +1,9 @@
 /**
- * The five kinds of party that are shown by default: the provider, governments, an intruder, a thief, and
- * strangers. Every party that is not yours belongs to at least one of them, so the default view hides no
- * reader. The members of each act together.
+ * Defines the five groups that the custody report shows by default: the provider, governments, an attacker
+ * with root (`intruder`), an attacker with a stolen server (`thief`), and external principals (`strangers`).
+ *
+ * Every party (a person, company or role) that does not belong to the data's owner is in at least one group,
+ * so the default view hides no reader. Each group is evaluated as one "actor", whose members act together.
  */
 
 import type { PartyGroup } from '../../../base/aws/shapes/lockholm.ts';
@@ -26,7 +28,10 @@ import { declaredLaws } from '../../../custody/rules/authority.ts';
 import { UNKNOWN_PARTY } from '../../../custody/rules/unknown.ts';
 import { actorWords, partyWords, UNDECLARED_AUTHORITY } from '../words/party-names.ts';
 
-/** These groups are one actor each, whose id is the name of the group. */
+/**
+ * The groups that are one actor each, whose ID is the group's name. Governments have one actor per
+ * jurisdiction.
+ */
 export const jointGroups = ['provider', 'intruder', 'thief', 'strangers'] as const satisfies PartyGroup[];
 export type JointGroup = (typeof jointGroups)[number];
 
@@ -58,7 +63,8 @@ export const jointActor = (judged: Judged, group: JointGroup): Actor => ({
 export function mainParties(judged: Judged): readonly Actor[] {
   const laws = declaredLaws(judged.world);
   const other = governmentUnder(judged, UNDECLARED_LAW);
-  // With a single law, the answer for all other governments is the one that people look for.
+  // With fewer than two jurisdictions, always show "any other government", because readers look for that
+  // answer.
   const hasOther =
     laws.length < 2 || other.parties.some((party) => groupOfParty(judged, party) !== 'strangers');
   const isHome = ({ parties }: Actor) => parties.some((party) => judged.parties.kind(party) === TENANT);
@@ -90,13 +96,13 @@ function xksCallers(judged: Judged): readonly Actor[] {
     : [];
 }
 
-/** Returns the actor as it is under other facts, such as those after a remedy. */
+/** Returns the corresponding actor in another evaluation, such as the one after a simulated change. */
 export function sameActorIn(judged: Judged, actor: Actor): Actor {
   const law = lawOfGovernment(actor.id);
   if (law !== undefined) return governmentUnder(judged, law);
   const group = jointGroups.find((each) => each === actor.kind);
   if (group !== undefined) return jointActor(judged, group);
-  // An account that lost its last path is no longer a party, and has what anybody has.
+  // An account that lost its last access path is no longer a party, and has only public access.
   const parties = judged.everybody.filter((party) => party === ANYBODY || party === 'any account');
   return actorsOf(judged).find(({ id }) => id === actor.id) ?? { ...actor, parties };
 }

@@ -1,5 +1,7 @@
 /**
- * The short form of an answer, for a cell of a table: the level in words, and a second line that says how.
+ * Builds the short form of a custody answer for a table cell: the level in words, such as "Yes, until
+ * revoked", and a second line that says how, such as "can use the key". The input is a `Standing` from
+ * ladder.ts: the evaluated access of one actor (a person, company or group).
  */
 
 import { type Actor, actorsOf } from '../../../custody/actors.ts';
@@ -29,7 +31,7 @@ export const rateParty = (ladder: Ladder, actor: Actor, isMain: boolean): RatedP
   ...ratingOf(ladder.place(actor)),
 });
 
-/** Rates the main parties in their order, and then all others with the most able first. */
+/** Rates the main parties in their fixed order, and then all others, with the most access first. */
 export function rateEverybody(ladder: Ladder): readonly RatedParty[] {
   const main = mainParties(ladder.judged);
   const others = actorsOf(ladder.judged).filter(({ id }) => !main.some((actor) => actor.id === id));
@@ -63,7 +65,7 @@ export const isThroughKeyHost = ({ level, judged, actor }: Standing): boolean =>
   level === 'for-now' &&
   coversAny(judged.classes.of(actor.parties), judged.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);
 
-/** Whether the actor has a way of its own that no log records. */
+/** Whether the actor can get access alone in a way that no log records. */
 export const isUnseen = ({ cells }: Standing): boolean =>
   questions
     .flatMap((question) => [cells[question], cells[question].fromNextStart])
@@ -78,7 +80,10 @@ export const hasCiphertext = ({ judged, actor }: Standing): boolean =>
 /** A longer list of helpers would not fit into a cell. */
 const MAX_WHOM_LENGTH = 48;
 
-/** Names the parties that are needed. It is `you` only if every way needs you. */
+/**
+ * Returns whose help the actor needs, to follow "Only through". It is `you` only if every way needs the
+ * owner.
+ */
 export function whomWords(standing: Standing): string {
   const { level, through, ways, judged, actor, isAlsoThroughYou } = standing;
   if (level !== 'only-through' || through !== undefined) return 'you';
@@ -102,7 +107,8 @@ function helpersOf({ judged, actor }: Standing, { needs, approvals }: Way): read
   const count = needs.reduce((sum, need) => sum + need.count, 0);
   if (approvals || needs.every(({ of }) => of.every((party) => signers.includes(party))))
     return [count === 1 ? 'a custodian' : `${count} custodians`];
-  // For an outsider, name the provider as a whole. For one of the provider's own people, name the colleague.
+  // For an external actor, name the provider as a whole. For one of the provider's own people, name the
+  // colleague.
   const isOutside = groupOfActor(judged, actor) !== 'provider';
   return needs.map(({ count: some, of }) => {
     const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyWords(party))));

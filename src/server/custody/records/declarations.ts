@@ -1,7 +1,9 @@
 /**
- * The history of declarations: rows of table `declaration`, keyed by time. A row is added whenever the
- * declarations, the suppliers of issuers' keys, the server's user or its host have changed. Rows are never
- * deleted, because past exposure depends on who had access at the time.
+ * Stores the history of declarations: the operator's statements for the custody report about things that the
+ * server cannot observe, such as who administers a machine.
+ *
+ * A row is added whenever the declarations, the suppliers of issuers' keys, the server's user or its host
+ * have changed. Rows are never deleted, because the report must show who could have copied a key in the past.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -11,7 +13,10 @@ import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts'
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
 
-/** A fact about the outside world, as the settings declare it. */
+/**
+ * One declared fact, as the configuration states it. custody/facts.ts lists the kinds of fact and their
+ * fields.
+ */
 export interface Declared {
   readonly fact: string;
   readonly about: Readonly<Record<string, string>>;
@@ -34,10 +39,10 @@ export const suppliedIssuersOf = (files: readonly IssuerFile[]): readonly Suppli
     ...(suppliedBy !== undefined && { suppliedBy }),
   }));
 
-/** The parties that were declared at a given time. */
+/** Everything that was declared at one time. */
 export interface Declaration {
   readonly facts: readonly Declared[];
-  /** The items of `web-identity-keys` that were in force. A row lacks it if there were none. */
+  /** The items of `web-identity-keys` that were in force. Absent if there were none. */
   readonly issuers?: readonly SuppliedIssuer[];
   /** Where the server ran, and as which user of the operating system. */
   readonly host: string;
@@ -47,11 +52,11 @@ export interface Declaration {
 export interface DeclaredSince extends Declaration {
   /** Milliseconds since the epoch. */
   readonly from: number;
-  /** The id of the journal entry that records the change. */
+  /** The id of the audit log entry that records the change. */
   readonly event: string;
 }
 
-/** Declarations for the custody report, by time: `<time>`. */
+/** The table of declarations. A row's ID is its `from` time, padded with zeros. */
 export const declarationTable = defineTable<DeclaredSince>({
   name: 'declaration',
   sinceSchema: 9,
@@ -65,7 +70,7 @@ export const declarationTable = defineTable<DeclaredSince>({
 });
 
 /**
- * Returns the journal entries whose rows are missing. The server never deletes these rows, so the store was
+ * Returns the audit log entries whose rows are missing. The server never deletes these rows, so the store was
  * edited or rolled back, and the parties of that time are unknown.
  */
 export function missingDeclarations(

@@ -1,5 +1,7 @@
 /**
- * The runs of `lockholm admin storage erase`. After an erasure, the database has no row under an earlier key.
+ * Records the runs of `lockholm admin storage erase`, which removes deleted rows from the database's files.
+ * The custody report uses these records to determine until when an object's version under an earlier key
+ * could have been copied into a backup.
  */
 
 import { hash } from 'node:crypto';
@@ -16,7 +18,7 @@ import {
   UNKNOWN_MATERIAL,
 } from '../../services/s3/index.ts';
 
-/** Times are milliseconds since the epoch. */
+/** One run. Times are milliseconds since the epoch. */
 export interface Erasure {
   readonly began: number;
   readonly ended: number;
@@ -28,10 +30,13 @@ export interface Erasure {
 
 const erasureTable = settingTable.as<{ readonly runs: readonly Erasure[] }>();
 const ROW = 'object-erasures';
-/** Dropping an old run is safe: a later run is used in its place, so more backups count. */
+/**
+ * The number of runs to keep. Dropping an old run is safe: a later run is used in its place, so more backups
+ * count.
+ */
 const MAX_RUNS = 8;
 
-/** A collision only makes an earlier key count for longer. */
+/** Returns a short digest. A collision is safe, because it only makes an earlier key count for longer. */
 const digestOf = (bucket: string, material: string): string =>
   hash('sha256', `${bucket} ${material}`, 'base64').slice(0, 8);
 

@@ -1,7 +1,8 @@
 /**
- * Every secret that a server stores or derives (docs/internals/decisions/custody-inventory.md). The records
- * are exhaustive, so a new kind of token, row secret, domain state key or derived key does not compile until
- * it has an entry.
+ * Classifies every secret that a server stores or derives, so that the custody report cannot overlook one
+ * (docs/internals/decisions/custody-inventory.md). Each secret is either tracked by the report, covered by
+ * another secret, or harmless for a stated reason. The tables are exhaustive, so a new kind of token, row
+ * secret, domain state key or derived key does not compile until it has an entry.
  */
 
 import type { KdfPurpose } from '../../../base/crypto/kdf.ts';
@@ -11,14 +12,14 @@ import type { RowSecret } from '../../platform/database/table.ts';
 
 interface Tracked {
   readonly openedBy: 'seal' | 'domain-key';
-  /** The process that has it in clear. */
+  /** The process that has the secret in plaintext. */
   readonly inMemoryOf: string;
   readonly gives: string;
   /** The action that makes a stolen copy useless. */
   readonly endedBy: string;
 }
 
-/** The secrets in the database and its backups. collect/secrets/secrets.ts generates their facts. */
+/** The secrets in the database and its backups. ../collect/secrets/secrets.ts generates their facts. */
 export const trackedSecrets = {
   'domain-key': {
     openedBy: 'seal',
@@ -54,10 +55,11 @@ export const trackedSecrets = {
 export type TrackedKind = keyof typeof trackedSecrets;
 
 /**
- * The classification of a secret. A name refers to another secret that covers it: only the holders of that
- * secret can obtain this one, and they gain nothing more from it. collect/machines/machine.ts has the facts
- * of the seal, collect/machines/key-hosts.ts those of a pre-shared key, and collect/hsms/hsm.ts those of
- * an HSM's storage key and unlock code.
+ * The classification of a secret. A string names the secret that covers it: only the holders of that secret
+ * can obtain this one, and they gain nothing more from it.
+ *
+ * collect/machines/machine.ts has the facts of the seal, collect/machines/key-hosts.ts those of a pre-shared
+ * key, and collect/hsms/hsm.ts those of an HSM's storage key and unlock code.
  */
 type Entry =
   | TrackedKind
@@ -77,7 +79,7 @@ const tlsAuthority = {
 };
 const noSecret = { harmless: 'It has no secret.' };
 
-/** Covers every kind of token, and the member `secret` of every table. */
+/** The classification of every kind of token, and of the member `secret` of every table. */
 export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
   'key-material': 'key-material',
   's3-root': 'key-material',
@@ -87,7 +89,7 @@ export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
   'domain-state': 'seal',
   'bucket-key': noContent,
   'tls-authority': tlsAuthority,
-  // collect/copies/earlier-keys.ts covers the materials that it was under before.
+  // collect/copies/earlier-keys.ts covers the materials that a data key was wrapped under before.
   'data-key': 'key-material',
 };
 
@@ -95,7 +97,7 @@ export const domainSecrets: Readonly<Record<DomainSecret, Entry>> = {
   keys: 'domain-key',
   current: 'domain-key',
   sessionKeys: 'session-key',
-  // Forging a row needs access to the database, and with that access the seal opens everything anyway. The
+  // Forging a row needs access to the database, and with that access the seal decrypts everything anyway. The
   // row key and the seal are replaced together.
   rowKey: 'seal',
   formerRowKey: 'seal',
@@ -139,8 +141,8 @@ export const derivedKeys: Readonly<Record<KdfPurpose, Entry>> = {
 };
 
 /**
- * Maps file paths to the secret that they contain or that opens them. `rows` stands for all of `rowSecrets`.
- * A test compares these lists with real folders.
+ * Maps file paths to the secret that they contain or that decrypts them. `rows` stands for all of
+ * `rowSecrets`. A test compares these lists with real folders.
  */
 type Files = readonly (readonly [path: RegExp, has: Entry | 'rows'])[];
 

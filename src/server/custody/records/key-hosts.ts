@@ -1,11 +1,11 @@
 /**
- * The history of a server's key hosts: the row `setting/key-hosts`. A server that has never had one has no
- * row.
+ * Records the history of a server's key hosts in the row `setting/key-hosts`. A key host is a separate
+ * machine that holds the seal and the root key. A server that has never had one has no row.
  *
- * The present settings are not enough for the report. A machine that once had the root key may have kept it,
- * so a key host protects only material that was created under a root key which no server has seen. The seal
- * says where its root key was created, but not that a server has opened it since. So each start adds what it
- * observes to this row.
+ * The current configuration is not enough for the custody report. A machine that once had the root key may
+ * have kept it, so a key host protects only material that was created under a root key which no server has
+ * seen. The seal records where its root key was created, but not whether a server has unsealed it since. So
+ * each start adds what it observes to this row.
  *
  * For example, a seal of generation 1 is moved to a key host. The next start records 1 as `lastOnServer`. The
  * first start after a rotation has generation 2, and records the time of that rotation as `since`. If the
@@ -19,7 +19,7 @@ import { settingTable } from '../../platform/database/table.ts';
 import type { RegisteredMachine } from '../../platform/machines/register.ts';
 import { declarationsIn } from './declarations.ts';
 
-/** Times are milliseconds since the epoch. */
+/** A current or former key host. Times are milliseconds since the epoch. */
 export interface KeyHost {
   /** The host in the setting `key-host`. Declarations use this name. */
   readonly host: string;
@@ -29,7 +29,7 @@ export interface KeyHost {
   readonly admitted?: number;
   /** When the last root key that it has had was replaced. Absent while it has the present one. */
   readonly until?: number;
-  /** Whether its pre-shared key is one that a reported thief may have. */
+  /** Whether its pre-shared key may have been taken in a reported theft. */
   readonly isKeyStolen?: boolean;
 }
 
@@ -40,7 +40,7 @@ export interface KeyHosts {
   readonly since?: number;
 }
 
-/** The facts about the seal that a front can observe. */
+/** What the API process can observe about the seal. */
 export interface SealObservation {
   readonly generation: number;
   /** When the rotation to this generation began or, if that is not known, any later time. */
@@ -78,7 +78,10 @@ interface KeyHostsRow {
 const keyHostsTable = settingTable.as<KeyHostsRow>();
 const ROW_ID = 'key-hosts';
 
-/** A front MUST call this before it serves, and before it records its declarations. Rejects on a conflict. */
+/**
+ * Adds an observation to the history. The API process MUST call this before it serves, and before it records
+ * its declarations. Rejects on a write conflict.
+ */
 export async function recordKeyHosts(rows: Rows, observed: SealObservation): Promise<void> {
   const stored = await rows.get(keyHostsTable, ROW_ID);
   const row = await withObservation(rows, stored?.value, observed, await getTheft(rows));
@@ -86,7 +89,9 @@ export async function recordKeyHosts(rows: Rows, observed: SealObservation): Pro
     await rows.commit(keyHostsTable.upsert(ROW_ID, stored, row));
 }
 
-/** Returns the history including what the front sees now, or undefined if there has never been a key host. */
+/**
+ * Returns the history, including the current observation, or undefined if there has never been a key host.
+ */
 export async function readKeyHosts(rows: Rows, observed: SealObservation): Promise<KeyHosts | undefined> {
   const theft = await getTheft(rows);
   const row = await withObservation(rows, (await rows.get(keyHostsTable, ROW_ID))?.value, observed, theft);
@@ -98,7 +103,7 @@ export async function readKeyHosts(rows: Rows, observed: SealObservation): Promi
   return { all, ...(row.since !== undefined && { since: row.since }) };
 }
 
-/** Returns the key hosts for the register. A key host states no id, so its name identifies it. */
+/** Returns the key hosts for the register of machines. A key host has no ID, so its name identifies it. */
 export const registeredKeyHosts = (keyHosts: KeyHosts | undefined): readonly RegisteredMachine[] =>
   (keyHosts?.all ?? []).map(({ host, admitted = null, until }) => ({
     kind: 'key-host',
@@ -130,7 +135,10 @@ async function withObservation(
   };
 }
 
-/** If the data has been served before, that was without a key host, because there would be a row. */
+/**
+ * Returns the initial row. If the server has run before, it did so without a key host, and has had the root
+ * key.
+ */
 async function firstRow(rows: Rows, generation: number): Promise<KeyHostsRow> {
   const isNew = (await declarationsIn(rows)).length === 0;
   return {
@@ -143,9 +151,9 @@ async function firstRow(rows: Rows, generation: number): Promise<KeyHostsRow> {
 type HostsAndKeys = Pick<KeyHostsRow, 'hosts' | 'stolenKeys'>;
 
 /**
- * The time of a theft is not known, so the first pre-shared key that is seen after its report counts as
- * stolen. A key host that first appears after the theft's rotation has no part in that theft, unless it
- * reuses a key.
+ * Adds the observed key host to the history. The time of a theft is not known, so the first pre-shared key
+ * that is seen after its report counts as stolen. A key host that first appears after the rotation that
+ * followed the theft is not affected, unless it reuses a stolen key.
  */
 function withOwnHost(
   { hosts, stolenKeys }: HostsAndKeys,

@@ -1,9 +1,12 @@
 /**
- * Derives the pulled copy from the history of declarations: docs/internals/decisions/pulled-copy.md.
+ * Determines who holds the off-site backup (the "pulled copy"), and how far back it goes, for the custody
+ * report. The source is the history of the operator's declarations: see
+ * docs/internals/decisions/pulled-copy.md.
  *
- * The server cannot see the machine that pulls, and that machine removes no run while its pulls fail. So time
- * alone never ends the copy, and neither does a declaration that has left the settings. Only the operator's
- * word does: that its oldest states are gone (`pruned`), or that all of it is (`place` with `until`).
+ * The server cannot see the machine that pulls the backup, and that machine deletes no old runs while its
+ * pulls fail. So the copy never expires with time alone, nor when its declaration is removed from the
+ * configuration. The operator must declare that its oldest data is gone (`pruned`), or that all of it is
+ * (`place` with `until`).
  */
 
 import { backupName, PULLED_COPY } from '../../../custody/names.ts';
@@ -18,23 +21,26 @@ export interface PulledCopy {
   readonly erasedBy?: DeclaredSince;
 }
 
-/** Returns the fields of the facts of one kind that are about the pulled copy. */
+/** Returns the fields of the facts of one kind that are about the off-site backup. */
 const fieldsOf = (facts: readonly Declared[], name: string): readonly Declared['about'][] =>
   facts
     .filter(({ fact, about }) => fact === name && about.place === backupName(PULLED_COPY))
     .map(({ about }) => about);
 
-/** Returns the parties that these facts name as holders of the pulled copy. */
+/** Returns the parties that these facts name as holders of the off-site backup. */
 export const holdersIn = (facts: readonly Declared[]): readonly string[] =>
   fieldsOf(facts, 'reader').flatMap(({ party }) => party ?? []);
 
-/** `history` is oldest first. Returns undefined if no holder was ever declared. */
+/**
+ * Returns the state of the off-site backup, or undefined if no holder was ever declared. `history` is oldest
+ * first.
+ */
 export function findPulledCopy(history: readonly DeclaredSince[]): PulledCopy | undefined {
   const present = history.at(-1);
   if (present === undefined || history.every(({ facts }) => holdersIn(facts).length === 0)) return undefined;
   const timesIn = ({ facts }: DeclaredSince, name: string) =>
     fieldsOf(facts, name).map(({ until = '' }) => Date.parse(until));
-  // A time that was still to come when it was first declared is a plan, and proves nothing.
+  // Ignore a time that was in the future when it was first declared. That is a plan, and proves nothing.
   const pastTimes = (name: string) =>
     timesIn(present, name).filter((time) => {
       const first = history[history.findLastIndex((each) => !timesIn(each, name).includes(time)) + 1];

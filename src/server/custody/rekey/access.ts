@@ -1,9 +1,12 @@
 /**
- * Compares what a principal can do with a bucket's objects under two keys.
+ * Compares what a principal can do with a bucket's objects under two keys, to preview `lockholm key rekey`,
+ * which re-encrypts the objects.
  *
- * Policies are evaluated as the custody report does, but for the calls that S3 makes to KMS. A principal
- * loses a use if it has all the permissions for it under the old key, and under the new key lacks one or has
- * it on other conditions. Session policies, and the policies of other accounts, cannot be seen.
+ * Policies are evaluated as in the custody report (../collect/callers/steps.ts), but for the calls that S3
+ * makes to KMS. A "gate" is a key or bucket with its policies. A "use" is reading, writing, or writing in
+ * parts. A principal loses a use if it has all the permissions for it under the old key, and under the new
+ * key lacks one or has it on other conditions. Session policies, and the policies of other accounts, cannot
+ * be seen.
  */
 
 import type { ConditionValues } from '../../../base/aws/call.ts';
@@ -18,7 +21,7 @@ import { type GatePolicy, type PrincipalNode, Steps } from '../collect/callers/s
 export const KEY_CONDITION = 's3:x-amz-server-side-encryption-aws-kms-key-id';
 export const CONTEXT_CONDITION = 'kms:EncryptionContext:aws:s3:arn';
 
-/** The objects that a rekey moves. */
+/** The objects to re-encrypt. */
 export interface Scope {
   readonly bucket: StoredBucket;
   readonly prefix: string;
@@ -28,16 +31,19 @@ export interface Scope {
   readonly affectsWriters: boolean;
 }
 
-/** The key that protects objects: a KMS key, or the S3 root. */
+/** The key that protects objects: a KMS key, or the SSE-S3 root key. */
 export interface Protection {
-  /** Absent for the S3 root. */
+  /** Absent for SSE-S3. */
   readonly arn?: string;
   readonly aliases: readonly string[];
-  /** Absent for the S3 root and another account's key, which all users of the bucket are taken to have. */
+  /**
+   * Absent for SSE-S3 and for another account's key. All users of the bucket are assumed to be able to use
+   * those.
+   */
   readonly gate?: Gate;
 }
 
-/** The policies that decide about the objects, apart from a principal's own. */
+/** The bucket and the key whose policies apply to the objects, in addition to a principal's own policies. */
 export interface Setting {
   readonly bucket: Gate;
   readonly key: Protection;
@@ -59,7 +65,7 @@ const ACTIONS = [...new Set(Object.values(needs).flat())];
 export const usesOf = (access: Access): readonly BucketUse[] =>
   USES.filter((use) => needs[use].every((action) => access.has(action)));
 
-/** Returns the actions of KMS behind all that a principal can do. */
+/** Returns the KMS actions that a principal's uses of the bucket need. */
 export const keyActionsOf = (access: Access): readonly Action[] =>
   usesOf(access)
     .flatMap((use) => needs[use])
@@ -86,6 +92,7 @@ class StepsWithoutDeny extends Steps {
   }
 }
 
+/** Evaluates which S3 and KMS actions a principal may perform on the objects in a scope. */
 export class AccessCheck {
   readonly #steps = new Steps([]);
   readonly #stepsWithoutDeny = new StepsWithoutDeny([]);
@@ -95,7 +102,10 @@ export class AccessCheck {
     this.#scope = scope;
   }
 
-  /** `isNew` means that uploads get the key as the bucket's default, and so not by an alias. */
+  /**
+   * Returns what a principal may do. `isNew` means that uploads get the key as the bucket's default, and so
+   * not by an alias.
+   */
   accessOf(node: PrincipalNode, { bucket, key }: Setting, isNew: boolean): Access {
     const callers = this.#callersOf(node);
     const access = new Map<Action, readonly string[]>();
@@ -164,7 +174,10 @@ export class AccessCheck {
     };
   }
 
-  /** Returns the ARN of one object, if a test of the encryption context has the same result for all. */
+  /**
+   * Returns a representative object ARN for a condition on the encryption context, or undefined if the
+   * condition's result could differ between objects.
+   */
   #typicalContext({ key, values }: Condition): string | undefined {
     if (key.toLowerCase() !== CONTEXT_CONDITION.toLowerCase()) return undefined;
     const { bucket, prefix, isExact } = this.#scope;

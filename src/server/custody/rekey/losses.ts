@@ -1,10 +1,11 @@
 /**
- * Finds who loses access in a rekey, and the commands that prevent it.
+ * Finds which principals would lose access if a bucket were re-encrypted under another key
+ * (`lockholm key rekey`), and builds the commands that prevent that.
  *
  * Each candidate change is evaluated before it is proposed, because an Allow does not help against a Deny, a
  * permissions boundary, or a key policy that ignores IAM. A new statement allows the new key only through S3
- * and for this bucket. It is not proposed for a principal whose access had other conditions, which it would
- * drop.
+ * and for this bucket. It is not proposed for a principal whose access had other conditions, because it would
+ * drop them.
  */
 
 import type { AccessLoss } from '../../../base/aws/shapes/lockholm.ts';
@@ -30,7 +31,9 @@ import { addStatements, admitKey, type KeyChange } from './policy-edits.ts';
 
 export interface Move {
   readonly scope: Scope;
-  /** In its policy, and in those of the keys, principals are named by their ARNs. */
+  /**
+   * The bucket with its policy. In this policy and in the key policies, principals are named by their ARNs.
+   */
   readonly bucket: Gate;
   readonly from: readonly Protection[];
   readonly to: Required<Protection> & { readonly isManaged: boolean };
@@ -39,7 +42,7 @@ export interface Move {
 /** A new inline policy, a statement in the new key's policy, or the new key's ARN in existing policies. */
 type Change = 'inline' | 'key policy' | 'existing';
 
-/** The smallest come first. The policy of the bucket is changed in any case. */
+/** The combinations of changes to try, smallest first. The bucket policy is changed in any case. */
 const CANDIDATES: readonly (readonly Change[])[] = [
   [],
   ['inline'],
@@ -54,11 +57,12 @@ interface Remedy {
   readonly keyStatements: readonly object[];
 }
 
+/** Checks the principals of one planned re-encryption. */
 export class Losses {
   readonly #move: Move;
   readonly #check: AccessCheck;
   readonly #keys: KeyChange;
-  /** The bucket's policy with both keys, if it admits only an old one. */
+  /** The bucket policy with both keys allowed, if it currently allows only an old one. */
   readonly #widened: string | undefined;
 
   constructor(move: Move) {
@@ -146,7 +150,9 @@ export class Losses {
     };
   }
 
-  /** Returns the principal as it would be after the changes, and what makes them. */
+  /**
+   * Returns the principal as it would be after the changes, with the commands and statements that make them.
+   */
   #apply(changes: readonly Change[], node: PrincipalNode, statement: object) {
     const commands: string[] = [];
     const put = (text: string, name: string): CompiledPolicy => {
@@ -185,7 +191,10 @@ export class Losses {
 
 const idOf = (keyArn: string): string => keyArn.slice(keyArn.lastIndexOf('/') + 1);
 
-/** `name` is the ARN of a managed policy, or `NAME of role/ROLE` for an inline one. */
+/**
+ * Returns the command that stores a policy. `name` is the ARN of a managed policy, or `NAME of role/ROLE` for
+ * an inline one.
+ */
 function putPolicyCommand(name: string, text: string): string {
   const [, policy = '', kind, owner = ''] = /^(\S+) of (user|group|role)\/(\S+)$/.exec(name) ?? [];
   if (kind === undefined)

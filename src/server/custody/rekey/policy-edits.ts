@@ -1,4 +1,7 @@
-/** Edits the text of stored policies, which are valid JSON, so that they admit another key. */
+/**
+ * Edits policy documents so that they allow a new KMS key wherever they allow an old one. The preview of
+ * `lockholm key rekey` proposes these edits. The input is a stored policy, and so is valid JSON.
+ */
 
 import { KEY_CONDITION } from './access.ts';
 
@@ -22,8 +25,8 @@ export interface KeyChange {
 }
 
 /**
- * Writes the new key wherever the policy admits an old one: beside it, or instead. A statement that bans an
- * old key stays as it is. Returns undefined if nothing changes.
+ * Returns the policy with the new key added beside, or put instead of, each old key that it allows. A
+ * statement that forbids an old key is unchanged. Returns undefined if nothing changes.
  */
 export function admitKey(
   text: string,

@@ -1,4 +1,8 @@
-/** Answers what moving a bucket's objects to another key would change (docs/internals/decisions/rekey.md). */
+/**
+ * Implements PreviewRekey, which shows what re-encrypting a bucket's objects under another key would change:
+ * which principals would lose access, and whose custody answers would get worse. See
+ * docs/internals/decisions/rekey.md.
+ */
 
 import type { PreviewRekeyRequest, PreviewRekeyResponse } from '../../../base/aws/shapes/lockholm.ts';
 import {
@@ -40,20 +44,29 @@ import type { Protection, Scope } from './access.ts';
 import { Losses, type Move } from './losses.ts';
 import { type KeyInUse, worseAnswers } from './worse-answers.ts';
 
-/** Each old key costs an evaluation of all principals, and one of the custody rules. */
+/**
+ * The most keys that the objects may be under. Each costs an evaluation of all principals and of the custody
+ * rules.
+ */
 const MAX_OLD_KEYS = 20;
 
 /** Replaces the unique ids in a policy by ARNs, as the calls that return a policy do. */
 export type ShowPolicy = (stored: string) => Promise<string>;
 
-/** `name` is undefined for the S3 root, and `history` for a key of another account. */
+/**
+ * A key that objects are under now. `name` is undefined for SSE-S3, and `history` for a key of another
+ * account.
+ */
 interface OldKey {
   readonly name: KeyName | undefined;
   readonly history: KeyHistory | undefined;
   readonly materials: readonly string[];
 }
 
-/** `sources` MUST be the view of one account. Rejects with SubjectError if it lacks the bucket or the key. */
+/**
+ * Returns the preview. `sources` MUST be the view of one account. Rejects with SubjectError if that account
+ * lacks the bucket or the key.
+ */
 export async function previewRekey(
   sources: ReporterParts,
   show: ShowPolicy,
@@ -91,7 +104,10 @@ export async function previewRekey(
   };
 }
 
-/** The restored copy from which objects are retrieved reaches no key store. */
+/**
+ * Returns the advice to turn on versioning. Deleted objects are retrieved from a restored copy of the server,
+ * which cannot reach key stores.
+ */
 const versioningAdvice = (bucket: string): string =>
   'A deleted object under a key store cannot be retrieved from the backup. Turn on versioning: ' +
   `aws s3api put-bucket-versioning --bucket ${bucket} --versioning-configuration Status=Enabled`;
@@ -152,7 +168,7 @@ async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promis
     encryption.algorithm === 'AES256'
       ? await s3RootHistory(rows, account)
       : await findKey(rows, bucket, encryption.key ?? 'alias/aws/s3').catch(ignoreUnknown);
-  // A default that cannot be found counts as the S3 root, which every user of the bucket can use.
+  // A default key that cannot be found counts as SSE-S3, which every user of the bucket can use.
   const name = history?.name;
   if (byKey.has(name && keyArn(name, name.id))) return old;
   return [...old, { name, history, materials: history ? withNewestMaterial(history).materials : [] }];
@@ -180,7 +196,10 @@ const withArns = async (gate: Gate, show: ShowPolicy): Promise<Gate> => ({
   policy: gate.policy && (await show(gate.policy)),
 });
 
-/** Returns the account's users, roles and root, the other accounts that a policy mentions, and anybody. */
+/**
+ * Returns the account's users, roles and root, the other accounts that a policy mentions, and the anonymous
+ * caller.
+ */
 async function principalsOf(rows: Rows, { bucket, from }: Move): Promise<readonly PrincipalNode[]> {
   const { account } = bucket;
   const permissions = new CallerPermissions(rows);

@@ -1,4 +1,8 @@
-/** Compares the custody answers for the same content under two keys. */
+/**
+ * Finds the parties, such as the provider or a government, that would gain access if a bucket were
+ * re-encrypted under another key. It compares the custody answers for the same content under the old and the
+ * new key.
+ */
 
 import type { WorseAnswer } from '../../../base/aws/shapes/lockholm.ts';
 import { actorsOf } from '../../../custody/actors.ts';

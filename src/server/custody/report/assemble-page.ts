@@ -1,4 +1,7 @@
-/** Completes a page of the report with the parts that concern the whole server. */
+/**
+ * Completes a page of the custody report with the parts that concern the whole server: the state of the audit
+ * log, the backups, the operator's declarations, the assumptions, and reference costs.
+ */
 
 import { toIsoTime } from '../../../custody/basis.ts';
 import { type Fact, factText } from '../../../custody/facts.ts';
@@ -55,7 +58,7 @@ export async function assemblePage(
   };
 }
 
-/** The leaf hash of the last entry, hexadecimal; empty for a journal without entries. */
+/** Returns the leaf hash of the audit log's last entry in hexadecimal, or '' if the log is empty. */
 async function headOf(journal: ReporterParts['journal'], entries: number): Promise<string> {
   if (entries === 0) return '';
   for await (const { envelope } of journal.read(entries - 1)) return leafHash(envelope).toString('hex');
@@ -88,8 +91,8 @@ const backupsOf = (backups: readonly KnownBackup[]): ReportPage['backups'] =>
     }));
 
 /**
- * Reports lost declarations. They make every answer incomplete, because a former keeper may still have the
- * seal.
+ * Returns the report's entry for lost declarations. They make every answer incomplete, because a person named
+ * in them may still have the seal.
  */
 export const missingOf = ({ id, time }: DeclarationsEntry): Omitted => ({
   name: `declarations of ${toIsoTime(time)}`,

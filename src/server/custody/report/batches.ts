@@ -1,4 +1,7 @@
-/** Processes the subjects of a page concurrently, with a result that does not depend on timing. */
+/**
+ * Helpers that evaluate the keys and buckets ("subjects") on a page of the custody report concurrently, with
+ * a result that does not depend on timing.
+ */
 
 import { setImmediate as turn } from 'node:timers/promises';
 import type { BuildParts } from './build.ts';
@@ -17,8 +20,9 @@ export async function mapInBatches<In, Out>(
 }
 
 /**
- * Wraps `collect` so that its calls resolve in the order in which they were made. The first subject of a
- * group represents the whole group, so that choice must not depend on which read finishes first.
+ * Wraps `collect` so that its calls resolve in the order in which they were made. Equivalent subjects form a
+ * group, and the first of them represents the whole group, so that choice must not depend on which read
+ * finishes first.
  */
 export function inCallOrder(collect: BuildParts['collect']): BuildParts['collect'] {
   let previous: Promise<unknown> = Promise.resolve();

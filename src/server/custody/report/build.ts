@@ -1,4 +1,8 @@
-/** One subject's part of the report. */
+/**
+ * Builds the custody report's section about one "subject": a key, bucket, object, volume or HSM cluster. The
+ * section has the answers for all parties, the history of the key material, notes and costs. Subjects with
+ * equivalent facts form a group, which is evaluated only once.
+ */
 
 import { type Actor, actorsOf, UNDECLARED_LAW } from '../../../custody/actors.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
@@ -31,7 +35,7 @@ export interface BuildParts {
   readonly collect: (found: FoundSubject) => Promise<Collected & Evidence>;
   readonly hsm: HsmFacts;
   readonly now: number;
-  /** Objects by material; undefined where they were not counted. */
+  /** The number of objects under each material, or undefined if they were not counted. */
   readonly objects: ReadonlyMap<string, number> | undefined;
   /** The results of evaluation, keyed by group. */
   readonly groups: Map<string, Group>;
@@ -189,7 +193,9 @@ function outputCounts({ keys }: FoundSubject, { keyOutputs }: Collected): Pick<S
   };
 }
 
-/** AWS managed keys and S3 roots cost nothing but their requests. */
+/**
+ * Returns the costs of a key. There are none for AWS managed keys and SSE-S3, where only requests are billed.
+ */
 async function costOf(key: KeyHistory | undefined, { hsm, now }: BuildParts): Promise<readonly Figure[]> {
   const { record } = key ?? {};
   if (key?.name === undefined || record === undefined || record.manager === 'AWS') return [];
@@ -201,7 +207,10 @@ async function costOf(key: KeyHistory | undefined, { hsm, now }: BuildParts): Pr
   return keyCosts({ created: record.created, now, rotations, hours });
 }
 
-/** AWS does not bill a key that is pending deletion. */
+/**
+ * Returns the monthly cost of each key and set of HSMs that the subject needs. AWS does not bill a key that
+ * is pending deletion.
+ */
 async function monthlyCosts(
   { keys, cluster }: FoundSubject,
   { hsm }: BuildParts,

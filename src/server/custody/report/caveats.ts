@@ -1,7 +1,9 @@
 /**
- * Lists the caveats that could overturn a "No" or an "Only through", each in one short sentence. notes.ts has
- * the details. The caveat about legal orders depends only on the custodians' rules, which every tenant can
- * read. So it does not reveal whether there was an order.
+ * Lists the caveats of a custody answer, each in one short sentence: the assumptions that the server cannot
+ * check, and that could overturn a "No" or an "Only through". notes.ts has the longer explanations.
+ *
+ * The caveat about legal orders depends only on the custodians' rules, which every tenant can read. So it
+ * does not reveal whether there was an order.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -27,7 +29,9 @@ import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
 import { quorumCaveats, quorumLimits } from './quorum-notes.ts';
 import { ASSUMES } from './words.ts';
 
-/** "For now" suggests that ending the access ends the harm, which is not so for a signature or a MAC. */
+/**
+ * "Until revoked" suggests that ending the access ends the harm, which is not true for a signature or a MAC.
+ */
 const STAYS_VALID =
   'What was signed stays valid after the access ends, until you withdraw the key wherever it is trusted.';
 
@@ -38,8 +42,8 @@ const hasHardware = ({ holdings, facts }: Collected): boolean =>
   holdings.some(({ cluster }) => isInHardware(facts.facts, cluster));
 
 /**
- * Returns the caveats of an answer at this level. A way to encrypt has no data yet, so it gets none about
- * orders. A quorum decides between the two levels of "Yes", so those have its caveats too.
+ * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets none about
+ * legal orders. An HSM quorum decides between the two levels of "Yes", so both get the quorum's caveats.
  */
 export const caveatsOf = (
   level: Level,
@@ -61,8 +65,8 @@ export const caveatsOf = (
 ];
 
 /**
- * Returns the caveat of an answer about a thief. The server cannot see which other secrets are on its
- * machine, and a thief can read memory while the power is on.
+ * Returns the caveat of an answer about a stolen server. The server cannot see which other secrets are on its
+ * machine, and an attacker can read memory while the power is on.
  */
 export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =>
   level !== 'for-ever' && (kind === 'thief' || kind === THIEF)
@@ -71,18 +75,18 @@ export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =
       ]
     : [];
 
-/** Returns the limits of a "Yes, until revoked" that a key host keeps from being "Yes, permanently". */
+/** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
 export const keyHostCaveats = (standing: Standing): readonly string[] =>
   isThroughKeyHost(standing) ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
 
 /**
- * Returns for how many days an order can be kept from its subject. Earlier rules do not matter, because
+ * Returns for how many days notice of a legal order can be delayed. Earlier rules do not matter, because
  * `checkPendingDelays` in server/orders/checks.ts refuses new rules that would not allow a pending delay.
  */
 export const noticeDelayDays = ({ actions, maxNoticeDelayDays }: Rules): number =>
   actions.disclose === undefined ? 0 : maxNoticeDelayDays;
 
-/** Returns the caveat of rules under which data can be disclosed before its owner is told. */
+/** Returns a caveat if the custodians' rules allow data to be disclosed before its owner is notified. */
 export function delayedNoticeCaveats(custodians: RulesRecord | undefined): readonly string[] {
   const days = custodians ? noticeDelayDays(custodians.rules) : 0;
   return days > 0
@@ -90,7 +94,7 @@ export function delayedNoticeCaveats(custodians: RulesRecord | undefined): reado
     : [];
 }
 
-/** Returns the caveats that the subject's own facts give. */
+/** Returns the caveats that follow from the facts about the evaluated key or data. */
 function subjectCaveats(collected: Collected): readonly string[] {
   const { facts, backups, unreachable, readNotes } = collected;
   const holdings = collected.holdings.filter(({ cluster: { id } }) =>

@@ -1,4 +1,7 @@
-/** Common key arrangements: the popular claim about each, AWS's statement, and what is true of Lockholm. */
+/**
+ * A table in the custody report that compares three views of each encryption option ("arrangement"): the
+ * common claim about it, AWS's statement, and what is true in Lockholm.
+ */
 import type { ArrangementName } from '../model/report.ts';
 
 export interface CrosswalkRow {
@@ -9,7 +12,6 @@ export interface CrosswalkRow {
   readonly why: string;
 }
 
-/** Worked cases 1, 2, 3, 4, 6 and 9. */
 export const crosswalk: readonly CrosswalkRow[] = [
   {
     arrangement: 'default key',

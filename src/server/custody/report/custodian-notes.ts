@@ -1,4 +1,7 @@
-/** Describes the custodians' rules, and the ways around them. */
+/**
+ * The custody report's notes on multi-party approval: what the custodians, who approve sensitive operations,
+ * can prevent, and how their rules can be bypassed.
+ */
 
 import { toIsoTime } from '../../../custody/basis.ts';
 import { quorumInWords, type Rules } from '../../../verify/approvals/rules.ts';

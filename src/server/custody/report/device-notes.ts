@@ -1,4 +1,8 @@
-/** Notes and caveats about keys in a device. A note has at most one command, and ends with it. */
+/**
+ * The custody report's notes and caveats about keys in a "device": a PKCS#11 token behind an HSM cluster. A
+ * device counts as software unless the operator declares it to be hardware. A note has at most one command,
+ * and ends with it.
+ */
 
 import { isAssumed } from '../../../custody/basis.ts';
 import { factsOfKind } from '../../../custody/facts.ts';
@@ -9,7 +13,7 @@ import { declareCommand } from '../model/assumptions.ts';
 import { joinWords } from '../words/party-names.ts';
 import { ASSUMES, assumption, type Note } from './words.ts';
 
-/** Returns the devices that have the subject's keys, and whether each is declared to be hardware. */
+/** Returns the devices that have the evaluated keys, and whether each is declared to be hardware. */
 const devicesOf = ({ holdings, facts }: Collected) =>
   holdings.flatMap(({ cluster }) =>
     cluster.device?.isErased === false
@@ -21,11 +25,14 @@ const devicesOf = ({ holdings, facts }: Collected) =>
       : [],
   );
 
-/** Returns the devices that have the subject's keys, and count as software. */
+/** Returns the devices that have the evaluated keys, and count as software. */
 export const undeclaredDevices = (collected: Collected) =>
   devicesOf(collected).filter(({ isHardware }) => !isHardware);
 
-/** Without `--machine`, the command is about the server's machine. */
+/**
+ * Returns the command that declares a device to be hardware. `--machine` is omitted for the server's own
+ * machine.
+ */
 export function declareHardware({ facts }: Collected, name: string, host: string | undefined): string {
   const isServer = factsOfKind(facts.facts, 'proc').some(
     (fact) => fact.process === FRONT && fact.host === host,
@@ -40,7 +47,7 @@ export function declareHardware({ facts }: Collected, name: string, host: string
 const howToDeclare = (collected: Collected, name: string, host: string | undefined): string =>
   `If it is hardware whose PIN cannot extract a key or make a backup, declare who holds its backups: ${declareHardware(collected, name, host)}`;
 
-/** Returns the notes of a report on the devices that have the subject's keys. */
+/** Returns the report's notes on the devices that have the evaluated keys. */
 export const deviceNotes = (collected: Collected): readonly Note[] => [
   ...new Set(
     devicesOf(collected).flatMap(({ name, host, isHardware }) => [
@@ -67,7 +74,9 @@ export const undeclaredDeviceCaveats = (collected: Collected): readonly string[]
   ),
 ];
 
-/** Returns the caveat of an answer that counts the holders of backups as your own people. */
+/**
+ * Returns the caveat of an answer that counts the holders of a device's backups as the owner's own people.
+ */
 export function holderCaveats(collected: Collected): readonly string[] {
   if (!devicesOf(collected).some(({ isHardware }) => isHardware)) return [];
   const holders = factsOfKind(collected.facts.facts, 'party').flatMap(({ party, basis }) =>

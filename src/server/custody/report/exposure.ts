@@ -1,4 +1,7 @@
-/** The periods in which a party could have copied key material. */
+/**
+ * Merges and formats "exposures" for the custody report: the periods in which a person or company could have
+ * copied key material.
+ */
 import type { FactOf } from '../../../custody/facts.ts';
 import type { Exposure } from '../model/report.ts';
 
@@ -21,7 +24,7 @@ function mergeSpans(all: readonly FactOf<'ever'>[]): readonly Exposure[] {
   return spans;
 }
 
-/** Compares ISO 8601 times in UTC. An absent begin comes first. */
+/** Compares ISO 8601 times in UTC. An absent start time comes first. */
 const compare = (a = '', b = ''): number => (a < b ? -1 : Number(a > b));
 
 /** Returns the later of two end times. Undefined means that the period has not ended. */

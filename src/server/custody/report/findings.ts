@@ -1,4 +1,8 @@
-/** The findings that open a report, most serious first. */
+/**
+ * Derives the findings at the top of the custody report, such as public buckets or a seal that is stored with
+ * the data. Each check examines the finished section about one "subject" (a key, bucket, volume or cluster).
+ * Findings are listed with the most serious first.
+ */
 
 import { CLEAR, type Fact, type FactOf, factsOfKind, TENANT } from '../../../custody/facts.ts';
 import { isYes, levelOf } from '../../../custody/levels.ts';
@@ -20,12 +24,12 @@ import { joinWords, namesOf, partyWords } from '../words/party-names.ts';
 import { shortName } from './words.ts';
 
 export interface Finding {
-  /** The lowest is the most serious. */
+  /** The finding's seriousness. The lowest rank is the most serious. */
   readonly rank: number;
   readonly title: string;
-  /** `text` without the names. */
+  /** `text` without the names of the subjects. */
   readonly start: string;
-  /** The actor to ask about for advice on the first subject. */
+  /** The party to name in `lockholm custody ask` to get advice on the first subject. */
   readonly actor: string;
   /** A sentence that names the subjects. */
   readonly text: string;
@@ -36,7 +40,7 @@ interface Check {
   readonly title: string;
   /** Whether every subject is named, however many there are. */
   readonly namesAll?: true;
-  /** Returns the actor that a sentence is about. The default is a thief of the machine. */
+  /** Returns the party that a sentence is about. The default is an attacker with a stolen server. */
   readonly actor?: (subject: SubjectReport, start: string) => string;
   /** Returns the start of a sentence for each finding. The names of the subjects complete it. */
   readonly find: (subject: SubjectReport) => readonly string[];
@@ -45,7 +49,7 @@ interface Check {
 const when = (holds: boolean, text: string): readonly string[] => (holds ? [text] : []);
 
 const provider = (): string => 'provider';
-/** These sentences begin with the party's name. */
+/** Returns the party whose name begins the sentence. */
 const outsider = ({ rows }: SubjectReport, start: string): string =>
   rows
     .map(({ actor }) => actor.id)
@@ -54,7 +58,10 @@ const outsider = ({ rows }: SubjectReport, start: string): string =>
 
 const BACKUP_THIEF = 'thief-of-backup';
 
-/** Returns two checks of a secret that a thief finds: in the data folder, and only elsewhere. */
+/**
+ * Returns two checks for a secret that is in plaintext on a stolen server. The title is `inData` if the
+ * secret is in the data folder, and `elsewhere` otherwise.
+ */
 function byPlace(
   inData: string,
   elsewhere: string,
@@ -182,7 +189,7 @@ const checks: readonly Check[] = [
 
 export const findingsOf = (all: readonly SubjectReport[]): readonly Finding[] =>
   checks.flatMap(({ title, namesAll, actor, find }, rank) => {
-    // An S3 root only repeats the findings of its buckets.
+    // Skip SSE-S3 root keys, which would only repeat the findings of their buckets.
     const found = all
       .filter(({ kind }) => kind !== 's3-root')
       .flatMap((subject) => [...new Set(find(subject))].map((start) => ({ start, subject })));
@@ -206,7 +213,10 @@ const reads = ({ isCertain }: AccessPath): string => (isCertain ? 'can read' : '
 const readers = ({ rows }: SubjectReport): readonly string[] =>
   rows.filter(({ cells }) => isYes(levelOf(cells))).map(({ actor }) => actor.id);
 
-/** Describes the outsiders who have access through the API. One without a declared law counts as abroad. */
+/**
+ * Describes the external parties that have access through the API, either in another jurisdiction (`abroad`)
+ * or in the owner's. A party without a declared jurisdiction counts as abroad.
+ */
 function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
   const { facts, account, paths } = subject;
   if (paths.some(isPublic)) return [];
@@ -232,14 +242,15 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
   });
 }
 
-/** Returns the secrets that a thief of the machine finds unencrypted. */
+/** Returns the secrets that an attacker finds in plaintext on a stolen server. */
 function stolenInClear(facts: readonly Fact[]): readonly FactOf<'stored'>[] {
   const places = factsOfKind(facts, 'reader').flatMap(({ party, place }) => (party === THIEF ? place : []));
   return factsOfKind(facts, 'stored').filter(({ place, under }) => under === CLEAR && places.includes(place));
 }
 
 /**
- * Whether a seal leads to key material. It does not for attended HSMs, which a thief may open by other means.
+ * Whether a seal leads to the key material. It does not for manually unlocked HSMs, which an attacker may
+ * unlock by other means.
  */
 function isUnderSeal(facts: readonly Fact[]): boolean {
   const stored = factsOfKind(facts, 'stored');

@@ -1,4 +1,4 @@
-/** The legend and closing notices, shared by the HTML and terminal reports. */
+/** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
 import { assumptions, levelStyles, levels, levelWords, terms } from '../../../custody/levels.ts';
 import { witnessSentence } from '../model/checkpoint.ts';
 import type { Report } from '../model/report.ts';
@@ -17,7 +17,7 @@ export const notices: readonly string[] = [
   'This report is confidential, because it names people and describes the easiest attacks.',
 ];
 
-/** States the time, the journal head and the checkpoint for which the report is valid. */
+/** Describes the time, the audit log entry and the checkpoint at which the report is valid. */
 export function validity({ validAt }: Report): string {
   const { time, journalEntries, logHead, checkpoint } = validAt;
   const [origin, size, root] = checkpoint?.note.split('\n') ?? [];
@@ -25,7 +25,9 @@ export function validity({ validAt }: Report): string {
   return `Valid at ${time}${logHead === '' ? '' : `; audit log: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(validAt)}`;
 }
 
-/** Principals that received plaintext or data keys, summed over the subjects. */
+/**
+ * Returns a line for each principal that received plaintext or data keys, summed over all keys and buckets.
+ */
 export function receivers({ subjects }: Pick<Report, 'subjects'>): readonly string[] {
   const sums = new Map<string, { dataKeys: number; plaintexts: number }>();
   for (const { principal, dataKeys, plaintexts } of subjects.flatMap(

@@ -1,12 +1,13 @@
 /**
- * Writes the notes that accompany the answers about a subject.
+ * Writes the notes that accompany the custody answers about a subject (a key, bucket, object, volume or HSM
+ * cluster).
  *
- * A level alone can mislead. A "No" may rest on something that the server cannot check, such as who has the
+ * An answer alone can mislead. A "No" may rest on something that the server cannot check, such as who has the
  * original of an imported key. A "Not known" is of little use without its cause. Each note states one such
  * assumption or cause and, if there is one, the command that resolves it.
  *
  * `notesOf` lists every kind of note with the condition under which it appears. Notes are derived from the
- * collected data, and never change a verdict. The overview repeats the assumptions among them.
+ * collected data, and never change an answer. The overview repeats the assumptions among them.
  */
 
 import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
@@ -146,7 +147,10 @@ function keyHostNotes({ facts: { facts } }: Collected): readonly Note[] {
   ];
 }
 
-/** The server cannot see who runs a proxy or what it allows, so no verdict relies on the external key. */
+/**
+ * Returns the notes on a key in an external key store. The server cannot see who runs the proxy or what it
+ * allows, so no answer relies on the external key.
+ */
 function externalStoreNotes({ externalStore: store, record, isSupposed }: KeyHistory): readonly string[] {
   if (store === undefined || isSupposed) return [];
   return [
@@ -169,7 +173,10 @@ function sharingNote({ account, backupId, role }: HsmSharing): string {
     : `Its cluster comes from the HSM backup ${backupId} of account ${account}, which keeps its own HSMs, backups and secrets.`;
 }
 
-/** The server cannot see where a user saved these secrets, so the verdicts rely on what is on record. */
+/**
+ * Returns the assumption that the HSMs' unlock code and passwords are not saved on a machine. The server
+ * cannot see where a user saved them, so the answers rely on its records.
+ */
 export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] {
   const ids = holdings.flatMap(({ cluster: { id, savedSecrets = [] } }) =>
     savedSecrets.some(({ to }) => to === undefined) ? [] : id,
@@ -310,7 +317,10 @@ function backupNotes(
 const pulledCopyNote = (since: number): string =>
   `The off-site backup may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --pulled-since.`;
 
-/** `since` is the start of the history that may still exist, and `days` its declared retention. */
+/**
+ * Returns the notes on PostgreSQL's history. `since` is the start of the history that may still exist, and
+ * `days` is its declared retention.
+ */
 function databaseNotes(keys: FoundSubject['keys'], since: number, days: number | undefined): readonly Note[] {
   const until = (deleted: number): string =>
     days === undefined

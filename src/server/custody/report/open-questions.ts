@@ -1,12 +1,14 @@
 /**
- * Finds the declaration that an answer is waiting for.
+ * Finds the missing declaration that could improve a custody answer. A declaration is the operator's
+ * statement about something that the server cannot observe, such as who runs an identity provider.
  *
- * An undeclared party counts at its worst: as a stranger, under every law. Advice that took this for a fact
- * would tell a company to remove its own identity provider, or that nothing can be done. So each open
- * question has its most favourable answer, as declared facts. The subject is collected again with them, as it
- * would be after `lockholm custody declare`. If the level rises, the question is put to the reader.
+ * An undeclared party is assumed to be the worst case: external, and subject to every jurisdiction. Advice
+ * that took this for a fact would tell a company to remove its own identity provider, or that nothing can be
+ * done. So each open question comes with its most favourable answer, in the form of declared facts. The key
+ * or bucket is evaluated again with them, as it would be after `lockholm custody declare`. If the answer
+ * improves, the user is asked to make the declaration.
  *
- * No level is promised, because only the reader knows the true answer.
+ * No particular result is promised, because only the user knows what is true.
  */
 
 import { parseAccountId } from '../../../base/ids.ts';
@@ -39,7 +41,10 @@ interface OpenQuestion {
   readonly assumption: string;
   readonly command: string;
   readonly favourable: readonly Item[];
-  /** Whether it is about who a party is. Only such a question is put before advice that needs no answer. */
+  /**
+   * Whether the question is about who a party is. Only such a question is shown if there is also other
+   * advice.
+   */
   readonly isAboutParty?: true;
 }
 
@@ -48,7 +53,7 @@ interface QuestionRequest extends AdviceRequest {
   readonly collector: Collector;
 }
 
-/** Each question costs one collection of the subject. */
+/** The most questions to try. Each costs one collection of the facts. */
 const MAX_TRIALS = 10;
 
 /**
@@ -80,8 +85,8 @@ export async function adviseOrAsk(
 }
 
 /**
- * Returns the next step for an actor that includes an undeclared issuer. It comes before all other advice,
- * unless the data is public.
+ * Returns the next step for an actor that includes an undeclared token issuer. It comes before all other
+ * advice, unless the data is public.
  */
 function askAboutIssuer(request: AdviceRequest): Pick<Answer, 'next' | 'steps'> | undefined {
   const { level, actors, collected, audience } = request;
@@ -99,17 +104,18 @@ function askAboutIssuer(request: AdviceRequest): Pick<Answer, 'next' | 'steps'> 
 }
 
 /**
- * Returns a sentence that names an assumption and its command, if declaring could raise the actor's level.
+ * Returns a sentence that names an assumption and its command, if declaring could improve the actor's answer.
  * `hasAdvice` is set if the answer has a next step that needs no declaration.
  */
 async function findOpenQuestion(request: QuestionRequest, hasAdvice: boolean) {
   const { level, audience, people, found } = request;
-  // Before any law is declared, the answer already says that it assumes the whole set-up.
+  // If no jurisdiction is declared, the answer already says that it assumes the whole deployment.
   const isWorthAsking = people.each('law').length > 0 && !audience.needsOperator && !wayNamed(found.name);
   if (level === 'no' || (hasAdvice && !isWorthAsking)) return undefined;
   let needed = openQuestions(request).filter(({ isAboutParty }) => isAboutParty || !hasAdvice);
   if (!(await improves(request, needed))) return undefined;
-  // The first question without which the others do not help is the one to ask.
+  // Drop questions from the start of the list while the rest still help. The first one left is the one to
+  // ask.
   for (let trial = 0; trial < MAX_TRIALS && (await improves(request, needed.slice(1))); trial++)
     needed = needed.slice(1);
   const [first] = needed;
@@ -138,7 +144,9 @@ async function improves(request: QuestionRequest, questions: readonly OpenQuesti
   return compareLevels(standing.level, level) > 0;
 }
 
-/** Where two questions would each do, the later one is asked. */
+/**
+ * Returns all open questions. If either of two questions would improve the answer, the later one is asked.
+ */
 const openQuestions = (request: QuestionRequest): readonly OpenQuestion[] => [
   ...aboutSafeguards(request),
   ...aboutOwnership(request),
@@ -147,7 +155,7 @@ const openQuestions = (request: QuestionRequest): readonly OpenQuestion[] => [
   ...aboutAccounts(request),
 ];
 
-/** Returns a law that does not concern the government: that of Antarctica, or else of Bouvet Island. */
+/** Returns a jurisdiction outside the government's reach: Antarctica, or else Bouvet Island. */
 const lawBeyond = (government: Actor): string => (lawOfGovernment(government.id) === 'AQ' ? 'BV' : 'AQ');
 
 function aboutLaws({ actors, ladder: { judged }, people }: QuestionRequest): readonly OpenQuestion[] {
@@ -155,7 +163,7 @@ function aboutLaws({ actors, ladder: { judged }, people }: QuestionRequest): rea
   if (government === undefined) return [];
   const withLaw = new Set(judged.world.each('law').map(({ party }) => party));
   const hasGroupLaw = (group: string) => people.each('law').some(({ party }) => party === group);
-  // One law covers a whole group. The hosting company is declared with its machine.
+  // One declaration covers a whole group. The hosting company is declared with its machine.
   const groupOf = (party: string) => {
     const isOperators = people.worksForOperator(party) || judged.parties.kind(party) === 'approver';
     if (isOperators && !hasGroupLaw(OPERATOR)) return OPERATOR;
@@ -172,7 +180,9 @@ function aboutLaws({ actors, ladder: { judged }, people }: QuestionRequest): rea
   }));
 }
 
-/** Returns the machines whose hosting company is only assumed, or would be once a law is declared. */
+/**
+ * Returns the machines whose hosting company is only assumed, or would be once a jurisdiction is declared.
+ */
 const undeclaredHosts = ({ world }: Judged): readonly string[] =>
   [...new Set(world.each('proc').flatMap(({ host }) => host ?? []))].filter(
     (host) => !world.each('provider').some((fact) => fact.host === host && fact.basis.basis !== 'assumed'),
@@ -190,7 +200,10 @@ function aboutMachines({ ladder: { judged }, people }: QuestionRequest): readonl
   });
 }
 
-/** The option replaces the list of the operator's own accounts, so the command repeats those. */
+/**
+ * Returns the question whether an account is the operator's own. `--self-hosted` replaces the list of such
+ * accounts, so the command repeats the existing ones.
+ */
 function ownAccountQuestion({ people }: QuestionRequest, account: string, assumption: string): OpenQuestion {
   const all = [...people.each('selfhosted').map((fact) => fact.account), account];
   const command = declareCommand('--self-hosted', all.join());
@@ -202,7 +215,10 @@ const aboutOwnership = (request: QuestionRequest): readonly OpenQuestion[] =>
     ? [ownAccountQuestion(request, request.found.account, 'this account belongs to a customer')]
     : [];
 
-/** An account that has been declared under any name is known to be another's. */
+/**
+ * Returns the questions whether other accounts with access belong to the owner. Declared accounts are
+ * skipped, because their owner is known.
+ */
 function aboutAccounts(request: QuestionRequest): readonly OpenQuestion[] {
   const { audience, actors, collector, ladder } = request;
   if (audience.setUp.RunBy !== 'you') return [];

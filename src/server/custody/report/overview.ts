@@ -1,4 +1,8 @@
-/** The overview of a report: all subjects against the main parties. */
+/**
+ * Builds the overview of the custody report: a table with a row for each "subject" (a key, bucket, volume or
+ * cluster), and a column for each main party, such as the provider or a government. The HTML and terminal
+ * reports share it.
+ */
 
 import { partyGroupValues } from '../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
@@ -12,18 +16,18 @@ export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
 export interface OverviewRow {
   readonly subjects: readonly SubjectReport[];
   readonly arrangement: string;
-  /** In the order of the columns; absent where the subject has no such party. */
+  /** The answers in the order of the columns. An item is undefined if the subject has no such party. */
   readonly answers: readonly (RatedParty | undefined)[];
   readonly cost: string;
 }
 
 export interface Overview {
-  /** The parties, by names that `custody ask` accepts. */
+  /** The display names of the parties, which `custody ask` also accepts. */
   readonly columns: readonly string[];
   readonly rows: readonly OverviewRow[];
 }
 
-/** Returns one row for each set of subjects with the same arrangement and answers. */
+/** Returns one row for each set of subjects with the same encryption option and answers. */
 export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   const groups = [...new Map(subjects.map((subject) => [subject.group, subject])).values()];
   const main = groups
@@ -42,7 +46,7 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
 }
 
 /**
- * Returns the answers that are shown by default: the main parties, and by name each stranger who may have
+ * Returns the answers that are shown by default: the main parties, and each external principal that may have
  * access.
  */
 export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
@@ -60,7 +64,10 @@ export function summaryWords({ answers }: SubjectReport): string {
   return `Can others read it without your cooperation? ${groups.join(' ') || 'No.'}`;
 }
 
-/** Names in tables are capitalised, but only proper names stay so within a sentence. */
+/**
+ * The first words of names that are not proper names. They are capitalised in tables, but not within a
+ * sentence.
+ */
 const COMMON_START = /^(?:A|An|Any|The|Attacker|Stolen|External)\b/;
 const lowerCase = (text: string): string => text.toLowerCase();
 
@@ -75,7 +82,7 @@ export function worstParty({ answers }: SubjectReport): string | undefined {
   return party?.group === 'government' ? party.name : party?.actor;
 }
 
-/** Names the command that explains the answer of that party. */
+/** Returns a hint with the command that explains the worst answer, if any answer is unsafe. */
 export function askHint(subject: SubjectReport): readonly string[] {
   const who = worstParty(subject);
   return who === undefined
@@ -93,7 +100,7 @@ export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly st
   ...new Set(subjects.flatMap(({ notes, assumptions }) => assumptions ?? notes)),
 ];
 
-/** A key or HSM that several subjects use counts once. */
+/** Returns the total monthly cost. A key or HSM that several subjects use counts once. */
 function monthlyCost(subjects: readonly SubjectReport[]): string {
   const items = new Map(subjects.flatMap(({ monthlyUsd }) => Object.entries(monthlyUsd)));
   return `$${items

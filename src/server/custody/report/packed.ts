@@ -1,6 +1,7 @@
 /**
- * The JSON form of the report (schemas/custody-report.json), which stores shared data once. 10,000 keys of
- * one kind have the same table, and differ only in names, times and history.
+ * Converts the custody report to and from its compact JSON form (schemas/custody-report.json). Keys and
+ * buckets ("subjects") that differ only in names, times and history form a group. The facts and answers of a
+ * group are stored once, which keeps a report on 10,000 similar keys small.
  */
 
 import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../model/report.ts';
@@ -111,7 +112,10 @@ export function unpackReport({ groups: packedGroups, subjects, ...report }: Pack
   };
 }
 
-/** Reports that were signed by version 0.2 have verdicts and facts, but no levels. */
+/**
+ * Computes a group's answers if it has none. Reports that were signed by version 0.2 have verdicts and facts,
+ * but no levels.
+ */
 const withAnswers = (group: Group, at: string): Group => ({
   ...group,
   answers: group.answers ?? rateEverybody(new Ladder({ facts: { at, facts: group.facts } }, group.judged)),

@@ -1,4 +1,7 @@
-/** What reports and answers say about a quorum of HSM administrators. */
+/**
+ * The custody report's notes and caveats about a quorum of HSM administrators, who must approve each export
+ * of a key. The report counts a quorum only if it has no "gap" through which one person could bypass it.
+ */
 
 import { isYes } from '../../../custody/levels.ts';
 import { FRONT } from '../../../custody/names.ts';
@@ -19,17 +22,18 @@ const QUORUM_LIMITS =
   'The quorum protects only keys that the HSMs generated as unreadable: a user can read a session key and then store it. ' +
   'It does not protect data, which its readers can download, or move to another key unless the policy "Require keys in HSMs" forbids that: docs/kms/hsm-quorum-authentication.md';
 
-/** Returns what a quorum leaves open, for an answer that would be "Yes, permanently" without it. */
+/** Returns what a quorum does not protect, for an answer that would be "Yes, permanently" without it. */
 export const quorumLimits = (collected: Collected): readonly string[] =>
   quorumCaveats(collected).length > 0 ? [QUORUM_LIMITS] : [];
 
-/** Returns what an answer rests on if it counts a quorum. */
+/** Returns the assumptions of an answer that counts a quorum. */
 export const quorumCaveats = ({ holdings }: Collected): readonly string[] =>
   holdings.some(({ cluster }) => countedQuorum(cluster) !== undefined) ? [QUORUM_ASSUMPTION] : [];
 
 /**
- * A quorum with a gap is judged as if it were not set, so the proof is an export that the HSMs would refuse.
- * This keeps the level, and gives the real reason instead.
+ * Corrects the reason of an answer about a quorum that does not count. Such a quorum is evaluated as if it
+ * were not set, so the derived reason is an export that the HSMs would refuse. The level is kept, and the
+ * real reason is given instead.
  */
 export function withQuorumReason(answer: Answer, { holdings }: Collected, standing: Standing): Answer {
   const proof = isYes(standing.level) ? pathOf(standing)?.step : undefined;
@@ -53,7 +57,7 @@ export function withQuorumReason(answer: Answer, { holdings }: Collected, standi
   };
 }
 
-/** Returns the paragraphs of a report about the quorum, and the offer of one if it would help. */
+/** Returns the report's paragraphs about the quorum, and recommends one if it would help. */
 export function quorumNotes(name: string, collected: Collected): readonly Note[] {
   const sizes = new Set(collected.holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []));
   return [

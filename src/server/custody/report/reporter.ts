@@ -1,13 +1,14 @@
 /**
- * The entry point of the custody report on a running server. The API calls a `Reporter` to build a report, to
- * answer one question, or to explain one answer.
+ * The entry point of the custody report on a running server. The report shows which actors (people, companies
+ * or groups of them) can read each subject (a key, bucket, object, volume or HSM cluster). The API calls a
+ * `Reporter` to build a report, to answer one question, or to explain one answer.
  *
  * These three must agree with each other, so all of them take the same steps:
  *
  * 1. Open a `Collector`, which reads the data that all subjects share.
  * 2. Look up the subject by its name (subjects/).
- * 3. Collect its facts, including those about copies of its data (ask/evidence.ts).
- * 4. Evaluate the facts, and give each actor a level (rate/ladder.ts).
+ * 3. Collect the facts about it, including those about copies of its data (ask/evidence.ts).
+ * 4. Evaluate the facts, and give each actor an answer level (rate/ladder.ts).
  *
  * A server can have thousands of keys, so the full report comes in pages. Within a page, subjects with
  * equivalent facts are evaluated only once. Facts are not cached between calls, with one exception: the next
@@ -62,7 +63,7 @@ export interface FullAnswer extends Answer {
   readonly subject: string;
   /** The id of the actor that the answer is about. */
   readonly actor: string;
-  /** The way to encrypt that the next step leads to. */
+  /** The encryption option that the next step leads to. */
   readonly way: WayId | undefined;
   /** The assumption that the answer makes because something is not declared, and how to declare it. */
   readonly assumed: string | undefined;
@@ -72,7 +73,7 @@ export interface FullAnswer extends Answer {
   readonly caveats: readonly string[];
   /** Details that belong with the proof. */
   readonly notes: readonly string[];
-  /** The suppositions of the question. Empty if it is about the present. */
+  /** Sentences about the changes that the question simulates. Empty if it is about the real server. */
   readonly supposed: readonly string[];
   diagrams(): Promise<readonly Diagram[]>;
 }
@@ -83,7 +84,7 @@ export interface Explanation {
   readonly question: Question;
   /** The verdict as it appears in the JSON report. */
   readonly cell: string;
-  /** The same in plain words. */
+  /** The verdict in plain words. */
   readonly answer: string;
   readonly inFull: readonly string[];
   readonly paths: readonly ExplainedPath[];
@@ -138,7 +139,7 @@ export class Reporter {
   }
 
   /**
-   * Returns the report on a subject as it is now. `readers` has each actor's answer after the supposed
+   * Returns the report on a subject as it is now. `readers` has each actor's answer after the simulated
    * changes.
    */
   async describe(name: string) {
@@ -164,7 +165,7 @@ export class Reporter {
   #supposed(found: FoundSubject, collected: Collected): readonly string[] {
     const { whatIf = [], isStopped } = this.#parts;
     const stopped = 'The server is switched off.';
-    // A question about a way to encrypt names no account, so the answer to the operator names it.
+    // A question about an encryption option names no account, so the answer states which one was used.
     const isAccountUnnamed = wayNamed(found.name) !== undefined && this.#parts.viewer === undefined;
     return [
       ...(isAccountUnnamed ? [`The key is new, and belongs to account ${found.account}.`] : []),
@@ -311,7 +312,7 @@ export class Reporter {
     const explained = withQuorumReason(advised, collected, standing);
     const answer = await withTheftAdvice(explained, collector.theft, found, standing);
     const log = await describeLog(this.#parts.tree);
-    // A hypothetical answer must stay short, so the caveat about thieves moves to its notes.
+    // A simulated answer must stay short, so the caveat about a stolen server moves to its notes.
     const aboutThief = thiefCaveats(answer.level, actor);
     const isWhatIf = Boolean(this.#parts.whatIf?.length);
     return {
@@ -354,8 +355,8 @@ export class Reporter {
   }
 
   /**
-   * Looks up a subject. The name of a way to encrypt yields a new key of the viewer, or of the first account
-   * if the operator asks.
+   * Looks up a subject. The name of an encryption option yields a simulated new key of the viewer, or of the
+   * first account if the operator asks.
    */
   async #findOrWay(name: string): Promise<FoundSubject> {
     const { viewer = FIRST_ACCOUNT, now } = this.#parts;

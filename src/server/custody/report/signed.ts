@@ -1,6 +1,6 @@
 /**
- * Signs the pages of a report, and verifies a file of them: docs/internals/formats/evidence.md, "Signed
- * custody report".
+ * Signs the pages of a custody report, and verifies a file of them: docs/internals/formats/evidence.md,
+ * "Signed custody report".
  */
 import { hash } from 'node:crypto';
 import type { ReportCustodyResponse } from '../../../base/aws/shapes/lockholm.ts';
@@ -14,7 +14,10 @@ import type { Report } from '../model/report.ts';
 import { type PackedReport, unpackReport } from './packed.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';
-/** Cursors do not expire, so without this limit a report could be continued much later. */
+/**
+ * The longest time between two pages. Cursors do not expire, so without this limit a report could be
+ * continued much later.
+ */
 const PAGE_GAP_MS = 10 * 60_000;
 
 /** The request that a page answers. It is signed, so that a part of a report cannot pass for the whole. */
@@ -52,7 +55,7 @@ export function parseSignedReport(text: string): {
     const { key } = JSON.parse(Pages[0].Report).validAt.checkpoint;
     if (Format === FORMAT && Pages.every(isPage) && typeof key === 'string') return { pages: Pages, key };
   } catch {
-    // A syntax error would quote the file, which is confidential.
+    // Discard the error, because a syntax error would quote the file, which is confidential.
   }
   throw new TlogError('malformed', 'the file was not written by lockholm custody report --signed');
 }

@@ -1,4 +1,7 @@
-/** Wording that the HTML and terminal reports share. */
+/**
+ * Wording that the HTML and terminal forms of the custody report share. A "subject" is a key, bucket, volume
+ * or cluster in the report, and its "arrangement" is its encryption option.
+ */
 
 import type { Question } from '../../../custody/judge.ts';
 import { levelOfVerdict, levelWords } from '../../../custody/levels.ts';
@@ -8,7 +11,10 @@ import type { ArrangementName, LineageReport, Report, RowReport, SubjectReport }
 import { namesOf } from '../words/party-names.ts';
 import { exposedText } from './exposure.ts';
 
-/** Returns the level of one of the three questions. A government includes your own parties here. */
+/**
+ * Returns the answer to one of the three questions (key material, key use or plaintext) in words. Here, a
+ * government includes the owner's own parties.
+ */
 export const verdictWords = (question: Question, cells: RowReport['cells']): string =>
   levelWords(levelOfVerdict(question, cells[question]), 'others');
 
@@ -29,7 +35,7 @@ export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'alias
   return id === undefined ? name : `key ${id.slice(0, SHORT_ID_LENGTH)}…`;
 }
 
-/** Returns an arrangement's name for readers. Its value in JSON is part of the report's format. */
+/** Returns an encryption option's display name. Its value in JSON is part of the report's format. */
 export const arrangementLabel = (name: ArrangementName): string => arrangementLabels[name] ?? name;
 
 /** Names the subject's arrangement, or counts them if it has several. */
@@ -86,8 +92,8 @@ export const received = ({
 }): string => `${principal}: ${dataKeys} plaintext data keys, ${plaintexts} plaintexts`;
 
 /**
- * The parties who could once have taken a copy of a material, and when. Those of the same time are listed
- * together.
+ * Returns lines that list who could once have copied a material, and when. Parties with the same period share
+ * a line.
  */
 export function exposureLines(
   { exposed }: Pick<SubjectReport, 'exposed'>,
@@ -108,7 +114,10 @@ export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly strin
     `  ${declare}`,
   ]);
 
-/** Without options, `custody declare` would only repeat the main questions. */
+/**
+ * Returns the hint on how to declare more. It names options, because `custody declare` without any would only
+ * repeat the main questions.
+ */
 const howToDeclare = (options: readonly string[]): string =>
   options.length > 0
     ? ['To declare more: lockholm custody declare', ...options.slice(0, 2)].join(' ')
@@ -125,7 +134,7 @@ export const assumedWords = ({ unknown }: Pick<Report, 'unknown'>, isForTenant =
           : howToDeclare(missingOptions(unknown)),
       ];
 
-/** The line above a report that answers as if the machine were off. */
+/** Returns the line above a report that simulates a stopped server. */
 export const supposition = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>): readonly string[] =>
   stopped
     ? [
@@ -145,10 +154,10 @@ export const before = (
     ({ from, to, facts }) => `${from} to ${to}: ${facts.map(wordsOf).join('; ') || 'nothing'}`,
   );
 
-/** The overview repeats the notes that begin with these words. */
+/** The words that begin every assumption. */
 export const ASSUMES = 'This assumes that';
 
-/** A paragraph about a subject. An assumption is one that the subject's answers depend on. */
+/** A paragraph about a subject. It is marked as an assumption if the subject's answers depend on it. */
 export type Note = string | { readonly assumption: string };
 
 export const assumption = (text: string): Note => ({ assumption: text });

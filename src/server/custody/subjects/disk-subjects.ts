@@ -1,4 +1,7 @@
-/** Volumes and snapshots as subjects of the report. */
+/**
+ * Looks up volumes and snapshots ("disks") for the custody report, and describes their state and the other
+ * disks that share their content.
+ */
 
 import { factsOfKind } from '../../../custody/facts.ts';
 import { UNENCRYPTED } from '../../../custody/names.ts';
@@ -13,8 +16,8 @@ import { diskStates } from '../model/report.ts';
 import { namesOf } from '../words/party-names.ts';
 
 /**
- * Accepts what `findDisk` does. Returns undefined for the name of anything else, and rejects with
- * SubjectError.
+ * Looks up a disk by any name that `findDisk` accepts. Returns undefined if the name is not that of a disk.
+ * Rejects with SubjectError if the disk does not exist.
  */
 export async function findDiskSubject(rows: Rows, name: string): Promise<FoundSubject | undefined> {
   if (!/^(?:arn:aws:ec2:|(?:[0-9]{12}\/[a-z0-9-]{1,40}\/)?(?:vol|snap)-[0-9a-f]{17}$)/.test(name))
@@ -51,7 +54,10 @@ export function diskState(
     : 'attached';
 }
 
-/** Returns paragraphs about the attached volumes of a key, or about a disk and its relatives. */
+/**
+ * Returns paragraphs about the attached volumes of a key, or about a disk and the others that share its
+ * content.
+ */
 export function diskNotes(
   { disk, materials = [] }: FoundSubject,
   { relatives, facts }: Collected,

@@ -1,5 +1,7 @@
 /**
- * Looks up HSM subjects by name: clusters that are used directly, and keys that they exported or imported.
+ * Looks up the HSM "subjects" of a custody question by name. A subject is either a whole cluster, which
+ * stands for all keys that never left it, or a single key that was exported or imported. A "family" is a
+ * cluster with all clusters that descend from it through backups.
  */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -20,7 +22,7 @@ export async function findInHsms(rows: Rows, text: string): Promise<FoundSubject
   return cluster === undefined ? undefined : findHsmKey(rows, cluster, text);
 }
 
-/** Finds deleted clusters too, because their backups may remain. */
+/** Looks up a cluster. Deleted clusters are found too, because their backups may remain. */
 async function findCluster(rows: Rows, id: string): Promise<FoundSubject> {
   const cluster = await clusterOf(rows, id);
   if (cluster === undefined) throw new SubjectError(`there is no HSM cluster ${id}`);

@@ -1,4 +1,7 @@
-/** Finds the data that would become unreadable without a KMS key. */
+/**
+ * Implements ListKeyDependents, which finds the buckets, volumes, snapshots and XKS proxies that would become
+ * unusable without a KMS key.
+ */
 
 import type { KeyDependent, ListKeyDependentsResponse } from '../../../base/aws/shapes/lockholm.ts';
 import { type AccountId, accountInArn, accountRegionPrefix } from '../../../base/ids.ts';
@@ -17,8 +20,10 @@ import type { Sources } from '../collect/sources.ts';
 const MAX_DEPENDENTS = 1000;
 
 /**
- * `sources` MUST be the view of `account`. Rejects with SubjectError unless `arn` is a key of that account,
- * and if the content of one of its buckets is not known.
+ * Returns the dependents of the key `arn`. `sources` MUST be the view of `account`.
+ *
+ * @throws SubjectError if `arn` is not a key of that account, or if the keys of one of its buckets are not
+ *   known.
  */
 export async function listKeyDependents(
   { rows, keyOutputs }: Sources,
@@ -83,7 +88,10 @@ async function* bucketsUnder(
   }
 }
 
-/** A bucket keeps its key's name as it was given: an id, an alias, or the ARN of either. */
+/**
+ * Whether the key is the bucket's default. A bucket stores its key's name as it was given: an ID, an alias,
+ * or the ARN of either.
+ */
 function isDefaultOf(
   { encryption }: StoredBucket['value'],
   arn: string,

@@ -1,4 +1,4 @@
-/** Suggests alternatives for an unknown subject name. */
+/** Suggests existing aliases, buckets and clusters if a custody question names one that does not exist. */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -16,7 +16,7 @@ export async function suggestNames(rows: Rows, text: string): Promise<string> {
   for await (const { value } of scanAll(rows, aliasTable, '')) names.push(value.name);
   for await (const { id } of scanAll(rows, bucketTable, '')) names.push(id);
   for await (const { value } of scanAll(rows, clusterTable, '')) names.push(value.id);
-  // `payrol` is near to `alias/payroll`, too.
+  // Also match without the prefix, so that `payrol` suggests `alias/payroll`.
   const near = [...nearest(text, names, SHOWN), ...nearest(`alias/${text}`, names, SHOWN)];
   const [best] = near;
   if (best !== undefined) return ` Did you mean ${joinWords([...new Set(near)], 'or')}?`;

@@ -1,6 +1,7 @@
 /**
- * Lists all subjects in pages: keys, destroyed keys that have a lineage, S3 roots, buckets, HSM clusters,
- * other resources.
+ * Lists, page by page, everything that the full custody report covers (its "subjects"): keys, destroyed keys,
+ * SSE-S3 root keys, buckets, HSM clusters, and other encrypted resources. Each kind is one stage of the
+ * listing. Destroyed keys are found through their lineage rows, which record the history of key material.
  */
 
 import { keyArn } from '../../../base/ids.ts';
@@ -73,7 +74,7 @@ async function namesOf(
   const type = encryptedTypes.find(({ table }) => table.name === stage);
   if (type !== undefined) return found.map(type.nameOf).map((at) => type.arn(at, at.name));
   const ids = found.map(({ id }) => id);
-  // The rows ACCOUNT/ID are later materials of the account's root.
+  // Rows with the ID ACCOUNT/ID are later materials of the same root key, so skip them.
   if (stage === 's3-root') return ids.filter((id) => !id.includes('/')).map(sseS3Name);
   if (stage === 'bucket') return ids.map(bucketName);
   if (stage === 'hsm-cluster') return ids.map((id) => id.split('/')[2] ?? '');

@@ -1,18 +1,18 @@
-/** The names of callers that `custody ask`, `policy who-can` and `audit who` all accept. */
+/** Parses the names of callers that `custody ask`, `policy who-can` and `audit who` all accept. */
 
 export const PERSON_HELP =
   'an account (id or name), user/NAME, role/NAME, the ARN of one of these, or anybody';
 
 export interface Person {
-  /** Twelve digits, or `anybody`. Absent for a user or role that is named without its account. */
+  /** A twelve-digit account ID, or `anybody`. Absent for a user or role that is named without its account. */
   readonly account?: string;
   /** Such as `role/reader`, in lower case and without a path. Absent for a whole account. */
   readonly principal?: string;
 }
 
 /**
- * Returns undefined for other names, which may be those of parties or accounts. A session stands for its
- * role.
+ * Parses a caller's name. A session stands for its role. Returns undefined for other text, which may be the
+ * name of an account or of a declared party.
  */
 export function parsePerson(name: string): Person | undefined {
   if (['anybody', 'anyone', 'anonymous', '*'].includes(name.toLowerCase())) return { account: 'anybody' };

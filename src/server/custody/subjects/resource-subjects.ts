@@ -1,6 +1,6 @@
 /**
- * The resources that services declare as encrypted under KMS keys. Each is judged like an object under those
- * keys.
+ * Looks up other resources that services declare as encrypted under KMS keys. The custody report evaluates
+ * each like an object under those keys.
  */
 
 import type { Rows } from '../../platform/database/rows-contract.ts';
@@ -17,7 +17,8 @@ export const encryptedTypes = services
   .filter(({ encryptedUnder }) => encryptedUnder !== 'none');
 
 /**
- * Returns undefined if `arn` is not of such a type. Rejects with SubjectError if there is nothing to judge.
+ * Looks up a resource. Returns undefined if `arn` is not of such a type. Rejects with SubjectError if the
+ * resource does not exist or is not encrypted.
  */
 export async function findResource(rows: Rows, arn: string): Promise<FoundSubject | undefined> {
   for (const type of encryptedTypes) {

@@ -1,4 +1,7 @@
-/** The forms of a subject's name that `custody`, `policy who-can` and `audit who` all accept. */
+/**
+ * Helpers for the names of keys, buckets and objects ("subjects") that `custody`, `policy who-can` and
+ * `audit who` all accept.
+ */
 
 const S3_ARN = 'arn:aws:s3:::';
 

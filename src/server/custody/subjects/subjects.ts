@@ -1,4 +1,7 @@
-/** Looks up the subject of a report by name. */
+/**
+ * Looks up the "subject" of a custody question by name: a key, bucket, object, volume, snapshot or HSM
+ * cluster. The result includes the keys that protect the subject, with their history.
+ */
 
 import {
   type KeyId,
@@ -39,9 +42,10 @@ import { distinctKeys, findResource } from './resource-subjects.ts';
 import { abbreviatedKeyId, normalizeSubject } from './subject-name.ts';
 
 /**
- * Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket name,
- * `sse-s3:ACCOUNT`, a volume or snapshot, a cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix `alias/` is
- * optional unless a bucket has the same name. Rejects with SubjectError.
+ * Looks up a subject. Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket
+ * name, `sse-s3:ACCOUNT`, a volume or snapshot, a cluster id or ARN, or `CLUSTER/0xHANDLE`. The prefix
+ * `alias/` is optional unless a bucket has the same name. Rejects with SubjectError if the name is unknown or
+ * ambiguous.
  */
 export async function findSubject(rows: Rows, given: string): Promise<FoundSubject> {
   const text = normalizeSubject(given);
@@ -67,8 +71,8 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
 }
 
 /**
- * Like `findSubject`, but a bucket also gets the materials of its deleted objects. Verdicts MUST rest on
- * this.
+ * Like `findSubject`, but a bucket also gets the materials of its deleted objects. Custody answers MUST use
+ * this function.
  */
 export async function findWithHistory(sources: Sources, given: string): Promise<FoundSubject> {
   const found = await findSubject(sources.rows, given);

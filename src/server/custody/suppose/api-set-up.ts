@@ -1,6 +1,6 @@
 /**
- * Converts the set-up of set-up.ts to and from its form in the API. The operator's is that of the first
- * account.
+ * Converts a server's deployment (the `SetUp` of set-up.ts: who runs it, where, and in which jurisdictions)
+ * to and from its form in the API. For the operator, the first account's view is used.
  */
 
 import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
@@ -19,7 +19,10 @@ export async function declaredSetUp(sources: ReporterParts, account: AccountId):
   return { RunBy: runBy, ...host, OperatorLaws: operatorLaws, YourLaws: yourLaws };
 }
 
-/** Returns the sources of a server with that set-up. Throws a validation error for an unknown law. */
+/**
+ * Returns sources that simulate a server with this deployment. Throws a validation error for an unknown
+ * jurisdiction.
+ */
 export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
   const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;
   return supposeSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
@@ -30,7 +33,7 @@ export function withSetUp(sources: ReporterParts, given: SetUp): Promise<Reporte
   });
 }
 
-/** Each law adds a column to evaluate. */
+/** The most jurisdictions in one list. Each adds a government to evaluate. */
 const MAX_LAWS = 10;
 
 function parseLaws(texts: readonly string[]): readonly Law[] {

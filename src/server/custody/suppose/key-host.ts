@@ -1,4 +1,7 @@
-/** Supposes a key host that earns credit, to evaluate the advice of ask/key-host-remedy.ts. */
+/**
+ * Simulates moving the server's root key to a key host, a separate machine that performs key operations. The
+ * custody report uses this to compute the answer that the steps in ../ask/key-host-remedy.ts would achieve.
+ */
 
 import { assumed, withBasis } from '../../../custody/basis.ts';
 import type { Fact } from '../../../custody/facts.ts';
@@ -9,8 +12,9 @@ import type { Machine } from '../collect/sources.ts';
 const NEW_HOST = { host: 'the new key host', isLocal: false };
 
 /**
- * Returns the server once it has a declared key host on another machine, and no copy of the seal. `declared`
- * has the declarations that this needs. If the seal must be rotated first, no existing material earns credit.
+ * Returns the server as it would be with a declared key host on another machine, and no copy of the seal.
+ * `declared` has the declarations that this needs. If the seal must be rotated first, the key host protects
+ * no existing material.
  */
 export function supposeKeyHost(
   machine: Machine,

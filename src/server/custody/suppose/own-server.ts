@@ -1,6 +1,7 @@
 /**
- * Derives the facts of Lockholm on your own machine, in front of the provider's bucket, from those of this
- * server.
+ * Simulates running Lockholm on the data owner's own machine, with the provider storing only the encrypted
+ * objects. It rewrites this server's custody facts (statements such as "this party is root on that host") for
+ * that deployment.
  */
 
 import { assumed, withBasis } from '../../../custody/basis.ts';
@@ -13,7 +14,7 @@ import { groupOfParty } from '../rate/main-parties.ts';
 
 const supposed = assumed('the server runs on your own machine');
 
-/** These facts give a party a power over a machine, a place or a secret. */
+/** The kinds of fact that give a party access to a machine, a place or a secret. */
 const powers: readonly Fact['fact'][] = [
   'root',
   'provider',
@@ -26,8 +27,9 @@ const powers: readonly Fact['fact'][] = [
 ];
 
 /**
- * You take over every power of the provider, which keeps only the bucket. The new server has a new seal and
- * new keys, so nothing that the provider or its former staff had before counts.
+ * Returns the facts for the owner's own server. The owner takes over all access of the provider, which keeps
+ * only the bucket. The new server has a new seal and new keys, so nothing that the provider or its former
+ * staff had before counts.
  */
 export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const { facts } = withDefaults({

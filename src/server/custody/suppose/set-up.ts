@@ -1,4 +1,8 @@
-/** The set-up of a server as one account sees it: who runs it, on whose machine, and under which laws. */
+/**
+ * Reads or simulates a server's deployment (`SetUp`) as one account sees it: who runs the server, on whose
+ * machine, and in which jurisdictions (`laws`). The custody answers about the provider and governments depend
+ * on it.
+ */
 
 import type { AccountId } from '../../../base/ids.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
@@ -12,7 +16,10 @@ import { People } from '../collect/parties/people.ts';
 import type { Sources } from '../collect/sources.ts';
 import type { Declared } from '../records/declarations.ts';
 
-/** In every list of laws here, an empty one means that none is declared, so that all laws count. */
+/**
+ * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so all of them
+ * apply.
+ */
 export interface Company {
   readonly name: string;
   readonly laws: readonly Law[];
@@ -26,7 +33,10 @@ export interface SetUp {
   readonly yourLaws: readonly Law[];
 }
 
-/** Returns the declared set-up. If several companies share a role, they appear as one with all their laws. */
+/**
+ * Returns the declared deployment. If several companies share a role, they appear as one with all their
+ * jurisdictions.
+ */
 export async function setUpOf(sources: Sources, account: AccountId): Promise<SetUp> {
   const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
   const lawsOf = (parties: readonly string[]) =>
@@ -56,8 +66,8 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
 }
 
 /**
- * Returns the sources of a server that has always had this set-up. Declarations about other things still
- * apply.
+ * Returns sources that simulate a server which has always had this deployment. Declarations about other
+ * things still apply.
  */
 export async function supposeSetUp<S extends Sources>(
   sources: S,

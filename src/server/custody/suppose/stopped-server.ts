@@ -1,4 +1,7 @@
-/** Facts of a stopped server, derived from those of the running one. */
+/**
+ * Simulates a stopped server for `lockholm custody report --stopped`, by rewriting the custody facts of the
+ * running one. Only disks and backups then give access.
+ */
 import { assumed } from '../../../custody/basis.ts';
 import type { Fact, Facts } from '../../../custody/facts.ts';
 import { DEVICE_ROLE } from '../../../custody/names.ts';
@@ -17,12 +20,12 @@ export const factsWhileStopped = ({ at, facts }: Facts, host: string): Facts => 
 });
 
 function whenOff(fact: Fact, host: string): readonly Fact[] {
-  // Approvals need a running front.
+  // Approvals need a running API process.
   if (fact.fact === 'approve') return [];
-  // A device works without the server.
+  // A hardware HSM works without the server.
   if (fact.fact === 'proc' && fact.host === host && fact.role !== DEVICE_ROLE)
     return [{ ...fact, state: 'stop', basis: supposed }];
-  // Nobody breaks into a machine that is off. Whoever takes it is the thief.
+  // An attacker with root needs a running machine. A stolen server is a separate party, which stays.
   if ('party' in fact && fact.party === INTRUDER) return [];
   return [fact];
 }

@@ -1,11 +1,10 @@
 /**
- * The names and steps of the ways to encrypt, worded for the reader's set-up. For example, a provider's
- * tenant is advised to put HSMs on "your own machine". If the server already runs on the reader's machine,
- * that would be misleading, so the advice is "a second machine".
+ * The names and setup steps of the encryption options ("ways"), worded for the user's deployment. For
+ * example, a provider's tenant is advised to put HSMs on "your own machine". If the server already runs on
+ * the user's machine, that would be misleading, so the advice is "a second machine".
  *
  * A step that starts in lower case is a command, to run where the question was asked. Any other step is a
- * sentence, which may end in a colon and a command to run elsewhere. Words in capitals are for the reader to
- * fill in.
+ * sentence, which may end in a colon and a command to run elsewhere. Words in capitals are placeholders.
  */
 
 import type { SetUp, WayId } from '../../../base/aws/shapes/lockholm.ts';
@@ -24,9 +23,9 @@ export interface Audience {
   readonly needsOperator: boolean;
   /** Whether other machines can call the server over HTTPS. */
   readonly isReachable: boolean;
-  /** Whether the server has a key host. The answers about a server of your own then suppose one too. */
+  /** Whether the server has a key host. The answers about a server of your own then assume one too. */
   readonly hasKeyHost: boolean;
-  /** The reader's device on the server that is declared to be hardware. A new key store there uses it. */
+  /** The name of the reader's declared hardware HSM on the server, if any. A new key store there uses it. */
   readonly hardware?: string | undefined;
 }
 
@@ -53,7 +52,7 @@ export interface WayWords {
   readonly steps: readonly string[];
 }
 
-/** The names for a server that is declared to be on another company's machine. */
+/** The options' names for a server that is declared to be on another company's machine. */
 export const wayNames: Readonly<Record<WayId, string>> = {
   'default-key': 'Default encryption',
   'customer-key': 'Customer managed key',
@@ -65,7 +64,10 @@ export const wayNames: Readonly<Record<WayId, string>> = {
   'own-server': 'Lockholm on your own machine',
 };
 
-/** Names the place of HSMs that are not on the server's machine, which may be the reader's own too. */
+/**
+ * Returns the words for a machine other than the server's. It is "a second machine" if the server's may be
+ * the reader's own too.
+ */
 export const hsmPlace = ({ setUp }: Audience): string =>
   hasProvider(setUp) && !isUndeclared(setUp) ? 'your own machine' : 'a second machine';
 
@@ -148,7 +150,10 @@ const admitOwnMachine = ({ account, isReachable }: Audience): readonly string[] 
   'Move the file hsms.join to that machine, and run there: lockholm login hsms.join --trust-sender --profile PROFILE',
 ];
 
-/** The declaration comes first, because the answers assume the worst about the time before it. */
+/**
+ * Returns the steps for running your own server. The declaration comes first, because the answers assume the
+ * worst about the time before it.
+ */
 const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
   `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,
   ...(hasKeyHost

@@ -1,6 +1,6 @@
 /**
- * The eight ways to encrypt. Each is judged as a new key, with the facts of this server:
- * docs/internals/decisions/custody-levels.md#what-if.
+ * Defines the eight encryption options ("ways") that the custody report compares. Each is evaluated as a
+ * simulated new key on this server: see docs/internals/decisions/custody-levels.md#what-if.
  */
 
 import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
@@ -10,9 +10,9 @@ import type { MaterialHistory } from '../collect/secrets/key-history.ts';
 import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from '../model/cost.ts';
 import { exportToKms, NEW_KEY, newClusters, newMaterial, preferHardware } from './what-if.ts';
 
-/** The words and steps of a way depend on the set-up, and are in way-words.ts. */
+/** One encryption option. Its name and setup steps depend on the deployment, and are in way-words.ts. */
 export interface Way {
-  /** AWS's list price for a month. */
+  /** AWS's list price for a month, in US dollars. */
   readonly usd: number;
   readonly supposed?: FoundSubject['supposed'];
   material(account: AccountId, now: number): MaterialHistory;
@@ -45,14 +45,14 @@ export const ways: Readonly<Record<WayId, Way>> = {
 
 const PREFIX = 'way:';
 
-/** Returns the name by which a question refers to a new key of a way. */
+/** Returns the name by which a question refers to a new key with this option, such as `way:key-store`. */
 export const wayName = (id: WayId): string => PREFIX + id;
 
-/** Returns the way that a subject's name refers to, if any. */
+/** Returns the option that such a name refers to, or undefined for any other name. */
 export const wayNamed = (name: string): WayId | undefined =>
   (Object.keys(ways) as WayId[]).find((id) => wayName(id) === name);
 
-/** Returns a new key of an account as a subject. */
+/** Returns a simulated new key of an account, in the form that the custody report evaluates. */
 export const waySubject = (id: WayId, account: AccountId, now: number): FoundSubject => ({
   kind: 'key',
   name: wayName(id),

@@ -1,7 +1,9 @@
 /**
- * Changes that a question can suppose: docs/internals/decisions/custody-levels.md#what-if. They replace what
- * the collector reads, so the same collectors and rules judge them, with the subject's own policies, parties
- * and history.
+ * Simulates changes for a what-if custody question, such as moving a key to your own HSMs: see
+ * docs/internals/decisions/custody-levels.md#what-if.
+ *
+ * A simulation replaces the input of the fact collector. So the same code evaluates it, with the real
+ * policies, people and history of the key or bucket in question (the "subject").
  */
 
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
@@ -14,7 +16,7 @@ import type { FoundSubject } from '../collect/found-subject.ts';
 import type { HsmCluster, HsmFacts } from '../collect/hsms/hsm-facts.ts';
 import { isPresent, type KeyHistory, type MaterialHistory } from '../collect/secrets/key-history.ts';
 
-/** The ids of supposed clusters. They contain a space, so they cannot collide with a real id. */
+/** The ids of simulated clusters. They contain a space, so they cannot collide with a real id. */
 export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as const;
 type NewCluster = (typeof newClusters)[keyof typeof newClusters];
 
@@ -22,7 +24,10 @@ export const NEW_KEY = 'the new key';
 const NEW_STORE = 'NEW_STORE';
 export const NEW_MATERIAL = hsmKeyName('new');
 
-/** Returns the real clusters and the new ones. With `stores`, all their key stores are in that state. */
+/**
+ * Returns an HSM source with the real clusters and the simulated ones. If `stores` is given, all their key
+ * stores are in that state.
+ */
 export const supposeHsms = (
   real: HsmFacts,
   now: () => number,
@@ -44,7 +49,10 @@ export const supposeHsms = (
   },
 });
 
-/** Returns the clusters with a quorum that has no gap. Those with none get the smallest. */
+/**
+ * Returns an HSM source in which no quorum of administrators can be bypassed. Clusters without a quorum get
+ * the smallest, which is two.
+ */
 export const supposeQuorum = (hsms: HsmFacts): HsmFacts => ({
   ...hsms,
   clustersWithMaterial: async (material) =>
@@ -58,7 +66,7 @@ export const supposeQuorum = (hsms: HsmFacts): HsmFacts => ({
     ),
 });
 
-/** An unlocked cluster with one backup, behind a connected key store. */
+/** Returns a simulated cluster: unlocked, with one backup, behind a connected key store. */
 function newCluster(id: NewCluster, now: number): HsmCluster {
   const isOwn = id === newClusters.own;
   const host = isOwn ? OWN_MACHINE : undefined;
@@ -123,7 +131,9 @@ export const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
     kind === 'tenant' && owner === TENANT ? party : [],
   );
 
-/** Returns a function that adds that the tenant has the only outside copy of these materials. */
+/**
+ * Returns a function that adds facts stating that the tenant has the only external copy of these materials.
+ */
 export const heldByTenant = (materials: readonly string[]) => (facts: readonly Fact[]) => [
   ...facts,
   ...tenantsIn(facts).flatMap((party) =>
@@ -141,7 +151,9 @@ export function newMaterial(account: AccountId, now: number, clusterId?: NewClus
   return { ...common, backend: 'hsm', storagePeriods: [], inHsm };
 }
 
-/** Returns the same material, generated in hardware if the account has a declared device on the server. */
+/**
+ * Returns the same material, generated in hardware if the account has a declared hardware HSM on the server.
+ */
 export const preferHardware = ({ inHsm, ...material }: MaterialHistory): MaterialHistory => ({
   ...material,
   ...(inHsm && { inHsm: { ...inHsm, prefersHardware: true } }),
@@ -171,7 +183,8 @@ export function supposeSubject(found: FoundSubject, whatIf: readonly WhatIf[], n
 }
 
 /**
- * Moving a key would not undo its exposure, so the material is new. A KMS key keeps its policy and grants.
+ * Returns the subject under a key in the owner's own HSMs. The material is new, because moving it would not
+ * undo its past exposure. A KMS key keeps its policy and grants.
  */
 function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
   const materials = [newMaterial(found.account, now, newClusters.own)];
@@ -193,8 +206,8 @@ function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
 }
 
 /**
- * Returns a sentence for each supposed change, also if it has no effect on the subject. The sentences must be
- * short enough to fit beside an answer.
+ * Returns a sentence for each simulated change, even if it has no effect on the subject. The sentences must
+ * be short enough to fit beside an answer.
  */
 export function supposedSentences(
   whatIf: readonly WhatIf[],
@@ -214,7 +227,7 @@ export function supposedSentences(
   return Object.entries(sentences).flatMap(([name, text]) => (whatIf.includes(name as WhatIf) ? text : []));
 }
 
-/** Returns the details of what was supposed, which are shown with the proof. */
+/** Returns the details of what was simulated, which are shown with the proof. */
 export function supposedNotes(whatIf: readonly WhatIf[], { disk }: FoundSubject): readonly string[] {
   const notes: Readonly<Record<WhatIf, readonly string[]>> = {
     'own-hsms': [

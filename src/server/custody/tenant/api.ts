@@ -1,5 +1,6 @@
 /**
- * The custody operations of one account: those that it shares with the operator, and those of the console.
+ * The custody API operations for one tenant's account. They are those that the operator also has (../api.ts),
+ * plus those for the console and for previewing changes to keys.
  */
 
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
@@ -23,7 +24,7 @@ import { theftSummary } from '../theft/words.ts';
 import { declarationWords } from '../words/declaration-words.ts';
 import { partyWords } from '../words/party-names.ts';
 
-/** `sources` MUST be the view of `account`. */
+/** Returns the operations. `sources` MUST be the view of `account`: see sources.ts. */
 export function tenantApi(sources: ReporterParts, account: AccountId, show: ShowPolicy): CustodyApi {
   const reporter = new Reporter(sources);
   return {

@@ -1,6 +1,7 @@
 /**
- * Selects the declarations that a tenant may see. A missing declaration counts at its worst, so hiding one is
- * safe.
+ * Selects the declarations that a tenant's custody report may show. A declaration is the operator's statement
+ * about a party (a person, company or role), such as which machine it administers. The report assumes the
+ * worst case for anything that is not declared, so hiding a declaration is safe.
  */
 
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
@@ -22,17 +23,20 @@ export interface Viewer {
   readonly isForeign: (name: string) => boolean;
 }
 
-/** The kinds to which the collectors give powers. */
+/** The kinds of party that get access from their role alone. */
 const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential'];
 
 const THINGS = ['host', 'user', 'process', 'place', 'secret', 'material', 'key', 'issuer'];
 const thingsIn = ({ about }: Declared): readonly string[] => THINGS.flatMap((field) => about[field] ?? []);
 
-/** An issuer whose name several accounts share has the account in its name: ../collect/callers/issuers.ts. */
+/**
+ * Returns the names of the viewer's issuers. If several accounts share an issuer's name, it is qualified by
+ * the account: see ../collect/callers/issuers.ts.
+ */
 const issuersOf = ({ id, issuers = [] }: Viewer): readonly string[] =>
   issuers.flatMap((name) => [name, `${name} for ${id}`]);
 
-/** Returns the declarations about the server, the viewer, and the parties that have power over either. */
+/** Returns the declarations about the server, the viewer, and the parties that have access to either. */
 export function declarationsFor(viewer: Viewer, all: readonly Declared[]): readonly Declared[] {
   const concerning = all.filter((fact) =>
     fact.about.issuer === undefined
@@ -44,8 +48,8 @@ export function declarationsFor(viewer: Viewer, all: readonly Declared[]): reado
     (party === undefined || shown.has(party)) &&
     (account === undefined || accountAliases(viewer.id, viewer.name).includes(account));
   const parties = all.filter(({ fact }) => fact === 'party');
-  // All declared parties of a kind share its role, so one placeholder without a law stands for the hidden
-  // ones.
+  // All declared parties of a kind share its role, so one placeholder without a jurisdiction stands for the
+  // hidden ones.
   const placeholders = ROLES.flatMap((kind) => {
     const hidden = parties.find((fact) => fact.about.kind === kind && !isShown(fact));
     if (hidden === undefined) return [];
@@ -68,7 +72,7 @@ function visibleParties(
   const withPower = (facts: readonly Declared[]) =>
     new Set(facts.flatMap((fact) => (thingsIn(fact).length > 0 ? (fact.about.party ?? []) : [])));
   const powerful = withPower(all);
-  // A party without declared powers has those of its kind.
+  // A party without declared access has the default access of its kind.
   const hasRole = (kind: string, owner: string) =>
     owner === TENANT
       ? isOnlyTenant

@@ -1,6 +1,7 @@
 /**
- * A read-only view of the store that has the rows of one account. A damaged row fails the read if it may be
- * the account's, because an answer without it could flatter. The damage of other accounts is not seen.
+ * A read-only view of the store that shows only one account's rows, for that tenant's custody report. A read
+ * fails on a damaged row that may be the account's, because an answer without the row could understate
+ * access. Damaged rows of other accounts are skipped.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
@@ -14,8 +15,8 @@ import { bucketsByAccount, bucketTable } from '../../services/s3/index.ts';
 import { encryptedTypes } from '../subjects/resource-subjects.ts';
 
 /**
- * A row's owner is named by the start of its id, by its member `account`, or by the bucket that starts its
- * id.
+ * How a table's rows are attributed to an account: by the start of the ID, by the member `account`, or by the
+ * bucket that starts the ID. `server` rows are visible to all accounts.
  */
 type Ownership = 'id' | 'member' | 'bucket' | 'server';
 
@@ -43,7 +44,8 @@ const tables: Readonly<Record<Ownership, readonly string[]>> = {
 };
 
 /**
- * Throws for a table that is not listed. Showing it could leak, and hiding it could turn an answer into "No".
+ * Returns how a table's rows are attributed. Throws for a table that is not listed, because showing it could
+ * leak data, and hiding it could turn an answer into "No".
  */
 function ownershipOf(table: string): Ownership {
   const found = Object.entries(tables).find(([, names]) => names.includes(table));
@@ -51,7 +53,7 @@ function ownershipOf(table: string): Ownership {
   return found[0] as Ownership;
 }
 
-/** The part of the lineage that is keyed by hash: `arrival/<hash>/<account>/...`. */
+/** The prefix of the lineage rows that are keyed by hash: `arrival/<hash>/<account>/...`. */
 const ARRIVAL = 'arrival/';
 
 const refuse = (): Promise<never> =>
@@ -70,7 +72,10 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
       : (value as { readonly account?: string }).account === account;
   }
 
-  /** The member `account` of a damaged row proves nothing, so other rows must say whose it is. */
+  /**
+   * Whether a damaged row may be the account's. Its member `account` cannot be trusted, so other rows must
+   * decide.
+   */
   async function mayOwnDamaged(table: string, id: string): Promise<boolean> {
     if (table === 'bucket') return (await rows.get(bucketsByAccount, `${account}/${id}`)) !== undefined;
     if (table === 'iam') return ownsEntity(rows, account, id);
@@ -78,7 +83,7 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
     return table !== 'order-notice' || id.startsWith(`${account}/`);
   }
 
-  /** Returns the row if it is the account's. Rejects if it is damaged, and may be. */
+  /** Returns the row if it is the account's. Rejects if the row is damaged and may be the account's. */
   async function ifOwn<T>(
     table: Table<T>,
     row: Stored<T> | DamagedRow | undefined,
@@ -116,7 +121,10 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
     }
   }
 
-  /** The owner is checked afterwards, because another account can take the name at any time. */
+  /**
+   * Returns a bucket's totals. The owner is checked after the read, because another account can take the name
+   * at any time.
+   */
   async function tallies(bucket: string): ReturnType<Rows['tallies']> {
     const found = await rows.tallies(bucket);
     return (await ownsBucket(bucket)) ? found : undefined;

@@ -1,6 +1,7 @@
 /**
- * Builds what a tenant's report may read: docs/internals/decisions/custody-reach.md#a-tenants-report. Each
- * source is listed here, so a new one is a type error until it has been reviewed.
+ * Builds one tenant's view of the server for the custody report, with everything about other accounts
+ * removed: see docs/internals/decisions/custody-reach.md#a-tenants-report. Each source is listed explicitly,
+ * so a new one is a type error until it has been reviewed.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -98,7 +99,7 @@ export async function tenantSources(
     },
     checksNoSignatures: all.checksNoSignatures,
     deliveries: async (topic) => deliveriesFor(account, await all.deliveries(topic)),
-    // A tenant learns the journal's size only from the checkpoint, which is public.
+    // A tenant learns the audit log's size only from the checkpoint, which is public.
     tree: all.tree,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
     admit: async (found, collected) => {
@@ -110,7 +111,7 @@ export async function tenantSources(
 
 /**
  * Limits on a tenant's question. An evaluation blocks all other questions, and its time grows faster than the
- * numbers of facts and outsiders, both of which tenants control.
+ * numbers of facts and other accounts, both of which tenants control.
  */
 const MAX_FACTS = 500;
 const MAX_OUTSIDERS = 20;
@@ -128,15 +129,19 @@ function requireJudgeable({ name, account, under }: FoundSubject, { facts }: Col
 }
 
 /**
- * Hides whose the other files are, but not that they exist. A shared name must stay shared, or the law that
- * is declared for another account's cluster would count for this one's.
+ * Hides which accounts the other issuer files belong to, but not that they exist. A shared issuer name must
+ * stay shared. Otherwise the jurisdiction that is declared for another account's cluster would count for this
+ * one's.
  */
 const issuersFor = (account: AccountId, all: readonly SuppliedIssuer[]): readonly SuppliedIssuer[] =>
   all.map((each) =>
     each.accounts.includes(account) ? { ...each, accounts: [account] } : { name: each.name, accounts: [] },
   );
 
-/** Sessions, and what they have read, outlast the registration of their issuer. */
+/**
+ * Returns the account's registered issuers, and those that it has had sessions from. Sessions, and what they
+ * have read, outlast an issuer's registration.
+ */
 async function issuersOfAccount(all: ReporterParts, rows: Rows, account: AccountId): Promise<string[]> {
   const registered = scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider']);
   const sessions = (await all.deliveries(ISSUED)).filter(({ of }) => originOf(of) === account);
@@ -173,7 +178,7 @@ function deliveriesFor(account: AccountId, all: readonly Delivery[]): readonly D
   });
 }
 
-/** Names that end in the id of something that an account owns. */
+/** Matches the names that end in the ID of something that an account owns. */
 const OWNED = /^(?:[0-9a-f]{64}$|(?:hsm-keys?|customer-keys|credential|s3-root|sse-s3|sse-c|arn):)/;
 
 /**
@@ -192,8 +197,9 @@ async function idParts(rows: Rows, declared: readonly Declared[]): Promise<Reado
 }
 
 /**
- * If a row of another account is damaged, its names are not known. Every name that may be one of them then
- * counts as foreign. The declarations with such a name are hidden, and the answer assumes the worst instead.
+ * Returns what the account may see. If a row of another account is damaged, that account's names are not
+ * known, so every name that may be one of them counts as foreign. The declarations with such a name are
+ * hidden, and the answer assumes the worst instead.
  */
 async function viewerOf(
   all: ReporterParts,

@@ -1,9 +1,10 @@
 /**
- * Lists everything through which the thief of a reported copy can read new data, each with its remedy. The
- * list comes from the present rows, so an item leaves it when it is done, and returns if it is undone.
+ * Builds an account's checklist after a reported theft of the server's seal and data. It lists everything
+ * through which the attacker can still read new data, each with the steps that fix it. The list is computed
+ * from the current rows, so an item disappears when it is fixed, and returns if the fix is undone.
  *
- * The order matters. A thief who can still call the APIs would read the new keys' data too, and a bucket can
- * move to new material only after its key has some.
+ * The order matters. An attacker who can still call the APIs would read the data under new keys too, and a
+ * bucket can move to new material only after its key has some.
  */
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
@@ -136,7 +137,10 @@ async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<Thef
   }
 }
 
-/** A key that is not enabled protects nothing new. It returns to the list if it is enabled again. */
+/**
+ * Lists the enabled keys that use stolen material. Other keys encrypt nothing new, and return to the list if
+ * they are enabled again.
+ */
 async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
   const { rows, stolen, account } = scope;
   for await (const { value: key } of scanAll(rows, keyTable, `${account}/`)) {
@@ -165,7 +169,10 @@ async function usesStolenMaterial(
   return scope.stolen.hasMaterialOf(history, usableMaterialId(key, { has: scope.isMaterialWithheld }));
 }
 
-/** The row of a key in HSMs lists no material, and such a key has only one. */
+/**
+ * Whether the key's current material is stolen. The row of a key in HSMs lists no material, so its only
+ * material is used.
+ */
 async function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefined): Promise<boolean> {
   const current = key?.record?.materials.find(({ state }) => state === 'CURRENT') ?? key?.materials.at(-1);
   return current !== undefined && stolen.hasMaterialOf(key, current.id);
@@ -235,7 +242,8 @@ async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
   for (const disk of await listDisks(rows, `${account}/`)) {
     await yieldIfDue();
     if (!isAsked(scope, disk.arn)) continue;
-    // Even a new one counts if it is not encrypted, because the thief may have turned off the default.
+    // An unencrypted disk counts even if it is new, because the attacker may have turned off default
+    // encryption.
     if (disk.dataKey && !(await stolen.hasDisk(rows, disks, disk))) continue;
     const Why = disk.dataKey
       ? 'The thief may have its data key, which a copy under the same KMS key keeps.'
@@ -245,7 +253,8 @@ async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
 }
 
 /**
- * Only a copy under another KMS key gets a new data key: see `createContent` in services/ec2/new-image.ts.
+ * Returns the steps that copy a disk under another KMS key. Only such a copy gets a new data key: see
+ * `createContent` in services/ec2/new-image.ts.
  */
 function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk): readonly string[] {
   const ec2 = (command: string, ...flags: readonly string[]) =>

@@ -1,4 +1,8 @@
-/** The parts of a report and of an answer that concern a reported theft. */
+/**
+ * The parts of the custody report and its answers that concern a reported theft of the server's seal and
+ * data: what stays exposed, and the checklist of remaining steps. remaining.ts has the items for each
+ * account, and this file adds those for the server.
+ */
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
@@ -15,7 +19,10 @@ import type { Standing } from '../rate/ladder.ts';
 import { findRemaining } from './remaining.ts';
 import { findOwnerToContact } from './securing.ts';
 
-/** The item leaves the list at the restart, so the error for an untrusted certificate repeats the rest. */
+/**
+ * The steps that replace a stolen CA. This item leaves the checklist at the restart, so the error for an
+ * untrusted certificate repeats the later steps.
+ */
 const REPLACE_AUTHORITY = [
   'Stop the server.',
   'rm -r DATA_FOLDER/tls',
@@ -49,7 +56,9 @@ export async function theftReport(parts: TheftParts): Promise<TheftReport> {
   };
 }
 
-/** Returns what only the operator can do. Tenants see it too, because their data depends on it. */
+/**
+ * Returns the items that only the operator can fix. Tenants see them too, because their data depends on them.
+ */
 async function findOnServer({ rows, machine, stolen }: TheftParts): Promise<readonly TheftItem[]> {
   const { theft } = stolen;
   const items: TheftItem[] = [];
@@ -75,8 +84,9 @@ async function findOnServer({ rows, machine, stolen }: TheftParts): Promise<read
 }
 
 /**
- * Replaces the next step of an answer with the subject's part of the list, if the past thief is the reason
- * for that answer. It then promises no better level, because the stolen copy lasts.
+ * Replaces an answer's next step with the checklist items for the key or data in question, if the reported
+ * theft is the reason for the answer. No better answer is promised then, because the attacker keeps the
+ * stolen copy.
  */
 export async function withTheftAdvice(
   answer: Answer,
@@ -104,7 +114,7 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
     ...(await findOwnerToContact(parts, account)),
     ...(await findRemaining({ ...parts, account, only })),
   ];
-  // Securing the account shows the rights, and asks which of them to keep.
+  // Skip suspicious permissions, because securing the account shows them and asks which to keep.
   const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'right' ? [] : Steps)))];
   const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
   const next =

@@ -1,4 +1,7 @@
-/** The steps that secure an account. They depend on how its owner can get a key that the thief lacks. */
+/**
+ * The steps that secure an account after a reported theft of the server's seal and data. They depend on how
+ * the account's owner can get an access key that the attacker lacks.
+ */
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
@@ -13,7 +16,10 @@ import { SECURE_ACCOUNT, type TheftParts } from '../collect/secrets/stolen.ts';
 
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 
-/** Otherwise `account secure` gets the key itself, from the operator's socket or through a recipient. */
+/**
+ * Whether the operator must issue the owner a new access key. Otherwise `account secure` gets the key itself,
+ * from the operator's socket or encrypted to a registered recipient.
+ */
 const needsIssuedKey = async ({ rows, stolen }: Parts, account: string): Promise<boolean> =>
   account !== FIRST_ACCOUNT && !stolen.isSecured(account) && (await getRules(rows)) === undefined;
 

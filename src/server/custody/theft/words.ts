@@ -1,6 +1,14 @@
+/**
+ * Summarises a reported theft of the server's seal and data, and the state of the checklist of recovery
+ * steps.
+ */
+
 import type { TheftReport } from '../model/report.ts';
 
-/** Returns the state of a list that is empty, or has only items whose end the server cannot see. */
+/**
+ * Returns a closing sentence if the checklist is empty, or has only HSM keys, whose deletion the server
+ * cannot see. Otherwise returns undefined.
+ */
 export function describeFinishedList(remaining: TheftReport['remaining']): string | undefined {
   if (remaining.some(({ kind }) => kind !== 'hsm-key')) return undefined;
   return remaining.length === 0

@@ -1,7 +1,8 @@
 /**
- * Answers custody questions on a thread of their own (docs/internals/decisions/taking-turns.md). An
- * evaluation can take a second and cannot be interrupted. The thread has no state of the server: it asks the
- * front for each row and fact.
+ * Runs the custody report on a worker thread (docs/internals/decisions/taking-turns.md). An evaluation can
+ * take a second and cannot be interrupted, so it would otherwise delay other requests. The thread has no
+ * server state, and requests each row from the API process's main thread. This file is the main thread's
+ * side, and worker.ts is the other.
  */
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
@@ -31,7 +32,10 @@ import {
 
 /** The thread ends, and frees its memory, after this long without a question. */
 const IDLE_MS = 15 * 60_000;
-/** Beyond this heap the thread ends, and its open questions fail. The next question starts a new one. */
+/**
+ * The thread's heap limit. If it is exceeded, the thread ends and its open questions fail. The next question
+ * starts a new thread.
+ */
 const resourceLimits = { maxOldGenerationSizeMb: 1024 };
 /** A message is copied without yielding, so a long list is sent in parts. */
 const ITEMS_PER_MESSAGE = 100;
@@ -41,6 +45,7 @@ interface Running extends Pick<ThreadOptions, 'signal'> {
   readonly blockingPort: MessagePort;
 }
 
+/** Starts the worker thread on demand, forwards questions to it, and serves its requests for data. */
 export class CustodyThread {
   readonly #sources: FrontSources;
   readonly #calls: Calls;

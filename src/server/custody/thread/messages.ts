@@ -1,4 +1,8 @@
-/** The messages between the front and the thread that answers custody questions. */
+/**
+ * The messages between the API process's main thread and the worker thread that answers custody questions.
+ * The main thread sends questions. The worker calls back for the data that it needs, and returns the outcome.
+ * A message's `party` is the tenant or caller that the scheduler charges for the work.
+ */
 import type { MessagePort } from 'node:worker_threads';
 import type { AccountId } from '../../../base/ids.ts';
 import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
@@ -12,7 +16,8 @@ import type { ReporterParts } from '../model/parts.ts';
 type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
 
 /**
- * The sources in the front. None is optional, so that a new one is a type error until the thread has it too.
+ * The data sources on the main thread. None is optional, so that a new one is a type error until the worker
+ * has it too.
  */
 export interface FrontSources {
   readonly all: Required<Omit<ReporterParts, Added | 'hsm'>>;
@@ -67,13 +72,13 @@ export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine'> {
   readonly signal: Int32Array<SharedArrayBuffer>;
 }
 
-/** An error loses its class on the way to another thread. */
+/** An error in a form that can cross threads, where it would otherwise lose its class. */
 export type Failure =
   | {
       readonly of: 'front';
       readonly id: number;
       readonly message: string;
-      /** The classes that the thread tells apart: a TlogError by its code, and RowError. */
+      /** The error classes that the worker distinguishes: a TlogError by its code, and RowError. */
       readonly kind: 'malformed' | 'mismatch' | 'row' | undefined;
     }
   | {
@@ -117,7 +122,8 @@ export interface Part {
 }
 
 /**
- * Returns the small facts that the report reads often. Each message to the thread has their present values.
+ * Returns the small values that the report reads often. Each message to the worker carries their current
+ * values.
  */
 export const readingsOf = ({ all }: FrontSources) => ({
   now: all.now(),

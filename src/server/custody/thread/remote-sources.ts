@@ -1,4 +1,7 @@
-/** The sources of the report as its thread sees them: each one calls the front. */
+/**
+ * Implements the custody report's data sources on its worker thread. Each source forwards the call to the API
+ * process's main thread: see client.ts.
+ */
 
 import { encodedSize } from '../../../base/aws/paging.ts';
 import { LruCache, MIB } from '../../../base/lru-cache.ts';
@@ -10,12 +13,14 @@ import type { ServerSources } from '../tenant/sources.ts';
 import type { Calls, FrontSources, Readings, ThreadOptions } from './messages.ts';
 
 export interface FrontCalls {
-  /** Returns a function that yields the value from the front's latest message. */
+  /** Returns a function that yields the value from the main thread's latest message. */
   reading<N extends keyof Readings>(name: N): () => Readings[N];
   later<N extends keyof Calls>(
     name: N,
   ): (...args: Parameters<Calls[N]>) => Promise<Awaited<ReturnType<Calls[N]>>>;
-  /** Returns a function that blocks this thread until the front replies. Synchronous sources need this. */
+  /**
+   * Returns a function that blocks the worker until the main thread replies. Synchronous sources need this.
+   */
   blocking<N extends keyof Calls>(name: N): (...args: Parameters<Calls[N]>) => ReturnType<Calls[N]>;
 }
 
@@ -88,8 +93,8 @@ const refuse = (): Promise<never> =>
 
 function remoteRows({ later }: FrontCalls): Rows {
   /**
-   * Every read goes to the front. An unchanged row stays the same object, so that its policies are compiled
-   * once.
+   * Every read goes to the main thread. This cache only keeps an unchanged row the same object, so that its
+   * policies are compiled once.
    */
   const known = new LruCache<Stored<unknown>>({ bytes: 16 * MIB, sizeOf: encodedSize });
 

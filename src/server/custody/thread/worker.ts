@@ -1,4 +1,7 @@
-/** The thread that answers custody questions. client.ts starts it. */
+/**
+ * The entry point of the worker thread that answers custody questions. It reads all server state through
+ * calls to the API process's main thread, where client.ts starts it.
+ */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { ServiceError } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -26,10 +29,13 @@ import { type FrontCalls, remoteSources } from './remote-sources.ts';
 
 const port = assertDefined(parentPort ?? undefined, 'port');
 const options = workerData as ThreadOptions;
-/** Each call has the items of its result that have arrived in parts. */
+/** The pending calls to the main thread, each with the items of its result that have already arrived. */
 const calls = new PendingCalls<Outcome, unknown[]>();
 const send = (message: FromThread): void => port.postMessage(message);
-/** The failure in the front that each error stands for. */
+/**
+ * Maps errors to the main thread's failures that caused them, so that the original error can be rethrown
+ * there.
+ */
 const frontFailures = new WeakMap<object, Failure>();
 let readings: Readings;
 
@@ -67,7 +73,10 @@ const ofOperator: Partial<Operations> = {
   WhoCan: ({ action, subject }) => reporter.whoCan(action, subject).catch(refuseUnknown),
 };
 
-/** An account sees the ARNs in its own policies, even those of other accounts' users and roles. */
+/**
+ * Returns a policy with ARNs in place of unique IDs. An account may see all ARNs in its own policies, even
+ * those of other accounts' users and roles.
+ */
 const showPolicy = (stored: string) => toPrincipalArns(new Directory(sources.all.rows), stored);
 
 async function answer({ id, account, name, input }: Question): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * Puts the declared facts of a report, such as `law(staff, EU)`, into words for readers who do not know their
- * names.
+ * Turns the facts that the operator has declared for the custody report, such as `law(staff, EU)`, into
+ * English sentences. custody/facts.ts defines the facts.
  */
 
 import { type FactName, OPERATOR, vocabulary } from '../../../custody/facts.ts';
@@ -21,7 +21,10 @@ const groups = new Map([
 export const nameWords = (name: string): string =>
   groups.get(name) ?? (partyWords(name) === name ? thing(name) : partyWords(name));
 
-/** The arguments are in the order of the vocabulary. An absent one is `-`. */
+/**
+ * The sentence for each kind of fact. The arguments are in the order of `vocabulary`, and an absent one is
+ * `-`.
+ */
 const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[]) => string>>> = {
   party: (party, kind) => `${party} takes part as ${kind}`,
   law: (party, law) => `${party} is under ${lawsWords([parseLaw(law) ?? []].flat())}`,

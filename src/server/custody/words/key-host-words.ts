@@ -1,4 +1,7 @@
-/** The limits of a key host, which every answer that relies on one states. */
+/**
+ * Sentences about the limits of a key host, the separate machine that holds the server's root key. Every
+ * custody answer that relies on a key host includes them.
+ */
 
 export const KEEPS_WHAT_IT_READ = 'They keep any data or data keys that they have decrypted.';
 

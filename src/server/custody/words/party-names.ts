@@ -1,4 +1,7 @@
-/** Display names of actors, such as `the hosting company` for the id `host-provider`. */
+/**
+ * The display names of the people, companies and groups ("parties" and "actors") in a custody report, such as
+ * `the hosting provider` for the ID `host-provider`, and the synonyms that questions may use.
+ */
 
 import { type Actor, lawOfGovernment, UNDECLARED_LAW } from '../../../custody/actors.ts';
 import type { PartyKind } from '../../../custody/facts.ts';
@@ -23,9 +26,12 @@ const defineNames = (called: string, role: string, ...also: readonly string[]): 
   also,
 });
 
-/** These actors consist of several parties. */
+/** The kinds of actor that consist of several parties. */
 type JointKind = typeof OPERATOR_AS_ONE | 'provider' | 'intruder' | 'thief' | 'strangers';
-/** The sources of migrations are recorded, so these kinds cannot be declared. */
+/**
+ * The kinds of party for the source of a migration. The server records those itself, so they cannot be
+ * declared.
+ */
 type SourceKind = typeof FORMER_AWS | typeof FORMER_PROVIDER;
 
 export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, PartyNames>> = {
@@ -101,7 +107,7 @@ export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, Par
   ),
   build: defineNames('whoever releases the software', 'releases the software', 'software vendor', 'vendor'),
   network: defineNames('whoever is on the network', 'network', 'eavesdropper', 'internet provider'),
-  // Names ignore case, so "us" would take a question about the US for one about you.
+  // "us" is not a synonym, because names ignore case and it would match a question about the US.
   tenant: defineNames('you', 'owner of the keys', 'we', 'me', 'tenant', 'customer'),
   'hsm-administrator': defineNames('your HSM administrator', 'HSM administrator', 'hsm administrator'),
   'crypto-user': defineNames('your HSM users', 'HSM user', 'hsm user', 'crypto user'),
@@ -142,7 +148,8 @@ const known = (kind: string): PartyNames | undefined =>
   Object.hasOwn(partyNames, kind) ? partyNames[kind as keyof typeof partyNames] : undefined;
 
 /**
- * Returns a display name, such as `the hosting company` or `the US government`. A declared name is unchanged.
+ * Returns a display name, such as `the hosting provider` or `the US government`. A declared name is
+ * unchanged.
  */
 export function partyWords(name: string): string {
   if (name === SLOT_HOLDERS) return 'the seal’s holders';
@@ -155,13 +162,13 @@ export function partyWords(name: string): string {
   return adjective === undefined ? `the government of ${lawName(law)}` : `the ${adjective} government`;
 }
 
-/** Like `partyWords`, but adds the role of a declared party: `Acme (hosting company)`. */
+/** Like `partyWords`, but adds the role of a declared party: `Acme (hosting provider)`. */
 export function actorWords({ id, kind }: Pick<Actor, 'id' | 'kind'>): string {
   const role = id === kind || kind === 'authority' ? undefined : known(kind)?.role;
   return role === undefined ? partyWords(id) : `${id} (${role})`;
 }
 
-/** An ARN keeps its case. */
+/** Capitalises the first letter, unless the text is an ARN. */
 export const capitalize = (text: string): string =>
   text.startsWith('arn:') ? text : text.charAt(0).toUpperCase() + text.slice(1);
 

@@ -1,4 +1,8 @@
-/** Puts the steps of a proof into words, for `custody ask --why` and for the pictures of paths. */
+/**
+ * Puts a custody proof into words, for `custody ask --why` and for the pictures of access paths. A proof is
+ * the tree of rules and facts by which an actor (a person, company or group) gets to the data: see
+ * custody/explain.ts.
+ */
 
 import type { Step as PathStep } from '../../../base/aws/shapes/lockholm.ts';
 import type { Step } from '../../../custody/explain.ts';
@@ -19,8 +23,8 @@ import { type AccessPath, type AccessStep, stepSentence } from '../collect/calle
 import { capitalize, joinWords, partyWords } from './party-names.ts';
 
 /**
- * Returns the steps in the order in which an actor would take them, each once. `calls` detail the uses of the
- * API.
+ * Returns the steps in the order in which an actor would take them, each once. `calls` are the access paths
+ * that explain each use of the API.
  */
 export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): readonly PathStep[] {
   const steps = new Map<string, PathStep>();
@@ -72,7 +76,9 @@ export function gainWords(atom: string): string {
   return verb === undefined ? 'read the data' : `${verb} ${thing(atom.slice(open + 1, -1))}`;
 }
 
-/** The key is the part of a name before its colon: docs/reference/declared-facts.md, "Names". */
+/**
+ * The words for each thing, keyed by its name up to the colon: see docs/reference/declared-facts.md, "Names".
+ */
 const things = new Map([
   ['front', 'the server’s API process'],
   ['engine', 'the server’s process that holds the keys'],
@@ -121,7 +127,10 @@ const wholeNames = new Map([
   [hsmBackupName(OWN_CLUSTER), 'a backup of your HSMs'],
 ]);
 
-/** Keys are not named, because all subjects of a group share one picture. */
+/**
+ * Returns the words for a process, place or secret. Keys are not named, because equivalent keys share one
+ * picture.
+ */
 export function thing(name: string): string {
   if (/^(?:[0-9a-f]{64}$|hsm-key:|customer-keys:)/.test(name)) return 'the key material';
   if (/^(?:arn:aws:kms:|sse-)/.test(name)) return 'the key';
@@ -149,7 +158,7 @@ function factWords(fact: Fact): string {
     case 'reachable':
       return `everybody can reach ${process}`;
     case 'keeper':
-      // The undeclared keeper is named after the seal, so its name would only repeat the fact.
+      // The placeholder `keeper` is named after the seal, so its name would only repeat the fact.
       return `${fact.party === 'keeper' ? 'one of the operator’s people' : who} has ${thing(fact.secret)}`;
     case 'share':
       return isApprovable(fact.secret)

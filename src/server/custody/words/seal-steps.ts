@@ -1,6 +1,7 @@
 /**
- * The steps to a seal that a stolen machine cannot open: docs/deployment/seal-and-auto-unseal.md. A command
- * starts in lower case, work by hand is a sentence, and words in capitals are for the reader to fill in.
+ * The steps that custody answers recommend so that a stolen machine cannot unseal the server: see
+ * docs/deployment/seal-and-auto-unseal.md. A command starts in lower case, a manual step is a sentence, and
+ * words in capitals are placeholders.
  */
 
 export const ADD_QUORUM = [
@@ -10,10 +11,13 @@ export const ADD_QUORUM = [
   'lockholm seal unseal --identity KEY_FILE_2',
 ];
 
-/** A removed slot may still open the seal from remnants of the file on disk, until the seal is rotated. */
+/**
+ * The step that rotates the seal. Until then, a removed slot may still unseal from remnants of the file on
+ * disk.
+ */
 export const ROTATE_SEAL = 'lockholm seal rotate --yes';
 
-/** `path` MUST be quoted for the shell. */
+/** Returns the command that moves a file to a removable disk. `path` MUST be quoted for the shell. */
 export const moveOffMachine = (path: string): string => `mv ${path} REMOVABLE_DISK/`;
 
 export const TAKE_RECOVERY_FOLDER = 'Take the recovery folder out of the machine, and put it in a safe.';
@@ -21,7 +25,9 @@ export const TAKE_RECOVERY_FOLDER = 'Take the recovery folder out of the machine
 export const COST_OF_QUORUM =
   'After every reboot, the server serves nothing until two of the people run lockholm seal unseal.';
 
-/** Takes the first account's root access key out of the data folder, as `lockholm init` does. */
+/**
+ * The steps that take the first account's root access key out of the data folder, as `lockholm init` does.
+ */
 export const MOVE_CREDENTIALS = [
   'mv DATA_FOLDER/credentials REMOVABLE_DISK/',
   'Attach that disk only while you work, and set AWS_SHARED_CREDENTIALS_FILE to the moved file, once you have checked that it has only access keys. A copy on the machine, such as in ~/.aws, undoes this step.',

@@ -1,11 +1,15 @@
 /**
- * The types that describe how a caller gets to a key or bucket through the API. Answers, advice and diagrams
- * use them.
+ * The types that describe how a caller gets to a key or bucket through the API. A path is a list of steps,
+ * such as "assume this role, then decrypt". Each step lists the "permits" that allow it: policy statements,
+ * grants or credentials. Custody answers, advice and diagrams use these types.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
 
-/** A permit allows a step. Removing it is the smallest change that could end the step. */
+/**
+ * One permission or credential that allows a step. Removing it is the smallest change that could block the
+ * step.
+ */
 export interface Permit {
   readonly kind:
     | 'key policy'
@@ -16,7 +20,7 @@ export interface Permit {
     | 'grant'
     | 'session'
     | 'access key';
-  /** The ARN of the key, bucket, role or user that has it. */
+  /** The ARN of the key, bucket, role or user that the permit is attached to. */
   readonly on: string;
   /** The statement's Sid or position, the grant's id, or the access key id. */
   readonly id: string;
@@ -29,9 +33,12 @@ export interface Permit {
 export interface AccessStep {
   /** `anybody`, `any account`, `issuer HOST`, or the ARN of an account's root, a user or a role. */
   readonly from: string;
-  /** The same, or in the last step the ARN of the key or bucket. */
+  /** Like `from`. In the last step, it is the ARN of the key or bucket. */
   readonly to: string;
-  /** Such as `sts:AssumeRole`. Empty if no call is needed, as for an account and its own roles. */
+  /**
+   * The API action, such as `sts:AssumeRole`. Empty if no call is needed, as for an account and its own
+   * roles.
+   */
   readonly action: string;
   /** See `Effects` in server/platform/service/effects.ts. */
   readonly effect: 'reads' | 'becomes' | 'resource' | 'account';
@@ -63,9 +70,9 @@ export interface Attempt {
 
 /** The best path of one party: a certain path if there is one, and otherwise the shortest. */
 export interface AccessPath {
-  /** The party in the facts. Every actor has the paths of `anybody`. */
+  /** The caller's name in the custody facts. The paths of `anybody` apply to every caller. */
   readonly party: string;
-  /** An account id, `issuer HOST`, `*` for any account, or `anybody`. */
+  /** Where the path starts: an account ID, `issuer HOST`, `*` for any account, or `anybody`. */
   readonly origin: string;
   /** Empty under `--dev`, where no permission is needed. */
   readonly steps: readonly AccessStep[];

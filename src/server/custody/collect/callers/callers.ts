@@ -1,14 +1,15 @@
 /**
- * Translates between the API's principals and the report's parties: who can read a subject through the API
- * now, and who has done so in the past.
+ * Translates between the API's principals and the custody report's parties (people, companies and roles). It
+ * produces the facts about who can read a subject, such as a key or bucket, through the API now, and who has
+ * done so in the past.
  *
- * reach.ts finds paths from "origins": accounts, token issuers, and anybody. The rules reason about parties,
- * which have owners and laws. If the two were not matched, a partner that is declared by name would get a
- * "No" while its account can read the data.
+ * reach.ts finds access paths from "origins": accounts, token issuers, and anonymous callers. The custody
+ * rules reason about parties, which have owners and jurisdictions. If the two were not matched, a partner
+ * that is declared by name would get a "No" while its account can read the data.
  *
- * So an origin belongs to the party that is declared under its id or name, or else to a placeholder such as
- * `account 111122223333`. Present access makes that party a keeper of the origin's credentials. Past access
- * becomes an `unproven` fact, which limits the answer to "Not known" at best.
+ * So an origin belongs to the party that is declared under its ID or name, or else to a placeholder such as
+ * `account 111122223333`. Current access makes that party a holder (`keeper`) of the origin's credentials.
+ * Past access becomes a "doubt": an `unproven` fact, which limits the answer to "Not known" at best.
  */
 
 import { parseAccountId } from '../../../../base/ids.ts';
@@ -60,6 +61,7 @@ const tiedByKind: readonly string[] = [
 const SUPPLIER =
   'whoever ran the issuer or supplied its file of web-identity-keys could sign tokens; the supplier is staff, unless supplied-by has a declared name';
 
+/** Produces the facts about API callers. One instance serves all subjects on a page of the report. */
 export class Callers {
   readonly #parts: CallersParts;
   /** The accounts and issuers that a declared party is named after. */
@@ -148,9 +150,9 @@ export class Callers {
   }
 
   /**
-   * Returns the resources whose permissions guard the key. That is usually the key itself. But an S3 root has
-   * no policy, and the policy of an AWS managed key admits the whole account, so for those it is the bucket
-   * or the volume.
+   * Returns the resources whose policies control access to the key. That is usually the key itself. But an
+   * SSE-S3 root key has no policy, and the policy of an AWS managed key allows the whole account. For those
+   * keys, it is the bucket or the volume.
    */
   async #gates(key: KeyHistory, question: Question): Promise<readonly Gate[]> {
     const { record, nameInFacts } = key;
@@ -177,8 +179,9 @@ export class Callers {
   }
 
   /**
-   * Every party that is declared under the name of an account has that account's credentials. Whoever has
-   * supplied an issuer's keys has the issuer's, and needs no approval to use them.
+   * Returns the facts about who holds the origins' credentials. Every party that is declared under an
+   * account's name has that account's credentials. A party that supplied an issuer's signing keys has the
+   * issuer's credentials, and needs no approval to use them.
    */
   keeperFacts(origins: readonly string[]): readonly Fact[] {
     return origins.flatMap((origin) => {
@@ -201,7 +204,10 @@ export class Callers {
     return this.reach.issuers.formerSuppliers.filter((party) => !present.includes(party));
   }
 
-  /** Returns who besides the owner may have received plaintext or data keys. `others` have access now. */
+  /**
+   * Returns doubts about the parties, other than the owner, that may have received plaintext or data keys.
+   * `others` are the origins that have access now.
+   */
   async receivedFacts(related: RelatedPlaces, others: ReadonlySet<string>): Promise<readonly Fact[]> {
     const { question } = related;
     const found = await findRecipients(this.#parts, related, others);
@@ -238,7 +244,7 @@ export class Callers {
     return (await notes).flat();
   }
 
-  /** Returns the facts that give an outsider a secret. */
+  /** Returns the facts that give an external origin's party a secret. */
   holderFacts(origin: string, secret: string): readonly FactWithoutBasis[] {
     const party = this.partyOf(origin);
     const isDeclared = this.#declaredAs(origin).length > 0;
@@ -272,8 +278,8 @@ export class Callers {
   }
 
   /**
-   * The facts of a copy in another account name the subject's owner as an outsider. Returns the doubts about
-   * that copy, with the owner renamed to the tenant.
+   * Renames the subject's owner to the tenant in the doubts about a copy. This is needed because the facts of
+   * a copy in another account treat that owner as an external party.
    */
   withOwnerAsTenant(question: Question, account: string, doubts: readonly Fact[]): readonly Fact[] {
     if (!isOwner(question, account) || this.#declaredAs(account).length > 0) return doubts;
@@ -309,8 +315,9 @@ export class Callers {
   }
 
   /**
-   * A declared party that no other fact mentions may be a misspelled account, so nothing is proven about it.
-   * An identity provider can be meant for another issuer only if some issuer is undeclared.
+   * Returns a doubt for each declared party that no other fact mentions. Such a name may be a misspelled
+   * account, so the party must not get a "No". An unmatched identity provider gets a doubt only if some
+   * issuer is undeclared, because it may have been meant for that issuer.
    */
   untiedFacts(facts: readonly Fact[]): readonly Fact[] {
     const hasUndeclaredIssuer = this.reach.registered.some(

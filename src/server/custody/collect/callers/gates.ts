@@ -1,4 +1,9 @@
-/** A gate is a resource as the authorizer sees it, with the actions on it that matter to custody. */
+/**
+ * Builds the "gates" for the custody report's search of who can access a resource (reach.ts). A gate is a
+ * key, bucket, disk, user or role as the authorizer sees it: its ARN, policy and grants. It also lists the
+ * "attempts": the API calls that would read the data, assume the identity, or change the permissions. A
+ * caller passes a gate if one of those calls is allowed.
+ */
 
 import type { KeyUsageType } from '../../../../base/aws/shapes/kms.ts';
 import { type AccountId, rootArn } from '../../../../base/ids.ts';
@@ -32,21 +37,19 @@ export interface Gate {
   readonly kind: 'key' | 'bucket' | 'disk' | 'role' | 'user' | 'account';
   readonly arn: string;
   readonly account: AccountId;
-  /** The attempts that read or become come first, and those with a `condition` last. */
+  /** The calls that read data or assume an identity come first, and those with a `condition` come last. */
   readonly attempts: readonly Attempt[];
   readonly policy?: string | undefined;
-  /** The keys are the account id or the unique id in the name of the grantee. */
+  /** The grants, keyed by the grantee's account ID or unique ID. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
-  /**
-   * The ARNs of the users and roles that have a connection key of a volume, which no policy can take back.
-   */
+  /** The ARNs of the users and roles that have a volume's connection key, which no policy can revoke. */
   readonly holders?: readonly string[];
   readonly keys?: FixedKeys;
-  /** Whether only callers of its own account can pass, whatever the policy says. */
+  /** Whether only callers in the resource's own account can pass, regardless of the policy. */
   readonly isPrivate?: boolean;
-  /** Whether its account can pass, whatever the policy says. */
+  /** Whether the resource's own account can always pass, regardless of the policy. */
   readonly admitsOwner?: boolean;
-  /** Further conditions for the data to be behind this gate: `if ...`. */
+  /** Further conditions under which the resource has the data in question, each in the form `if ...`. */
   readonly conditions?: readonly string[];
 }
 
@@ -59,7 +62,7 @@ const byEffect = Map.groupBy(effectsByAction(services), ([, effect]) => effect);
 const actionsWith = (effect: Effect, prefix = ''): readonly string[] =>
   (byEffect.get(effect) ?? []).map(([action]) => action).filter((action) => action.startsWith(prefix));
 
-/** Actions that KMS refuses for keys of another usage. */
+/** The key usage that each of these actions requires. */
 const usages: Readonly<Record<string, KeyUsageType>> = {
   'kms:Decrypt': 'ENCRYPT_DECRYPT',
   'kms:ReEncryptFrom': 'ENCRYPT_DECRYPT',
@@ -69,7 +72,7 @@ const usages: Readonly<Record<string, KeyUsageType>> = {
   'kms:Decapsulate': 'ENCAPSULATE_DECAPSULATE',
 };
 
-/** `action` replaces the actions that read. */
+/** Returns the gate of a KMS key. If `action` is given, it is checked instead of the actions that read. */
 export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Promise<Gate> {
   const resource = arnOf(key);
   const reads = actionsWith('reads', 'kms:').filter((each) => (usages[each] ?? key.usage) === key.usage);
@@ -97,7 +100,10 @@ export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Prom
   };
 }
 
-/** `object` is the name of one object, or undefined for all. `action` replaces the actions that read. */
+/**
+ * Returns the gate of a bucket, or of one `object` in it. If `action` is given, it is checked instead of the
+ * actions that read.
+ */
 export async function bucketGate(
   rows: Rows,
   { id, value }: StoredBucket,
@@ -148,7 +154,8 @@ const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
 };
 
 /**
- * `action` replaces the actions that read. Sharing acts like a policy with one statement for each account.
+ * Returns the gate of a volume or snapshot. Sharing is modelled as a policy with one statement for each
+ * account. If `action` is given, it is checked instead of the actions that read.
  */
 export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, action?: string): Gate {
   const actions = (effect: Effect) =>
@@ -185,7 +192,7 @@ export const relativeGates = (subject: Disk, relatives: readonly Disk[]): readon
     ...(each.id !== subject.id && { conditions: [`if it has content of ${subject.id}`] }),
   }));
 
-/** The ways to become a user or role. */
+/** Returns the gate of a user or role, whose attempts are the calls that obtain its credentials. */
 export function entityGate(entity: User | Role): Gate {
   const arn = userOrRoleArn(entity);
   const by = (...actions: readonly string[]) =>
@@ -197,8 +204,8 @@ export function entityGate(entity: User | Role): Gate {
 }
 
 /**
- * The actions that take over an account. Any way to become a principal counts as one, unless `entityGate` or
- * steps.ts models it.
+ * The actions that take over an account. Any action that yields a principal's credentials counts as one,
+ * unless `entityGate` or steps.ts models it precisely.
  */
 export const takeovers: readonly Attempt[] = indirectAttempts(
   [...actionsWith('account'), ...actionsWith('becomes')]

@@ -1,6 +1,7 @@
 /**
- * Describes when an action that changes permissions gives access. `kms:PutKeyPolicy` always does, whereas
- * `kms:CreateAlias` does only if a policy has a condition on aliases.
+ * Describes when an action that changes permissions gives its caller access, for the custody report's search
+ * of who can read a resource. `kms:PutKeyPolicy` always does, whereas `kms:CreateAlias` does only if a policy
+ * has a condition on aliases. An "attempt" is an API call that the search tries.
  */
 
 import { rootArn } from '../../../../base/ids.ts';
@@ -57,7 +58,10 @@ const LIMITS: Readonly<Record<string, Limits>> = {
   },
 };
 
-/** Adds their limits to attempts that change permissions, and puts the unconditional attempts first. */
+/**
+ * Adds the conditions from `LIMITS` to attempts that change permissions, and sorts unconditional attempts
+ * first.
+ */
 export function indirectAttempts(attempts: readonly Attempt[]): readonly Attempt[] {
   const rank = ({ action }: Attempt) =>
     SUFFICIENT.includes(action) ? SUFFICIENT.indexOf(action) : SUFFICIENT.length;

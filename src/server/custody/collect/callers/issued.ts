@@ -1,12 +1,16 @@
-/** Traces sessions and access keys back to whoever caused their creation. */
+/**
+ * Traces sessions and access keys back to the callers that created them, so that a read by a role also counts
+ * for each caller that had assumed the role. The input is "deliveries" from the audit log: records that a
+ * caller (`holder`) received the credentials of a principal (`of`) for a period.
+ */
 import { type Delivery, federatedHolder, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 
-/** The journal's record of credentials. */
+/** The audit log's record of issued credentials. */
 export class Issued {
   readonly all: readonly Delivery[];
   /**
-   * The journal does not record who received credentials before this time, in ms since the epoch. It is -1 if
-   * the journal has no gap.
+   * The audit log does not record who received credentials before this time, in milliseconds since the epoch.
+   * It is -1 if the log is complete.
    */
   readonly unknownUntil: number;
   readonly #byPrincipal: ReadonlyMap<string, readonly Delivery[]>;

@@ -1,12 +1,14 @@
 /**
- * Issuers whose keys come from a file (docs/internals/decisions/issuer-files.md).
+ * Tracks who could forge the tokens of an OIDC issuer whose signing keys come from a file, for the custody
+ * report (docs/internals/decisions/issuer-files.md). An "origin" is a starting point of the search for access
+ * in reach.ts, such as `issuer HOST`.
  *
  * The server cannot see where a file came from. Its supplier may have added a key of their own, and can then
- * sign any token. So the supplier counts as the issuer, besides those who run the issuer.
+ * sign any token. So the supplier counts as the issuer, in addition to the company that runs the issuer.
  *
- * A former supplier can sign no more tokens, but may have had any session that was issued in its time. It
- * gets an origin of its own, which holds those sessions and has no provider. So it is traced like an issuer
- * whose provider was deleted. The same goes for a company that was once declared to run an issuer.
+ * A former supplier can no longer sign tokens, but may hold any session that was issued in its time. It gets
+ * an origin of its own, which holds those sessions and cannot obtain new ones, like an issuer whose OIDC
+ * provider was deleted. The same applies to a company that was once declared to run an issuer.
  */
 
 import { issuerParty } from '../../../../custody/names.ts';
@@ -39,6 +41,7 @@ interface FormerSigner extends Pick<Supply, 'party' | 'from' | 'until'> {
   readonly account?: string;
 }
 
+/** Maps token issuers to origins, and to the parties that supplied their keys now or in the past. */
 export class Issuers {
   readonly #files: readonly SuppliedIssuer[];
   readonly #ended: readonly Supply[];
@@ -71,7 +74,7 @@ export class Issuers {
   /**
    * Returns the origin of the tokens that an account accepts under an issuer's name. If the name means
    * different clusters in different accounts, it is `issuer NAME for ACCOUNT`, so that neither the access nor
-   * the declared law of one cluster counts for another. A removed file's cluster stays apart too.
+   * the declared jurisdiction of one cluster counts for another. A removed file's cluster stays separate too.
    */
   originIn(name: string, account: string): string {
     const files = this.#files.filter((file) => file.name === name);
@@ -82,14 +85,15 @@ export class Issuers {
     return isUnique ? `issuer ${name}` : `issuer ${name} for ${account}`;
   }
 
-  /** Returns the issuer's own origin for that of a former supplier, and any other origin unchanged. */
+  /** Maps a former supplier's origin to the issuer's own origin. Returns any other origin unchanged. */
   issuerOf(origin: string): string {
     return this.#former.find((each) => each.origin === origin)?.issuer ?? origin;
   }
 
   /**
-   * The journal has only the issuer's name as the holder of sessions. Replaces that by its origin, and adds
-   * the part of the sessions that each former supplier may have had.
+   * Attributes a record of issued sessions to origins. The audit log names only the issuer as their holder.
+   * The result has one record for the issuer's origin, and one for each former supplier, limited to that
+   * supplier's time.
    */
   withOrigins(delivery: Delivery): readonly Delivery[] {
     const name = /^issuer (.+)$/.exec(delivery.holder)?.[1];
@@ -104,7 +108,7 @@ export class Issuers {
         holder: origin,
         first: Math.max(first, from),
         last: Math.min(last, until + MAX_SESSION_MS),
-        // A session key from after the period has signed none of its sessions.
+        // A session key that was created after the period cannot have signed any of these sessions.
         sessionKeyCreated: Math.min(sessionKeyCreated, until),
       }));
     return [{ ...delivery, holder: this.originIn(name, account) }, ...ofFormer];
@@ -137,7 +141,7 @@ export class Issuers {
 const isFor = (file: SuppliedIssuer, name: string, account: string): boolean =>
   file.name === name && file.accounts.includes(account);
 
-/** That is all staff, unless the file names a declared party. */
+/** Returns who supplied a file: the declared party that the file names, or else all staff. */
 function suppliersOfFile({ suppliedBy }: SuppliedIssuer, people: People): readonly string[] {
   const named = people.named.filter((party) => party === suppliedBy);
   return named.length > 0 ? named : people.of('staff');
@@ -162,7 +166,7 @@ const formerRunners = (history: readonly DeclaredSince[], present: People): read
       })),
   );
 
-/** Each file's suppliers are found among the parties that were declared at the time. */
+/** Returns the periods in which each party supplied a file, according to the declarations of that time. */
 const suppliesIn = (history: readonly DeclaredSince[]): readonly Supply[] =>
   history.flatMap(({ from, facts, issuers = [] }, index) => {
     const until = history[index + 1]?.from ?? Infinity;

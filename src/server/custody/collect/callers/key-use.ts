@@ -1,6 +1,8 @@
 /**
- * Facts about who can use a key through the API: each account in which the key policy or a grant allows some
- * user or role. An account's credentials count as one, because its administrators can act as any of its
+ * Custody facts about who can use a key through the API: each account in which the key policy or a grant
+ * allows some user or role.
+ *
+ * All credentials of an account are modelled as one secret, because its administrators can act as any of its
  * principals. A key that is disabled or pending deletion counts as usable, because such a credential can
  * re-enable it.
  */
@@ -19,7 +21,7 @@ import type { AccessPath } from './access-path.ts';
 export interface AccountsWithAccess {
   /** Whether any principal in the key's own account could use it, or change its policy. */
   readonly own: boolean;
-  /** Other origins: account ids, `issuer HOST`, `*` for every account, or `anybody`. */
+  /** The other callers with access: account IDs, `issuer HOST`, `*` for every account, or `anybody`. */
   readonly others: readonly string[];
   readonly paths: readonly AccessPath[];
 }
@@ -64,8 +66,8 @@ export function isUsable(key: KeyHistory, now: number, inHsms: boolean): boolean
 }
 
 /**
- * Returns which credentials the front accepts for a key. An account without access keys counts too, because
- * staff can create one (`lockholm account create-access-key`).
+ * Returns the facts about which credentials the API process accepts for a key. An account without access keys
+ * counts too, because staff can create one (`lockholm account create-access-key`).
  */
 export function useFacts(
   { host }: Machine,

@@ -1,4 +1,8 @@
-/** Finds the few users and roles that could pass a gate, so that a report need not try each with each key. */
+/**
+ * An index of the users and roles ("nodes") in the graph of principals (reach.ts). It finds the few that a
+ * policy could allow to access a resource ("pass its gate"), so that the custody report does not have to
+ * evaluate every principal against every key.
+ */
 import { BudgetExceeded, StepBudget } from '../../../../base/scheduling/step-budget.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { literalBeginning } from '../../../../policy/bounds.ts';
@@ -16,6 +20,7 @@ interface ResourcePrefixes {
   readonly lengths: readonly number[];
 }
 
+/** Indexes nodes by their names, and by the resources that their own policies allow. */
 export class NodeIndex {
   readonly #entities: readonly PrincipalNode[];
   readonly #others: readonly PrincipalNode[];
@@ -74,7 +79,9 @@ export class NodeIndex {
 
 const federatedGates = new WeakMap<Gate, boolean>();
 
-/** Any user may be able to create a federated user of that name. */
+/**
+ * Whether the gate's policy or a grant names a federated user. Any IAM user may be able to create that user.
+ */
 const namesFederatedUser = (gate: Gate, { names }: GatePolicy): boolean =>
   federatedGates.getOrInsertComputed(gate, () => {
     const grantees = [...(gate.grants?.values() ?? [])].flat().map(({ grantee }) => `AWS:${grantee}`);

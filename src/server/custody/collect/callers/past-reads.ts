@@ -1,5 +1,7 @@
 /**
- * Notes on the reads that the journal records: those by presigned URL, and those that contradict the graph.
+ * Notes in the custody report about past reads of a key or bucket, according to the audit log. They cover
+ * reads through presigned URLs, and reads that the search for access (reach.ts) says are impossible. The
+ * latter would reveal a bug in that search.
  */
 
 import { toIsoTime } from '../../../../custody/basis.ts';
@@ -39,8 +41,8 @@ export async function pastReadNotes(
 }
 
 /**
- * Returns the outsiders that have read since the last change of permissions, although the graph has no path
- * for them.
+ * Returns the external callers that have read the resource since the last change of permissions, although the
+ * search finds no path for them.
  */
 async function findDeniedReaders(
   { permissionsChangedAt, checksNoSignatures }: Sources,

@@ -1,4 +1,7 @@
-/** Reads the principals, and the credentials that they hold, from which reach.ts builds its graph. */
+/**
+ * Reads the accounts, users, roles and token issuers, and the credentials that they hold. reach.ts builds its
+ * graph of who can act as whom from this snapshot.
+ */
 import type { AccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
@@ -22,7 +25,7 @@ import { type IssuerSources, Issuers } from './issuers.ts';
 export type GraphSources = IssuerSources &
   Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
 
-/** The rows and journal entries from which the graph is built. */
+/** The rows and audit log entries from which the graph is built. */
 export interface Snapshot {
   readonly openedAt: number;
   readonly viewer: AccountId | undefined;
@@ -32,8 +35,8 @@ export interface Snapshot {
   readonly issuers: Issuers;
   readonly issued: Issued;
   /**
-   * The credentials that are still valid. The outer key is the id of the node that they act as, and the inner
-   * key is the id of a node that holds them.
+   * The credentials that are still valid. The outer key is the ID of the principal that they authenticate as,
+   * and the inner key is the ID of a principal that holds them.
    */
   readonly held: ReadonlyMap<string, ReadonlyMap<string, readonly Permit[]>>;
   readonly permissions: CallerPermissions;
@@ -51,8 +54,8 @@ export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
     all('oidc-provider'),
   ]);
   const issuers = await Issuers.open(sources);
-  // Read the journal after the roles. If a trust is removed in between, the sessions that it allowed are then
-  // still found.
+  // Read the audit log after the roles. If a trust policy changes in between, the sessions that it allowed
+  // are then still found.
   const issued = new Issued((await deliveries(ISSUED)).flatMap((each) => issuers.withOrigins(each)));
   const oldestSessionKey = sessionKeysSince();
   const held = new Map<string, Map<string, Permit[]>>();

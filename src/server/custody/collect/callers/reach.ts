@@ -1,17 +1,18 @@
 /**
- * Finds who can get to a key, bucket or volume through the API (docs/internals/decisions/custody-reach.md).
+ * Finds who can access a key, bucket or volume through the API (docs/internals/decisions/custody-reach.md).
  *
- * Reading the resource's own policy is not enough. An outsider may assume a role, use it to create an access
- * key for a user, and decrypt as that user. It may also hold a session from a permission that has since been
- * removed.
+ * Reading the resource's own policy is not enough. An external principal may assume a role, use it to create
+ * an access key for a user, and decrypt as that user. It may also hold a session from a permission that has
+ * since been removed.
  *
- * So this file searches a graph. Its nodes are anybody, and each token issuer, account, user and role. The
- * node of an account stands for all its present and future principals. An edge ("step") means that one node
- * can act as another, and steps.ts finds it by evaluating the policies. A path is certain if it depends on no
- * condition and on no change of permissions. Otherwise it is only possible.
+ * So this file searches a graph. Its nodes are the anonymous caller (`anybody`), and each token issuer,
+ * account, user and role. The node of an account stands for all its present and future principals. An edge
+ * ("step") means that one node can act as another, or access the resource. steps.ts finds the edges by
+ * evaluating the target's "gate": its policies, and the calls that would give access (gates.ts). A path is
+ * certain if it depends on no condition and on no change of permissions. Otherwise it is only possible.
  *
  * `originsOf` searches forwards from each origin, which is a node that can act without another's credentials.
- * The nodes that an origin can become are cached for all subjects. `whoCan` searches backwards from one
+ * The nodes that an origin can become are cached for all resources. `whoCan` searches backwards from one
  * resource. If an account has too many roles to search, the remaining steps count as possible, or a tenant's
  * question is refused. They never count as impossible.
  */
@@ -67,11 +68,12 @@ interface Closure {
   readonly index: NodeIndex;
 }
 
+/** The graph of principals at one point in time, and the searches over it. */
 export class Reach {
   readonly #snapshot: Snapshot;
   readonly #cuts: Cuts;
   readonly #steps: Steps;
-  /** The nodes that need no other to act: anybody, issuers and accounts. */
+  /** The nodes that act without another's credentials: anonymous callers, issuers and accounts. */
   readonly #origins: PrincipalNode[] = [];
   readonly #accounts = new Map<string | undefined, PrincipalNode>();
   /** The nodes that another can become, each with the gate that leads to it. */
@@ -113,7 +115,7 @@ export class Reach {
         { ...bearer, ...anybody, kind: 'stranger' },
       );
     }
-    // Sessions outlive the provider that they were issued through.
+    // Sessions stay valid after their OIDC provider is deleted, so add those issuers too.
     for (const id of new Set(snapshot.held.values().flatMap((holders) => holders.keys())))
       if (id.startsWith('issuer '))
         this.#origins.push({ kind: 'issuer', id, name: id, account: undefined, callers: anonymousCallers });
@@ -139,7 +141,7 @@ export class Reach {
     return new Reach(await readSnapshot(sources), [], maxSteps);
   }
 
-  /** Returns the graph as it would be without these permits. */
+  /** Returns the graph as it would be without these permissions. */
   without(cuts: Cuts): Reach {
     return cuts.length === 0 ? this : new Reach(this.#snapshot, cuts, this.#maxSteps);
   }
@@ -260,7 +262,10 @@ export class Reach {
     return index.candidates(gate, this.#steps.policyOf(gate), to && this.#snapshot.held.get(to.id)?.keys());
   }
 
-  /** `to` is the node behind the gate, unless that is the subject. */
+  /**
+   * Returns the step by which `from` passes the gate, if any. `to` is the node behind the gate, and is
+   * omitted for the resource itself.
+   */
   async #step(from: PrincipalNode, gate: Gate, to?: PrincipalNode): Promise<AccessStep | undefined> {
     await yieldIfDue();
     let step = this.#steps.find(from, gate);
@@ -273,16 +278,17 @@ export class Reach {
   }
 
   /**
-   * Returns the gate without the attempts that change condition keys on which no principal's access depends.
-   * All principals count, because one party could set a tag for another. A party that could add such a
-   * condition to a policy has a path of its own. This loads all policies, so it runs only when needed.
+   * Returns the gate without the attempts that only change condition keys on which no principal's access
+   * depends, such as setting a tag that no policy tests. All principals count, because one could set a tag
+   * for another. A principal that could add such a condition to a policy has a path of its own. This loads
+   * all policies, so it runs only when needed.
    */
   async #narrow(gate: Gate): Promise<Gate> {
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
     const idle = new Set(
       gate.attempts.map(({ changedKeys }) => changedKeys).filter((keys) => keys !== undefined),
     );
-    // The gate's policy can also admit callers that are not nodes, such as XKS proxies.
+    // The gate's policy can also allow callers that are not nodes, such as XKS proxies.
     for (const keys of idle) if (this.#steps.policyTests(gate, keys)) idle.delete(keys);
     for (const node of await this.#candidates(index, gate)) {
       await yieldIfDue();
@@ -294,7 +300,7 @@ export class Reach {
     };
   }
 
-  /** Credentials remain valid after the permission to obtain them has ended. */
+  /** Returns a step if `from` holds valid credentials of `to`. They outlive the permission to obtain them. */
   #heldStep(from: PrincipalNode, to: PrincipalNode): AccessStep | undefined {
     const permit = this.#snapshot.held
       .get(to.id)
@@ -327,7 +333,7 @@ export class Reach {
     return new NodeIndex(nodes);
   }
 
-  /** Throws SubjectError if a tenant's question would take too much memory. */
+  /** Counts stored steps, and throws SubjectError if a tenant's question would take too much memory. */
   #reserve(steps: number): void {
     this.#storedSteps += steps;
     if (this.#snapshot.viewer !== undefined && this.#storedSteps > this.#maxSteps)
@@ -367,10 +373,13 @@ export class Reach {
 
 /** Limits the accounts that one gate adds to the graph. Existing accounts are in the graph regardless. */
 const MAX_MENTIONED = 8;
-/** Each added account costs a search of all roles. In a tenant's view, HIDDEN_ACCOUNT stands for the rest. */
+/**
+ * Limits the accounts that one owner's gates add, because each costs a search of all roles. In a tenant's
+ * view, HIDDEN_ACCOUNT stands for the rest.
+ */
 const MAX_MENTIONED_BY_OWNER = 64;
 
-/** Returns the accounts that a gate mentions, which may be created later. */
+/** Returns the accounts that a gate's policy or grants mention, including those that do not exist yet. */
 const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[] =>
   [...new Set([account, ...(policy.match(/[0-9]{12}/g) ?? []), ...(grants?.keys() ?? [])])]
     .flatMap((id) => parseAccountId(id) ?? [])

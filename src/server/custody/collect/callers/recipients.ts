@@ -1,6 +1,8 @@
 /**
- * Finds who may have received a subject's data in the past. A read concerns what existed at the time, so it
- * does not count for objects that were written later.
+ * Finds who may have received the plaintext or data keys of a subject (a key, bucket, object or volume) in
+ * the past, according to the audit log. Each such "origin" (an account, a token issuer or an anonymous
+ * caller) gets a "doubt", which limits its custody answer to "Not known" at best. A read exposes only what
+ * existed at the time, so it does not count for objects that were written later.
  */
 
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../../custody/doubts.ts';
@@ -41,14 +43,14 @@ export async function findRecipients(
   const pools = disk ? [disk, ...disk.earlier] : [];
   const formerOwners = pools.flatMap(({ account }) => (account === disk?.account ? [] : account));
   const unknownUntil = lastGap(parts, new Set([...keys.map(({ account }) => account), ...others]));
-  // A decryption by a service is also recorded for its bucket or pool, and concerns no other. So a subject
-  // with its own record skips it here.
+  // When S3 or EBS decrypts, the read is recorded both for the key and for the bucket or block pool. A bucket
+  // or disk uses only its own record, because the key's record also covers other resources.
   const hasOwnRecord = bucketKeys.length > 0 || disk !== undefined;
   const origins = new Set<string>();
   for (const { topic, since: created } of places) {
     if (created <= unknownUntil) origins.add(UNKNOWN_HOLDER);
     for (const whole of await sources.deliveries(topic)) {
-      // A new data key opens nothing that is already stored. So for stored data, only reads count.
+      // A new data key decrypts nothing that is already stored. So for stored data, only reads count.
       const onlyReads = 'object' in question.subject && whole.holder !== UNKNOWN_HOLDER;
       const last = onlyReads ? whole.lastRead || -1 : whole.last;
       const delivery = { ...whole, first: Math.max(whole.first, created), last };
@@ -132,15 +134,15 @@ async function proxyHolders(
 }
 
 /**
- * Returns the end of the last period for which the journal does not record who acted as one of these
+ * Returns the end of the last period for which the audit log does not record who acted as one of these
  * accounts. Returns -1 if there is no such period.
  */
 function lastGap(parts: RecipientParts, accounts: ReadonlySet<string>): number {
   const { reach, backups, credentials } = parts;
   const gap = reach.issued.unknownUntil;
-  // Credentials that were issued during a gap outlast it.
+  // An access key that was issued during a gap in the log is still valid, so the gap has not ended.
   if (credentials.some(({ account, created }) => created <= gap && accounts.has(account))) return Infinity;
-  // A rollback loses the later entries, but also ends the credentials of that time.
+  // A rollback loses the later log entries, but also invalidates the credentials that they recorded.
   const rollbacks = backups.flatMap(({ kind, completed = Infinity }) =>
     kind === 'unknown' ? completed : [],
   );

@@ -1,5 +1,6 @@
 /**
- * Limits the search through each account's roles, so that one tenant cannot spend the budget of the others.
+ * Limits the work that the search for access (reach.ts) spends on each account's users and roles. Each
+ * account has its own budget, so that a tenant with many roles cannot degrade the results for other tenants.
  */
 import type { AccessStep } from './access-path.ts';
 import type { PrincipalNode } from './steps.ts';
@@ -7,6 +8,7 @@ import type { PrincipalNode } from './steps.ts';
 /** How many steps may be tried or stored for the users and roles of one account. */
 export const MAX_STEPS = 50_000;
 
+/** Counts the search steps that have been spent on each account. */
 export class SearchBudget {
   readonly #limit: number;
   readonly #spent = new Map<string | undefined, number>();

@@ -1,4 +1,8 @@
-/** The edges of the graph of principals: whether a set of callers can pass one gate. */
+/**
+ * Computes the edges ("steps") of the graph of principals in reach.ts. A node stands for a set of callers. A
+ * "gate" is a resource or identity, with its policies and the API calls ("attempts") that would give access
+ * to it. There is a step if the policy evaluator may allow one of those calls for some caller in the set.
+ */
 import type { AccountId } from '../../../../base/ids.ts';
 import { bounds, type CallerSet, type FixedKeys, OPEN } from '../../../../policy/bounds.ts';
 import type { CompiledPolicy, CompiledStatement } from '../../../../policy/compile.ts';
@@ -12,8 +16,8 @@ import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
 
 export interface PrincipalNode {
   /**
-   * `stranger` is anybody who signs up with an issuer, and so cannot choose the claims that identify a
-   * customer.
+   * `stranger` is any member of the public who signs up with an issuer. Unlike the `issuer` itself, a
+   * stranger cannot choose the claims that identify a customer.
    */
   readonly kind: 'anonymous' | 'stranger' | 'issuer' | 'account' | 'entity';
   /** An account id, the unique id of a user or role, `issuer HOST`, `anybody`, or `*` for any account. */
@@ -23,7 +27,7 @@ export interface PrincipalNode {
   /** For the bearer of a token, the account that has registered the issuer. */
   readonly account: AccountId | undefined;
   readonly callers: CallerSet;
-  /** The policies of a user or role. They MUST be loaded before a step from it is asked for. */
+  /** The policies of a user or role. They MUST be loaded before steps from this node are computed. */
   own?: Permissions;
   /**
    * For a user, the federated users that it could create, and whether a session of its own may still be
@@ -32,7 +36,7 @@ export interface PrincipalNode {
   readonly federated?: { readonly callers: CallerSet; readonly hasSession: boolean };
 }
 
-/** A gate's policy, and whom its Allows name. */
+/** A gate's compiled policy, and the principals that its Allow statements name. */
 export interface GatePolicy {
   readonly compiled: CompiledPolicy | undefined;
   readonly names: readonly string[];
@@ -41,7 +45,7 @@ export interface GatePolicy {
 
 const policyKinds = { key: 'key policy', role: 'trust policy' } as const;
 
-/** Finds single steps, as if the permits in `cuts` were removed. */
+/** Finds single steps, as if the permissions in `cuts` were removed. */
 export class Steps {
   readonly #cuts: Cuts;
   readonly #byText = new Map<string, GatePolicy>();
@@ -52,7 +56,10 @@ export class Steps {
     this.#cuts = cuts;
   }
 
-  /** Applies the rules that no policy can change, and rules out accounts and issuers that nothing names. */
+  /**
+   * A quick check before policy evaluation. It applies the rules that no policy can change, and rules out
+   * accounts and issuers that no policy or grant names.
+   */
   #mayPass(node: PrincipalNode, gate: Gate): boolean {
     const isOwn = node.account === gate.account;
     if (gate.isPrivate && !isOwn) return false;
@@ -95,7 +102,10 @@ export class Steps {
       .some((text) => prefixes.some((prefix) => lowerCase(text).includes(prefix)));
   }
 
-  /** Federated users can neither call IAM nor assume roles, so they matter only in the last step. */
+  /**
+   * Returns a step that a user can take as a federated user. Federated users can neither call IAM nor assume
+   * roles, so they matter only in the last step.
+   */
   #findFederated(node: PrincipalNode, gate: Gate): AccessStep | undefined {
     const { federated, account } = node;
     if (federated === undefined || account === undefined || ['role', 'user', 'account'].includes(gate.kind))
@@ -243,7 +253,10 @@ const only = (policy: CompiledPolicy, counts: (statement: CompiledStatement) => 
   allow: policy.allow.filter(counts),
 });
 
-/** Mirrors `findGrant` in server/services/kms/rules/grant-matching.ts, for the best member of a set. */
+/**
+ * Returns how a grant matches the best-matching caller of a node. It mirrors `findGrant` in
+ * server/services/kms/rules/grant-matching.ts.
+ */
 function grantMatch(
   { id, account, callers }: PrincipalNode,
   { grantee }: GrantRecord,

@@ -1,6 +1,7 @@
 /**
- * Describes the provider that calls an XKS proxy. It never has the key, and can decrypt only the proxy's own
- * ciphertexts. So it affects the answers about a key, but not those about objects and volumes under that key.
+ * Describes the access of a cloud provider that uses this server as its external key store, through an XKS
+ * proxy. The provider never has the key, and can decrypt only the proxy's own ciphertexts. So it affects the
+ * custody answers about a key, but not those about objects and volumes under that key.
  */
 
 import { keyArn } from '../../../../base/ids.ts';
@@ -16,9 +17,10 @@ import type { AccessStep, Cuts } from './access-path.ts';
 import type { Gate } from './gates.ts';
 import { Steps } from './steps.ts';
 
-/** The caller chooses the values of these condition keys, so they do not limit it. */
+/** Matches the `xks:` condition keys. The caller chooses their values, so they do not restrict it. */
 const CLAIM = /\bxks:[a-z]/i;
 
+/** The XKS proxies of all visible accounts, read once for a page of the report. */
 export class XksProxies {
   readonly #all: readonly ProxyRecord[];
   /** The proxies, by the ARN of a key that they expose. */
@@ -73,7 +75,7 @@ export class XksProxies {
 
   /**
    * Returns the uses of a key through proxies. `creators` are the callers that received a credential of those
-   * proxies, or of the key's present ones.
+   * proxies, or of the proxies that expose the key now.
    */
   async history(
     { deliveries }: Sources,

@@ -1,6 +1,7 @@
 /**
- * Models server backups as places. Equivalent backups form one place, so a year of daily backups yields only
- * a few places and the same verdicts.
+ * Custody facts about the server's backups: where each is, who can read it, and which secrets it contains. In
+ * the facts, a backup is a "place". Equivalent backups form one place, so a year of daily backups yields only
+ * a few places, with the same answers.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';

@@ -1,6 +1,6 @@
 /**
- * Facts about the providers of the buckets that have stored the content of objects. The content is encrypted,
- * and no key is stored with it.
+ * Custody facts about the providers of external object storage that have held the content of S3 objects. The
+ * content is encrypted, and no key is stored with it.
  */
 
 import { assumed, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -27,7 +27,10 @@ export const listContentProviders = async (rows: Rows): Promise<readonly Content
     since: value.since,
   }));
 
-/** The place has no `until` and no `destroyed`, because a provider may keep whatever it ever saw. */
+/**
+ * Returns the facts about the external bucket and its providers. The bucket never expires and its content is
+ * never marked as destroyed, because a provider may keep anything that it has received.
+ */
 export function contentProviderFacts(
   providers: readonly ContentProvider[],
   people: People,

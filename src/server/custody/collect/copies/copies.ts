@@ -1,4 +1,9 @@
-/** Finds copies of key material on this server: in other keys, and through exports from HSMs. */
+/**
+ * Finds the other KMS keys on this server that have the same key material as a given key, because it was
+ * replicated, imported twice, or exported from an HSM and imported. The custody report must count them,
+ * because access to any copy of the material gives access to the data. A lineage ID identifies a material
+ * across HSMs.
+ */
 import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../../../base/ids.ts';
 import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
 import { ASK_OPERATOR } from '../../../../custody/doubts.ts';
@@ -44,7 +49,7 @@ export const hsmExportsOf = async (
     })),
   );
 
-/** A material that another key has, too. */
+/** A material (`of`) that another key (`key`) has too. */
 export interface Copy {
   readonly of: { readonly key: KeyHistory; readonly material: MaterialHistory };
   readonly key: KeyHistory;
@@ -77,7 +82,7 @@ export async function copiesOf(sources: CopySources, keys: readonly KeyHistory[]
 
 /**
  * Returns the keys that can be used in place of one of `own`, each renamed to the key that it replaces. A
- * symmetric encryption key binds its ciphertexts to its id, so only a related multi-Region key can replace
+ * symmetric encryption key binds its ciphertexts to its ID, so only a related multi-Region key can replace
  * it. Any other key can be replaced by a key with the same material.
  */
 export function interchangeableKeys(
@@ -117,9 +122,10 @@ async function placesOf(
 }
 
 /**
- * Checks the `sole` facts. A sole holder may have imported its copy into another account too, and
- * fingerprints cannot be compared across accounts. Unless such an import is ruled out, the party becomes an
- * ordinary keeper, so the material has an unknown holder again.
+ * Checks the `sole` facts, which state that one party has the only external copy of a material. That party
+ * may have imported its copy into another account too, and fingerprints cannot be compared across accounts.
+ * Unless such an import is ruled out, the fact becomes an ordinary `keeper` fact, so the material has an
+ * unknown holder again.
  */
 export async function withUntracedImports(
   { rows, viewer }: Sources,
@@ -200,7 +206,10 @@ export const arrivedIn = (
 export const exportsOfMaterial = (hsmExports: HsmExports, material: MaterialHistory): readonly HsmExport[] =>
   namesInHsms(material).flatMap(({ lineage = '' }) => hsmExports.get(lineage) ?? []);
 
-/** Returns facts that count each copy as a material of the subject, because a copy decrypts the same data. */
+/**
+ * Returns facts that count each copy as a material of the evaluated key or object, because a copy decrypts
+ * the same data.
+ */
 export const copyFacts = (
   subject: Subject,
   judged: readonly string[],

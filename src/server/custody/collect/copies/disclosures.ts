@@ -1,4 +1,9 @@
-/** Finds the authorities that have received a subject's content under a legal order: rule 27. */
+/**
+ * Custody facts about the authorities that have received content under a legal order (rule 27 in
+ * docs/internals/custody-model.md). If the order covered the evaluated object or bucket itself, the authority
+ * has seen its plaintext. If it covered only a source of the content, or other data under the key, the
+ * authority gets a "doubt", which limits its answer to "Not known" at best.
+ */
 
 import { recorded, withBasis } from '../../../../custody/basis.ts';
 import { NEW_DATA } from '../../../../custody/doubts.ts';
@@ -21,7 +26,7 @@ import type { RelatedPlace, RelatedPlaces } from './related.ts';
 export const hasNotices = async (rows: Rows): Promise<boolean> =>
   (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;
 
-/** Returns the facts about each such authority. */
+/** Returns the facts about each authority whose order concerns the evaluated key or data. */
 export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
   const { subject, bucketKeys = [] } = related.question;
   const own = 'object' in subject ? [subject.object.replace(/^s3:\/\//, bucketArn(''))] : [];
@@ -49,7 +54,8 @@ export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
 }
 
 /**
- * Returns doubts if an order covered `arn`, which once had a copy of the data. They apply under every law.
+ * Returns doubts if an order covered `arn`, which once had a copy of the data. They apply in every
+ * jurisdiction.
  */
 export async function disclosedCopyFacts(rows: Rows, arn: string): Promise<readonly Fact[]> {
   const because = `may have received a copy from ${arn}`;
@@ -87,7 +93,10 @@ const partyOf = ({ authority }: Disclosed): string => authority + ORDER_SUFFIX;
 const partyFact = (party: string) =>
   ({ fact: 'party', party, kind: 'order-recipient', owner: party }) as const;
 
-/** The law of an order is free text. If it names no law, the authority counts under every law. */
+/**
+ * Returns the facts that describe an order's authority. The order's jurisdiction is free text. If the text is
+ * not a valid jurisdiction, the authority is subject to all of them.
+ */
 function authorityFacts(order: Disclosed): readonly FactWithoutBasis[] {
   const party = partyOf(order);
   return [partyFact(party), { fact: 'law', party, law: order.law }];

@@ -1,6 +1,10 @@
 /**
- * Finds every place and key under which the content of a volume or snapshot is:
- * docs/internals/decisions/custody-inventory.md#volumes.
+ * Finds every place and key that holds the content of a disk (a volume or snapshot), for the custody report:
+ * see docs/internals/decisions/custody-inventory.md#volumes.
+ *
+ * Disks that share stored blocks and a data key form a "pool". A copy under another key starts a new pool,
+ * and lists its sources in `earlier`. The disks in a disk's own pool and in its source pools are its
+ * "relatives". Access to any relative counts as access to the disk.
  */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -32,7 +36,10 @@ import type { KnownBackup } from '../sources.ts';
 import { type BackupGroup, backupExists } from './backups.ts';
 import { keyNameOf, resolveMaterial } from './objects.ts';
 
-/** Models the lack of a key, or a data key in the volume host, as a key, so that the same rules apply. */
+/**
+ * Returns a pseudo-key that stands for unencrypted content, or for a data key in the volume host's memory, so
+ * that the rules for keys apply to both.
+ */
 export function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, disk: Disk): KeyHistory {
   const begin = { time: disk.earlier.length > 0 ? 0 : disk.created, entry: '' };
   const storagePeriods = id === UNENCRYPTED ? [{ begin }] : [];
@@ -105,7 +112,8 @@ export class Disks {
   }
 
   /**
-   * Adds `relatives` to a question. It also adds each key under which a relative or a backup has the content.
+   * Returns the question with `relatives` added, and with each key under which a relative or a backup has the
+   * content.
    */
   async widen(question: Question, backups: readonly KnownBackup[]): Promise<Question> {
     const { disk, subject } = question;
@@ -188,7 +196,7 @@ const hasOpenKey = ({ attachment, dataKey }: Disk): boolean =>
 
 /**
  * Returns the periods in which a volume host could get a data key of the subject's content. Past attachments
- * and copies are not all on record, so a data key counts from its creation. A supposed replacement gets its
+ * and copies are not all on record, so a data key counts from its creation. A simulated replacement gets its
  * data key `now`.
  */
 export function dataKeyPeriods(
@@ -199,7 +207,7 @@ export function dataKeyPeriods(
   return time === Infinity ? [] : [{ begin: { time, entry: '' } }];
 }
 
-/** Returns the relatives whose content is behind this key. */
+/** Returns the relatives whose content this key or pseudo-key gives access to. */
 export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonly Disk[] =>
   relatives.filter((disk) => {
     if (!isVolumeKey(key)) return disk.dataKey?.keyArn === key.nameInFacts;
@@ -208,7 +216,7 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
 
 /**
  * Returns facts about the volume host's memory, now and in the past, and about content that is stored without
- * encryption, for a question that `Disks.widen` has returned.
+ * encryption. `question` MUST be a result of `Disks.widen`.
  */
 export function diskFacts(
   { machine, accessPeriods, now }: MaterialContext & { readonly now: number },
@@ -251,7 +259,9 @@ export function diskFacts(
   ];
 }
 
-/** Unencrypted content needs no seal, so whoever could read a backup could have kept it. */
+/**
+ * Returns who could have copied unencrypted content. That needs no seal, so every reader of a backup counts.
+ */
 const readersOfContent = ({ partiesWithAccess, people }: AccessPeriod): readonly string[] => [
   ...partiesWithAccess,
   ...people.each('reader').map(({ party }) => party),

@@ -1,4 +1,8 @@
-/** Rule 24: decides which former keys of an object still count, because a copy under them may exist. */
+/**
+ * Decides which former keys of an object still count in the custody report (rule 24 in
+ * docs/internals/custody-model.md). After an object is re-encrypted or copied, the database or a backup may
+ * still have the version under the old key.
+ */
 
 import { recorded, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
@@ -33,9 +37,9 @@ export function withEarlierMaterials(question: Question, backups: readonly Known
 }
 
 /**
- * Returns facts about the parties that may have an object's own key. A rewrap does not change that key, so
- * every party that could read the old row counts. If the earlier material is unknown, every party that can
- * read a copy now counts too.
+ * Returns facts about the parties that may have kept an object's data key. Rewrapping the object under
+ * another KMS key does not change its data key, so every party that could read the old row counts. If the
+ * earlier material is unknown, every party that can read a copy now counts too.
  */
 export function objectKeyFacts(
   { earlier = [] }: Question,

@@ -1,6 +1,7 @@
 /**
- * Gives the readers of a place everything that lies in it. server/operator/custody/files-together.ts finds
- * out what that is.
+ * Custody facts for files that are stored together. A party that can read a backup's disk, the data folder or
+ * a bucket also gets everything else that is there, such as a copy of the seal.
+ * server/operator/custody/files-together.ts detects what each such place contains.
  */
 
 import { assumed, isAssumed, withBasis } from '../../../../custody/basis.ts';
@@ -16,7 +17,7 @@ export const HSM_FILES = 'hsm-files';
 
 const TOGETHER = 'files in one folder, on one disk or at one provider are taken together';
 
-/** Whether the fact holds only because files lie together. */
+/** Whether the fact holds only because files are stored together. */
 export const isFromFilesTogether = ({ basis }: Fact): boolean => isAssumed(basis, 'files-together');
 
 interface Context {
@@ -26,13 +27,17 @@ interface Context {
   readonly backupGroups: readonly BackupGroup[];
 }
 
-/** `facts` are the subject's other facts, and MUST include all places and their readers. */
+/**
+ * Returns the additional facts. `facts` are the other facts about the evaluated data, and MUST include all
+ * places and their readers.
+ */
 export function filesTogetherFacts(context: Context, facts: readonly Fact[]): readonly Fact[] {
   const { people, machine, filesTogether } = context;
   const placesOf = placeFinder(context, facts);
   const readers = Map.groupBy(factsOfKind(facts, 'reader'), ({ place }) => place);
   const readersOf = (place: string) => (readers.get(place) ?? []).map(({ party }) => party);
-  // The seal has copies with different slots, so it is named itself, and not by the place of its file.
+  // The seal is added as a secret, and not through the place of its file, because its copies have different
+  // slots.
   const isNewSeal = (place: string) =>
     !hasEnginesElsewhere(machine, people) &&
     !factsOfKind(facts, 'stored').some((fact) => fact.secret === SEAL && fact.place === place);
@@ -56,7 +61,10 @@ export function filesTogetherFacts(context: Context, facts: readonly Fact[]): re
   );
 }
 
-/** Returns a function that gives a name's own place first, and then the places inside that. */
+/**
+ * Returns a function that maps a name to its places in the facts: its own place first, then the places inside
+ * it.
+ */
 function placeFinder({ machine, backupGroups }: Context, facts: readonly Fact[]) {
   const places = factsOfKind(facts, 'place');
   const here = (prefix: string) =>

@@ -1,8 +1,10 @@
 /**
- * Finds the sources from which a subject was migrated (docs/internals/decisions/migration.md).
+ * Custody facts about the systems from which a key or its data was migrated, such as AWS
+ * (docs/internals/decisions/migration.md).
  *
- * A source has had the content itself, or the data keys of applications. No key here changes that, so the
- * facts follow from the subject alone, and stay under every remedy and every change that a question supposes.
+ * Such a source has had the content itself, or the data keys of applications, so its answer is at best "Not
+ * known". No key on this server can change that. These facts therefore stay in every simulation, including
+ * those of recommended changes.
  */
 
 import { AWS_SOURCE } from '../../../../base/aws/migration.ts';
@@ -21,7 +23,7 @@ const NEW_OBJECTS =
 
 const dayOf = (time: number): string => toIsoTime(time).slice(0, 10);
 
-/** Returns the words that follow the name of a source. */
+/** Returns what a source may have kept, as a clause that follows the source's name. */
 function whatSourceHad({ subject }: Question, { time, isInherited }: SubjectExposure): string {
   const day = dayOf(time);
   if (isInherited)
@@ -31,7 +33,10 @@ function whatSourceHad({ subject }: Question, { time, isInherited }: SubjectExpo
     : `had data that was migrated on ${day}, and may have kept it`;
 }
 
-/** Any source but AWS is under every law, unless a party of its name is declared. */
+/**
+ * Returns the facts that describe a source. AWS is subject to US law. Any other source is subject to every
+ * jurisdiction, unless a party of its name is declared.
+ */
 const describeSource = (source: string): readonly FactWithoutBasis[] =>
   source === AWS_SOURCE
     ? [
@@ -41,8 +46,9 @@ const describeSource = (source: string): readonly FactWithoutBasis[] =>
     : [{ fact: 'party', party: source, kind: FORMER_PROVIDER, owner: source }];
 
 /**
- * Returns each source, with the words that follow its name. Keys come from AWS or from a Lockholm, which
- * passes on the earlier sources of an object, but not those of a key. One more source stands for those.
+ * Returns each source, with the clause that follows its name. A source is AWS or another Lockholm server.
+ * Such a server passes on the earlier sources of an object, but not those of a key, so a placeholder source
+ * is added for those.
  */
 const sourcesOf = (question: Question) =>
   (question.exposures ?? []).flatMap((exposure) => {
@@ -69,7 +75,7 @@ export function withMigrationSources(facts: readonly Fact[], question: Question)
   return more.length === 0 ? facts : withNewParties(facts, withBasis(recorded('store'), ...more));
 }
 
-/** Returns a note for each source. A worse answer for another reason would otherwise hide it. */
+/** Returns a note for each source. Without it, a worse answer for another reason would hide the source. */
 export const migrationNotes = (question: Question): readonly string[] =>
   sourcesOf(question).map(
     ({ source, because }) =>

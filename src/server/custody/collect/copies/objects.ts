@@ -1,4 +1,7 @@
-/** Counts stored objects by the key material that protects them. */
+/**
+ * Finds which key materials protect the objects of a bucket, now and in the past, and counts the objects
+ * under each. The custody report evaluates a bucket by these materials.
+ */
 
 import { type AccountId, parseAccountId, parseKeyId, parseKmsArn } from '../../../../base/ids.ts';
 import { customerKeysName, s3RootName } from '../../../../custody/names.ts';
@@ -38,8 +41,9 @@ export interface Contents {
   readonly earlierBuckets: readonly EarlierBucket[];
   readonly exposures: TalliedRows['exposures'];
   /**
-   * When the oldest version was written, in ms since the epoch. 0 if a version has older content, or none
-   * exists. For a bucket, it can be the time of a version that has been deleted since.
+   * When the oldest version was written, in milliseconds since the epoch. It is 0 if there is no version, or
+   * if one contains older, copied content. For a bucket, it can be the time of a version that has since been
+   * deleted.
    */
   readonly written: number;
 }
@@ -66,8 +70,8 @@ export async function contentsOf(rows: Rows, bucket: string, object?: string): P
 }
 
 /**
- * Returns the materials of the versions and uploads whose names begin with `prefix`, or equal it. Rejects
- * with UnknownContentError.
+ * Returns the materials of the versions and uploads whose names begin with `prefix`. With `isExact`, only the
+ * versions of the object named `prefix` count. Rejects with UnknownContentError.
  */
 export async function materialsIn(
   rows: Rows,
@@ -80,7 +84,10 @@ export async function materialsIn(
   return materialsOf(rows, bucket, { uploads, versions: exact?.versions ?? versions });
 }
 
-/** Unfinished uploads count with no objects. Their parts are on disk, and any writer can complete them. */
+/**
+ * Counts the objects under each material. An unfinished upload adds its material but no object, because its
+ * parts are on disk, and any writer can complete it.
+ */
 async function materialsOf(
   rows: Rows,
   { id, value: { account } }: StoredBucket,

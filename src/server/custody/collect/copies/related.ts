@@ -1,7 +1,9 @@
 /**
- * Finds everything that has, or has had, a subject's key material or content. Past reads, disclosures, notes
- * and the search for copies all start from this one result. A collector with a list of its own would miss a
- * replica, an earlier key or a source that the others count.
+ * Finds every key, bucket and pool of volume blocks that has, or has had, the key material or content of a
+ * subject (the key, bucket, object or disk that the custody report evaluates).
+ *
+ * The code for past reads, disclosures, notes and copies all starts from this one result. If each kept its
+ * own list, one of them could miss a replica, an earlier key or a source that the others count.
  */
 
 import { poolTopic } from '../../../platform/audit/views/deliveries.ts';
@@ -14,16 +16,19 @@ import { type Copy, copiesOf, interchangeableKeys } from './copies.ts';
 import type { Disks } from './disks.ts';
 import { withEarlierMaterials } from './earlier-keys.ts';
 
-/** A key, a bucket or a pool of blocks, whose reads and copies the journal records. */
+/** A key, a bucket or a pool of blocks, whose reads and copies the audit log records. */
 export interface RelatedPlace {
   readonly kind: 'key' | 'bucket' | 'pool';
-  /** Its topic in the deliveries: an ARN, or a result of `poolTopic`. */
+  /**
+   * The name under which the audit log indexes its reads (`Sources.deliveries`): an ARN, or a result of
+   * `poolTopic`.
+   */
   readonly topic: string;
   /** Events there before this time, in milliseconds since the epoch, cannot concern the subject's data. */
   readonly since: number;
   /**
-   * A `source` is a bucket that the content has been in. A `twin` has the same material, but other
-   * ciphertexts.
+   * A `source` is a bucket that the content has been in. A `twin` is a key with the same material that cannot
+   * decrypt the subject's ciphertexts through the API.
    */
   readonly relation: 'own' | 'source' | 'twin';
 }
@@ -96,7 +101,8 @@ const ownPlace = (kind: RelatedPlace['kind'], topic: string, since: number): Rel
 });
 
 /**
- * A multi-Region key shares its ciphertexts with its replicas, even with those that have lost their material.
+ * Returns the places of a key and its replicas. A multi-Region key shares its ciphertexts with all replicas,
+ * even with those that have lost their material.
  */
 function keyPlaces(
   { name, nameInFacts, record }: KeyHistory,
@@ -115,7 +121,8 @@ function keyPlaces(
 }
 
 /**
- * Returns the places of buckets that content has been in. A tenant must not learn who read another account's.
+ * Returns the places of the buckets that the content has been in. Other accounts' buckets are omitted for a
+ * tenant, who must not learn who read them.
  */
 export function sourcePlaces(
   { viewer }: Sources,

@@ -1,4 +1,7 @@
-/** Summarises the rows of a bucket, at a cost that does not grow with the number of its objects. */
+/**
+ * Summarises which keys protect the objects of a bucket, for the custody report. The store maintains running
+ * totals ("tallies") for each bucket, so the cost does not grow with the number of objects.
+ */
 
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
@@ -17,13 +20,16 @@ import {
 } from '../../../services/s3/index.ts';
 import { SubjectError } from '../found-subject.ts';
 
-/** A part of a bucket with more rows than this gets the summary of the whole bucket, which can overstate. */
+/**
+ * The most rows to read for a prefix or an object. Beyond that, the whole bucket's summary is used, which can
+ * overstate access.
+ */
 const MAX_ROWS = 10_000;
 
-/** A bucket with up to this many versions is read for the time of the oldest. */
+/** If a bucket has at most this many versions, they are read to find the exact time of the oldest. */
 const FEW_VERSIONS = 100;
 
-/** The content of a bucket is not known. It MUST NOT be taken for empty. */
+/** The keys of a bucket's content are not known. The bucket MUST NOT be treated as empty. */
 export class UnknownContentError extends SubjectError {}
 
 /** Summarises all rows of a bucket. Rejects with UnknownContentError. */
@@ -59,7 +65,10 @@ export async function tallyObject(rows: Rows, bucket: string, key: string): Prom
   return tallyRanges(rows, bucket, [[versionTable, versionsOf(bucket, key)]], ofCurrent);
 }
 
-/** Summarises the uploads whose names begin with `prefix`, and unless `onlyUploads` is set, such versions. */
+/**
+ * Summarises the uploads whose names begin with `prefix`, and also the matching versions unless `onlyUploads`
+ * is set.
+ */
 export function tallyPrefix(
   rows: Rows,
   bucket: string,

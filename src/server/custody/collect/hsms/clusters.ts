@@ -1,6 +1,6 @@
 /**
- * Finds which HSMs and backups hold a key material. It implements `HsmFacts` for the clusters of this server,
- * and hsm.ts turns its results into facts.
+ * Finds which HSMs and backups hold a key material, for the custody report. It implements `HsmFacts` for the
+ * clusters of this server, and hsm.ts turns its results into facts for the custody rules.
  *
  * The cluster that generated a key is not the only place that has it. The key is also in the cluster's
  * backups, in clusters that were restored from those, in backups of the server, and in HSMs that were lost
@@ -83,7 +83,7 @@ export interface ClusterParts {
   /** Returns the state that an HSM last reported, or undefined if it is unknown. */
   readonly stateOf: (hsmId: string) => HsmState | undefined;
   readonly isUnattended: (hsmId: string) => boolean;
-  /** Returns the change to the row that is due because an HSM reports less of a quorum, if any. */
+  /** Returns the pending change to the cluster's row if an HSM reports a weaker quorum than the row has. */
   readonly weakenQuorum?: (cluster: ClusterRecord) => Pick<ClusterRecord, 'quorum'> | undefined;
   readonly machine: () => Promise<Machine>;
   /** Returns the ids of the HSM backups that a server backup contains, even if the originals were deleted. */
@@ -124,8 +124,8 @@ export class Clusters implements HsmFacts {
     const all = await valuesOf(rows, clusterTable);
     const own = all.find(({ id }) => id === material.clusterId);
     if (own === undefined) return undefined;
-    // A device has the family's only copy, and backups have none. So an erasure there removes the material
-    // from all clusters.
+    // A PKCS#11 token has the family's only copy, and backups have none. So an erasure in the token removes
+    // the material from all clusters.
     const isErasedInDevice = own.device !== undefined && material.erased !== undefined;
     const backups = await valuesOf(rows, hsmBackupTable);
     // A cluster of the same family may have received the material through a backup.
@@ -147,8 +147,8 @@ export class Clusters implements HsmFacts {
     const related = all.filter((each) => each.family === own.family);
     const claimed = await claimedMachines(rows, related);
     const mayHaveUnknownExports = await this.#mayHaveUnknownExports(related);
-    // A key is named by its lineage if it is in a key store, has left the HSMs, or came from outside.
-    // A quorum changes nothing for those.
+    // A material has a lineage ID if it is in a key store, has left the HSMs, or came from outside. A quorum
+    // does not protect such keys.
     const quorum =
       material.lineage === undefined &&
       quorumOfFamily({
@@ -291,7 +291,10 @@ export class Clusters implements HsmFacts {
     };
   }
 
-  /** Applies an unattended mode or a weaker quorum at once, because the row is updated slightly later. */
+  /**
+   * Returns the row with what the HSMs report now: automatic unlock, or a weaker quorum. The row itself is
+   * updated slightly later.
+   */
   #asReported(row: ClusterRecord): ClusterRecord {
     const cluster = { ...row, ...this.#parts.weakenQuorum?.(row) };
     const isUnattended = cluster.hsms.some(({ id }) => this.#parts.isUnattended(id));
@@ -362,11 +365,11 @@ export class Clusters implements HsmFacts {
   }
 
   /**
-   * Returns since when all HSMs have been locked, or undefined if one is unlocked or the seal can unlock it.
-   * For a cluster without HSMs, it returns the time of its deletion or last backup.
+   * Returns the time since which all HSMs have been locked, or undefined if one is unlocked or the seal can
+   * unlock it. For a cluster without HSMs, it returns the time of its deletion or last backup.
    */
   #closedSince(cluster: ClusterRecord, members: readonly HsmMember[], backups: readonly BackupRecord[]) {
-    // A device stays usable with its PIN while the HSMs are locked, and after they are deleted.
+    // A PKCS#11 token stays usable with its PIN while the HSMs are locked, and after they are deleted.
     if (cluster.device !== undefined) return undefined;
     if (members.length === 0)
       return cluster.deleted ?? backups.map(({ created }) => created).sort((a, b) => b - a)[0];

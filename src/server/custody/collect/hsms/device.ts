@@ -1,12 +1,13 @@
 /**
- * Produces the facts about a key material in a device.
+ * Custody facts about key material in a "device": a PKCS#11 token that backs an HSM cluster.
  *
- * The server cannot tell a software token from hardware. So a device counts as files on the machine of the
- * HSMs, encrypted under the PIN, and whoever has both takes the key.
+ * The server cannot distinguish a software token from a hardware HSM. So by default, a token is modelled as
+ * files on the HSMs' machine that are encrypted under the PIN, and a party with both can extract the key.
  *
- * The fact `hardware` declares otherwise. The PIN then only lets a party use the key. Two kinds of party can
- * still take it: those whom the declaration names, because the backups of a device's maker copy even keys
- * that are never extractable, and a thief who carries off the device and gets its PIN.
+ * The operator can declare the token to be hardware, with the fact `hardware`. The PIN then only lets a party
+ * use the key. Two kinds of party can still extract it. One is those named in the declaration, because a
+ * vendor's backup tools copy even non-extractable keys. The other is an attacker who steals the hardware and
+ * gets its PIN.
  */
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
@@ -24,7 +25,10 @@ type ClusterDevice = NonNullable<HsmCluster['device']>;
 export const HARDWARE_ASSUMPTION =
   'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot extract a key or make a backup';
 
-/** Devices on different machines may share a name, so a declaration counts only for its own machine. */
+/**
+ * Returns the `hardware` declarations for a token. Tokens on different machines may share a name, so the host
+ * must match too.
+ */
 const declarationsOf = (
   all: readonly FactOf<'hardware'>[],
   { name, host }: Pick<ClusterDevice, 'name' | 'host'>,
@@ -35,11 +39,14 @@ const declarationsOf = (
 export const isInHardware = (facts: readonly Fact[], { device }: HsmCluster): boolean =>
   device !== undefined && declarationsOf(factsOfKind(facts, 'hardware'), device).length > 0;
 
-/** Returns the device that has the secret, as a place, or undefined if the secret is not a key in one. */
+/** Returns the place name of the token that stores the secret, or undefined if no token does. */
 export const deviceWith = (stored: readonly FactOf<'stored'>[], secret: string): string | undefined =>
   stored.find((fact) => fact.secret === secret && fact.place.startsWith(deviceName('')))?.place;
 
-/** Returns the present holders of backups of whom nothing else is known, except perhaps their law. */
+/**
+ * Returns the declared holders of hardware backups about whom nothing else is known, except perhaps their
+ * jurisdiction.
+ */
 export function plainBackupHolders(facts: readonly Fact[]): readonly string[] {
   const holders = new Set(factsOfKind(facts, 'hardware').map(({ party }) => party));
   if (holders.size === 0) return [];
@@ -81,7 +88,10 @@ export interface KeyInDevice {
   readonly material: string;
 }
 
-/** A party with the PIN needs neither the HSMs nor their users. It is guessable unless declared strong. */
+/**
+ * Returns the facts about a key in a token. A party with the PIN needs neither the HSMs nor their users. The
+ * PIN counts as guessable unless it is declared strong.
+ */
 export function deviceFacts(context: DeviceContext, held: KeyInDevice): readonly Fact[] {
   const { device, host, material } = held;
   if (device.isErased) return backupFacts(context, held);
@@ -127,7 +137,9 @@ export function deviceFacts(context: DeviceContext, held: KeyInDevice): readonly
   ];
 }
 
-/** The hardware uses the key for whoever has the PIN, and exports it to nobody. */
+/**
+ * Returns the facts for declared hardware: any holder of the PIN can use the key, and no one can export it.
+ */
 function useFacts({ basis }: FactOf<'hardware'>, { device, host, key, material }: KeyInDevice) {
   const process = deviceName(device.name);
   return [
@@ -141,7 +153,10 @@ function useFacts({ basis }: FactOf<'hardware'>, { device, host, key, material }
   ];
 }
 
-/** A backup outlasts its holder's declaration, and the key's deletion from the device. */
+/**
+ * Returns the facts for all current and former holders of the hardware's backups. A backup outlasts both its
+ * holder's declaration and the key's deletion.
+ */
 const backupFacts = ({ people, accessPeriods }: DeviceContext, { device, material }: KeyInDevice) =>
   [people, ...accessPeriods.map((period) => period.people)]
     .flatMap((each) => declarationsOf(each.each('hardware'), device))

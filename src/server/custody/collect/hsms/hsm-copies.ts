@@ -1,6 +1,7 @@
 /**
- * The copies of a cluster outside its HSMs: the files of its backups, and its images in backups of the
- * server.
+ * Finds the copies of an HSM cluster's keys outside its HSMs, for the custody report: the files of the
+ * cluster's backups, and its images in backups of the server. An unlock code protects each copy. If the
+ * cluster was in `unattended` mode (automatic unlock), the machine's seal decrypts the copy too.
  */
 
 import {
@@ -13,8 +14,8 @@ import type { KnownBackup, Machine } from '../sources.ts';
 import type { HsmCluster, HsmMaterialName } from './hsm-facts.ts';
 
 /**
- * Returns the name of the machine with this id, or of the server's own for undefined. Undefined if it is
- * unknown.
+ * Returns the name of the machine with this ID, or undefined if it is unknown. An undefined ID means the
+ * server's machine.
  */
 export type HostOf = (machine: string | undefined) => string | undefined;
 
@@ -53,7 +54,10 @@ export function remoteImagesIn(
     }));
 }
 
-/** Each file is a place of its own. The one on the cluster's first machine has the plain id. */
+/**
+ * Returns the name of a backup's file on one machine. The file on the cluster's first machine has the plain
+ * backup ID.
+ */
 export const fileName = ({ id, elsewhere }: BackupRecord, machine: string | undefined): string =>
   machine === elsewhere ? id : `${id} on ${machine}`;
 
@@ -84,9 +88,9 @@ const erasureOf = (backup: BackupRecord): number | undefined =>
 const isUnattended = ({ content }: BackupRecord): boolean => content?.hostOpens === true;
 
 /**
- * Extends the time until which a material was accessible on the machine of its HSMs. The machine's seal opens
- * a backup that was created in unattended mode, for as long as that backup exists. Times are milliseconds
- * since the epoch, and undefined means that the material is still accessible.
+ * Returns when a material stopped being accessible on the machine of its HSMs. That is `closed`, or later if
+ * there are backups from unattended mode, because the machine's seal decrypts those for as long as they
+ * exist. Times are milliseconds since the epoch, and undefined means that the material is still accessible.
  */
 export const untilUnattendedBackupsExpire = (
   closed: number | undefined,
@@ -105,9 +109,9 @@ export const filesHistory = (
 });
 
 /**
- * Returns the one of these clusters that had the material open longest, marked as having no copy, and with
- * the files of all. The clusters of a family share their machines, so its exposures include those of the
- * others.
+ * Merges clusters that no longer have the material into one entry, marked `hasNoCopy`. The entry is the
+ * cluster that had the material unlocked last, with the file history of all. Related clusters share their
+ * machines, so its past exposure includes that of the others.
  */
 export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluster[] {
   const closed = ({ open }: HsmCluster) => open?.to ?? Number.MAX_SAFE_INTEGER;
@@ -121,8 +125,8 @@ export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluste
 }
 
 /**
- * An HSM that was deleted but not erased is no longer a member, so a receipt for all members does not cover
- * it.
+ * Whether an HSM was deleted before the material was erased. It was no longer a member then, so the erasure
+ * receipt does not cover it.
  */
 export const missedErasure = ({ deleted }: HsmRecord, { erased = 0 }: HsmMaterialName): boolean =>
   deleted !== undefined && deleted <= erased;

@@ -1,4 +1,8 @@
-/** Rule 22 for key material in HSMs: who could have copied it, the files that had it, or the unlock code. */
+/**
+ * Finds the past exposure of key material in HSMs (rule 22 in docs/internals/custody-model.md): who could
+ * have copied the material, the files that contained it, or the unlock code. Each result is an `ever` fact,
+ * which names a secret, a party (a person, company or role) and a period.
+ */
 
 import { recorded } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
@@ -21,8 +25,8 @@ const periodOf = (from: number, to: number | undefined, entry: string): StorageP
 
 /**
  * Returns the `ever` facts of a material in a cluster. The parties of the cluster's machines could copy the
- * material while it was open there. At other times they could copy the locked files, and so could the readers
- * of server backups that had images of the HSMs.
+ * material while the HSMs were unlocked or could unlock automatically. At other times they could copy the
+ * locked files, and so could the readers of server backups that had images of the HSMs.
  */
 export function hsmExposures(
   context: ExposureContext,
@@ -38,7 +42,7 @@ export function hsmExposures(
   };
   const entry = material.lineage[0]?.eventId ?? id;
   const withImages = context.backups.filter((backup) => mayHaveHadImages(backup, clusters));
-  // Each machine is judged alone, so that one with a declared root user cannot hide one without.
+  // Each machine is evaluated alone, so that one with a declared root user cannot hide one without.
   const atMachines = (access: 'disks' | 'memory') => (period: AccessPeriod) =>
     open.machines.flatMap((names) => accessToHsmHost(period, names, machine.host)[access]);
   const ofBackups = (period: AccessPeriod) =>
@@ -46,7 +50,8 @@ export function hsmExposures(
 
   const wasSealed = wasUnattended || withImages.some((backup) => hasUnattendedImages(backup, clusters));
   const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
-  // Sealed memory keeps a provider out only if nothing on the machine's disks opens the HSMs.
+  // Sealed (confidential) memory keeps a provider out only if nothing on the machine's disks unlocks the
+  // HSMs.
   const isOpenOnDisk =
     wasSealed ||
     mode === 'unattended' ||
@@ -67,7 +72,10 @@ export function hsmExposures(
   ];
 }
 
-/** The record of a repository does not list the images that it has pruned, so every repository counts. */
+/**
+ * Whether a server backup may have had images of the clusters. Every repository counts, because its record
+ * does not list the images that it has pruned.
+ */
 const mayHaveHadImages = (
   { kind, hsmImages = {}, remoteImages = [] }: KnownBackup,
   clusters: readonly string[],

@@ -1,5 +1,11 @@
 /**
- * The interface through which collectors query HSM clusters and custom key stores. clusters.ts implements it.
+ * The interface through which the custody report queries HSM clusters and custom key stores. clusters.ts
+ * implements it.
+ *
+ * A "family" is a cluster together with all clusters that descend from it through backups, which share its
+ * keys. In `attended` mode, HSMs must be unlocked with the unlock code. In `unattended` mode, their machine's
+ * seal unlocks them automatically. A "device" is a PKCS#11 token that holds the keys instead of the HSMs' own
+ * files.
  */
 import type { AccountId, AccountRegion } from '../../../../base/ids.ts';
 import type { Names } from '../../../../custody/names.ts';
@@ -14,21 +20,22 @@ export interface HsmMember {
   /** Whether the HSM is running and unlocked, and so has its keys in memory. */
   readonly isUnlocked: boolean;
   /**
-   * Set if it left the cluster in unattended mode, so that its host's seal opens it whatever the mode is now.
+   * Set if the HSM left the cluster in unattended mode, so that its host's seal decrypts it regardless of the
+   * current mode.
    */
   readonly sealOpens?: boolean;
-  /** Set if its owner abandoned it, so that it will never send a receipt. */
+  /** Set if the HSM's owner has marked it as lost, so that it will never send an erasure receipt. */
   readonly wasGivenUp?: boolean;
 }
 
 export interface HsmBackup {
   readonly id: string;
-  /** When it is destroyed, milliseconds since the epoch; undefined when it does not expire. */
+  /** When the backup will be destroyed, in milliseconds since the epoch. Undefined if it does not expire. */
   readonly until: number | undefined;
   /** Undefined if unknown, in which case the operator's machine is assumed. */
   readonly host: string | undefined;
   /**
-   * Whether the backup was created in unattended mode. If so, the host's seal opens it even after a mode
+   * Whether the backup was created in unattended mode. If so, the host's seal decrypts it even after a mode
    * change.
    */
   readonly sealOpens: boolean;
@@ -74,13 +81,16 @@ export interface ClaimedMachine {
   /** The caller's ARN, and the time in milliseconds since the epoch. */
   readonly by: string;
   readonly time: number;
-  /** The company that rents the machine out, as the account declared it. Absent if it is not declared. */
+  /** The machine's hosting provider, as the account declared it. Absent if it is not declared. */
   readonly provider?: MachineProvider | undefined;
   /** The providers that the account declared earlier, or for other addresses of the machine. */
   readonly formerProviders?: readonly MachineProvider[];
 }
 
-/** A backup that lacks the quorum, or that an unlock code other than the keeper's opens. */
+/**
+ * A backup that bypasses the quorum: it predates the quorum, or is encrypted under an unlock code that an
+ * administrator may know.
+ */
 export interface EarlierBackup {
   readonly id: string;
   readonly region: string;
@@ -92,7 +102,7 @@ export interface EarlierBackup {
   readonly isLeftOnMachine: boolean;
 }
 
-/** A reason why one person may still get at the keys of a cluster with a quorum, or a family without one. */
+/** A reason why one person may still obtain a cluster's keys without the approval of a quorum. */
 export interface QuorumGap {
   readonly kind:
     | 'no quorum'
@@ -115,12 +125,12 @@ export interface FamilyQuorum {
   readonly size: number;
   readonly gaps: readonly QuorumGap[];
   readonly backups: readonly EarlierBackup[];
-  /** The ids of the server's backups that have an earlier backup or image. */
+  /** The IDs of the server backups that contain an `EarlierBackup`, or an equally old image of the HSMs. */
   readonly serverBackups: readonly string[];
   /**
-   * The last time at which an earlier backup of the HSMs exists, and at which the server's backup can copy
-   * one, in milliseconds since the epoch. They suppose that the gaps are closed now, and that backups which
-   * do not expire are deleted now.
+   * `lastKept` is the last time at which an `EarlierBackup` exists, and `lastCopied` the last time at which a
+   * server backup can copy one, in milliseconds since the epoch. Both assume that the gaps are closed now,
+   * and that backups which do not expire are deleted now.
    */
   readonly lastKept: number;
   readonly lastCopied: number;
@@ -128,7 +138,7 @@ export interface FamilyQuorum {
 
 export interface HsmCluster {
   readonly id: string;
-  /** `unattended`: the storage key of its HSMs is wrapped to their machine's seal too. */
+  /** In `unattended` mode, the HSMs' storage key is also encrypted under their machine's seal. */
   readonly mode: 'attended' | 'unattended';
   /** Whether the HSMs are configured as remote, but their host was reached at a local address. */
   readonly isRemoteAtLocalAddress?: boolean;
@@ -136,17 +146,22 @@ export interface HsmCluster {
    * The device that holds the material. `host` is the machine of the HSMs, or undefined if that is unknown.
    */
   readonly device?: { readonly name: string; readonly host: string | undefined; readonly isErased: boolean };
-  /** Set for a supposed cluster on `OWN_MACHINE`, where only the tenant is root. */
+  /** Set for a simulated cluster on `OWN_MACHINE`, where only the tenant is root. */
   readonly isOnOwnMachine?: boolean;
   /**
    * Whether the HSMs still authenticate with the cluster key that their host could read before activation.
    */
   readonly hasFirstKey?: boolean;
-  /** The claimed machines of all clusters of the family, because they share their history. */
+  /**
+   * The machines that accounts added as their own, for all clusters of the family, because they share their
+   * history.
+   */
   readonly claimed?: readonly ClaimedMachine[];
   readonly sharing?: readonly HsmSharing[];
   readonly savedSecrets?: readonly SavedSecrets[];
-  /** Set if no HSM, backup or device of the cluster has the material any more. Only exposures count then. */
+  /**
+   * Set if no HSM, backup or device of the cluster has the material any more. Only past exposure counts then.
+   */
   readonly hasNoCopy?: true;
   /** The HSMs that have not been deleted. */
   readonly members: readonly HsmMember[];
@@ -155,7 +170,7 @@ export interface HsmCluster {
   /**
    * The period in which the material was in an HSM's memory or accessible with the seal, in milliseconds
    * since the epoch. It is an upper bound, because not every lock is recorded. `to` is undefined while the
-   * period lasts. `machines` has every machine that it was ever on, each with all names that it has had.
+   * period lasts. `machines` has one list of names for every machine that the material was ever on.
    */
   readonly open:
     | {
@@ -167,7 +182,8 @@ export interface HsmCluster {
   /**
    * The files of HSMs and HSM backups that had the material, apart from those in backups of the server.
    * `clusters` are the ids of their clusters. `to` is when the last file was erased, in milliseconds since
-   * the epoch, and is undefined while one may exist. `wasUnattended` is set if a seal opened any of them.
+   * the epoch, and is undefined while one may exist. `wasUnattended` is set if a seal could decrypt any of
+   * them.
    */
   readonly files?: {
     readonly clusters: readonly string[];
@@ -210,7 +226,7 @@ export interface HsmMaterialName extends AccountRegion {
   readonly clusterId: string;
   /** The custom key store that uses it. */
   readonly storeId: string | undefined;
-  /** Set for a supposed material that is generated in the account's hardware, if it has any. */
+  /** Set for a simulated material that is generated in the account's hardware, if it has any. */
   readonly prefersHardware?: true;
   /** When it was generated, in milliseconds since the epoch. Undefined if unknown. */
   readonly made: number | undefined;
@@ -251,7 +267,7 @@ export interface HsmFacts {
 
 export interface HsmHours {
   readonly total: number;
-  /** HSMs that are not deleted: AWS bills each, whatever its state. */
+  /** The number of HSMs that are not deleted. AWS bills each, whatever its state. */
   readonly present: number;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The facts about a quorum of administrators that has no gap (quorum-gaps.ts). The HSMs then export a key
- * only for the approvals, of which each administrator has one share.
+ * Custody facts about an HSM cluster whose quorum of administrators cannot be bypassed (see quorum-gaps.ts).
+ * Such HSMs export a key only with enough approvals. The approvals are modelled as a secret, of which each
+ * administrator has one share.
  */
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
@@ -16,7 +17,10 @@ export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>
     ? quorum.size
     : undefined;
 
-/** The roles that have a password of the HSMs, their files, or an access key that can restore a backup. */
+/**
+ * The roles that must not hold the unlock code, because they also have an HSM password, the HSMs' files, or
+ * an access key that can restore a backup.
+ */
 const NO_KEEPERS: readonly PartyKind[] = [
   'tenant',
   'hsm-administrator',
@@ -27,7 +31,10 @@ const NO_KEEPERS: readonly PartyKind[] = [
   'root',
 ];
 
-/** A declaration that the keeper of the unlock code has any further access overrides the cluster's tag. */
+/**
+ * Adds a gap to the quorum if a declared holder of the unlock code has any further access. The declaration
+ * overrides the cluster's tag, which claims that the holder has none.
+ */
 export function withDeclaredKeepers(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
   const keepers = people.each('keeper');
   const hasMore = (party: string, code: string) =>
@@ -46,7 +53,10 @@ export function withDeclaredKeepers(clusters: readonly HsmCluster[], people: Peo
   );
 }
 
-/** Returns for whom an HSM exports a material: by default, whoever can use it (custody/defaults.ts). */
+/**
+ * Returns the facts about who can export a material from an HSM. Without a quorum, every user of an
+ * extractable key can (custody/defaults.ts).
+ */
 export const exportFacts = (
   cluster: HsmCluster,
   process: string,
@@ -96,9 +106,10 @@ export function approvalFacts(
 }
 
 /**
- * A cluster has more administrators than its quorum. If fewer are declared, a name may be a company with
- * several of them. The placeholder is one person, unless it has a law that the tenant lacks: that law is then
- * true of all administrators, and its government can order them together.
+ * Whether a party may stand for several administrators. A cluster has more administrators than its quorum
+ * size, so if fewer are declared, a name may be a company that employs several. The placeholder party counts
+ * as one person, unless it has a jurisdiction that the tenant lacks. That jurisdiction then applies to all
+ * administrators, and its government can compel them together.
  */
 function mayBeSeveral(party: string, people: People, tenant: string, size: number): boolean {
   if (people.isDeclared('hsm-administrator'))

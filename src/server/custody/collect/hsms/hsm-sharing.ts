@@ -1,10 +1,14 @@
-/** Finds the HSM backups that may have a material, and the other accounts that they were shared with. */
+/**
+ * Finds the HSM backups that may contain a key material, and the other accounts that they were shared with,
+ * for the custody report. A "family" is a cluster together with all clusters that descend from it through
+ * backups.
+ */
 import type { BackupRecord, ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import type { HsmMaterialName, HsmSharing } from './hsm-facts.ts';
 
 /**
- * Whether a backup may have the material. Its file is written after its row, and much later if no HSM is
- * active, so the time of completion decides.
+ * Whether a backup may have the material. The time of completion decides, because a backup's file is written
+ * after its row, and much later if no HSM is active.
  */
 export const mayHold = ({ created, content }: BackupRecord, { made = 0, erased }: HsmMaterialName): boolean =>
   content?.keys !== 0 &&

@@ -1,4 +1,7 @@
-/** The tenant's people in a cluster: its administrators, and the users of its keys. */
+/**
+ * Custody facts about the users of an HSM cluster: its administrators and crypto users, and the passwords and
+ * unlock code that they hold.
+ */
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, PartyKind } from '../../../../custody/facts.ts';
 import { administratorName, cryptoUserName, unlockName } from '../../../../custody/names.ts';
@@ -20,11 +23,13 @@ export interface HsmUsers {
 
 /**
  * Describes the users of a cluster. `direct` is true if a crypto user owns the key, even if it was later
- * imported elsewhere. The keys of a custom key store are never shared with crypto users.
+ * imported elsewhere. It is false for the keys of a custom key store, which are never shared with crypto
+ * users.
  */
 export function hsmUsers(people: People, tenant: string, of: HsmCluster, direct: boolean): HsmUsers {
   const { id: cluster } = of;
-  // A quorum counts only while the unlock code is with a keeper, for whom the tenant stands.
+  // A quorum counts only while a separate holder has the unlock code. The tenant stands for that holder, so
+  // the administrators do not get the code.
   const isKept = (party: string, secret: string) =>
     party === tenant || secret !== unlockName(cluster) || countedQuorum(of) === undefined;
   const kinds: readonly (readonly [PartyKind, ...string[]])[] = [

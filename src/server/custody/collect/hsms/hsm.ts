@@ -1,15 +1,17 @@
 /**
- * Produces the facts about one key material in one HSM cluster. clusters.ts reads the cluster's state, and
- * this file translates it for the rules.
+ * Produces the custody facts about one key material in one HSM cluster, such as "this file stores the
+ * material under that key". clusters.ts reads the cluster's state, and this file translates it for the
+ * custody rules.
  *
  * "The key is in an HSM" does not mean that it is safe. Lockholm's HSMs are software, so root on their
  * machine can read their memory, and their files and backups contain the key too. Each such copy must become
  * a fact, or the report would give a false "No".
  *
  * On disk, the material is encrypted under the cluster's storage key. That key is encrypted under the unlock
- * code, which the tenant's administrator created at activation. In unattended mode, the seal of the host
- * opens it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds the cluster's
- * users, its device, any saved secrets, and the parties that had access in the past.
+ * code, which the tenant's administrator created at activation. In unattended mode (automatic unlock), the
+ * host's seal decrypts it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds the
+ * cluster's users, its PKCS#11 token ("device"), any saved secrets, and the parties (people, companies and
+ * roles) that had access in the past.
  */
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -58,7 +60,7 @@ export const mayHaveUnknownExports = (
     ({ material, cluster }) => material.id === id && cluster.extractable && cluster.mayHaveUnknownExports,
   );
 
-/** Returns the machines that count as those of the key's owner, because it added them. */
+/** Returns the machines that the key's owner has added as its own ("claimed"). */
 export const claimsOf = ({ key, cluster: { claimed = [] } }: ClusterWithMaterial) =>
   claimed.filter(({ account }) => account === key.account);
 
@@ -89,8 +91,7 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
   const context = {
     ...given,
     people: given.people.with([...supposed, ...claimed]),
-    // A claim is valid only if it is older than the family's HSMs on that machine. So it applies to every
-    // past access period too.
+    // A valid claim predates the family's HSMs on that machine, so it also applies to every past period.
     accessPeriods: given.accessPeriods.map((period) => ({
       ...period,
       people: period.people.with([...past, ...hosting]),
@@ -147,7 +148,7 @@ function factsOfDevice(
 
 /**
  * Returns the facts about an unlock code and password that were saved on a machine. Removing the files stops
- * only a later thief, because the machine's administrators may have copied them.
+ * only a later theft, because the machine's administrators may have copied them.
  */
 function savedSecretsFacts(
   context: HsmContext,
@@ -173,7 +174,10 @@ function savedSecretsFacts(
   ];
 }
 
-/** A machine without a declared root user is treated as the server's machine. */
+/**
+ * Returns the host name to use in facts. A machine without a declared root user is treated as the server's
+ * machine.
+ */
 function hostOf({ people, machine }: HsmContext, host: string | undefined): string {
   const isKnown = host !== undefined && people.each('root').some((root) => root.host === host);
   return isKnown ? host : machine.host;
@@ -302,10 +306,10 @@ function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: 
 }
 
 /**
- * Opening such an image takes two secrets: the recovery key, and either the unlock code or the seal. A
- * `stored` fact can name only one. So the pair is modelled as a single secret, which the file of the recovery
- * key stores under the unlock code. That file counts as present on the machine that created it, because the
- * server cannot see whether it was removed.
+ * Returns the facts about an HSM image that is encrypted to a recovery key. Decrypting it takes two secrets:
+ * the recovery key, and either the unlock code or the seal. A `stored` fact can name only one. So the pair is
+ * modelled as a single secret, which the recovery key's file stores under the unlock code. That file counts
+ * as present on the machine that created it, because the server cannot see whether it was removed.
  */
 function recoveryKeyFacts(
   context: HsmContext,
@@ -332,8 +336,8 @@ function recoveryKeyFacts(
 }
 
 /**
- * The front can restore a backup into new HSMs. Whoever has the unlock code then controls their users and
- * keys.
+ * Returns the facts about restoring a backup. The API process can restore it into new HSMs, and any holder of
+ * the unlock code then controls their users and keys.
  */
 function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { key, material, cluster } = holding;

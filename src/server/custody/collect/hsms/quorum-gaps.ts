@@ -1,13 +1,16 @@
 /**
- * Finds the ways around a quorum of administrators.
+ * Finds the "gaps" in an HSM cluster's quorum of administrators: the ways in which one person could obtain
+ * keys without approval. The custody report credits a quorum only if it has none.
  *
  * A quorum stops exports through the HSMs. It does not protect their files: the unlock code and any backup
- * yield every key, and a backup from before the quorum restores to HSMs without one. All clusters of a family
- * have the same keys, so one gap in any of them is enough.
+ * yield every key, and a backup from before the quorum restores to HSMs without one. All clusters that
+ * descend from one another through backups (a "family") have the same keys, so one gap in any of them is
+ * enough.
  *
  * The administrator who activated a cluster has seen its unlock code. So the code counts as known until the
- * owner states, under the quorum, that it was replaced with one that only a keeper has. Every backup from
- * before that statement counts as one that an administrator can open.
+ * owner states, with the quorum's approval, that it was replaced with one that only a separate holder (the
+ * "keeper") has. An administrator is assumed to be able to decrypt every backup from before that statement.
+ * Those are the "earlier" backups.
  */
 
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -73,8 +76,9 @@ export function quorumOfFamily(family: Family): FamilyQuorum {
 const hasHsms = ({ hsms }: ClusterRecord): boolean => hsms.length > 0;
 
 /**
- * Returns since when only a keeper has the cluster's unlock code, or Infinity if others may have it. A
- * restored cluster has the code of its source, so a code that any cluster has saved on a machine counts.
+ * Returns the time since which only the keeper has the cluster's unlock code, or Infinity if others may have
+ * it. A restored cluster has the code of its source, so a code that any cluster has saved on a machine
+ * counts.
  */
 function keeperSince({ quorum, start }: ClusterRecord, { clusters }: Family): number {
   const since = start === 'attended' ? quorum?.keeperSince : undefined;
@@ -109,11 +113,17 @@ function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kin
 const isEarlier = ({ created, content }: BackupRecord, since: number): boolean =>
   created <= since || content?.hostOpens === true;
 
-/** The daily job erases a backup up to a day after its retention has passed, and may run late. */
+/**
+ * Returns when a backup is erased at the latest. The daily job erases a backup up to a day after its
+ * retention has passed, and may run late.
+ */
 const expiryOf = (created: number, { retentionDays }: ClusterRecord): number =>
   created + (retentionDays + 1) * DAY_MS + HOUR_MS;
 
-/** Copies in other Regions do not expire. Nor does the newest backup, which stays if there are no HSMs. */
+/**
+ * Returns when a backup is erased, or undefined if it does not expire. Copies in other Regions never expire.
+ * If the cluster has no HSMs, its newest backup stays, so none of its backups is assumed to expire.
+ */
 function endOf(backup: BackupRecord, cluster: ClusterRecord): number | undefined {
   if (backup.state === 'DELETED' || backup.state === 'PENDING_DELETION') return backup.deletion;
   const expires = !backup.neverExpires && backup.source === undefined && hasHsms(cluster);
@@ -127,7 +137,10 @@ function describeIfPresent(backup: BackupRecord, until: number | undefined): rea
   return state === 'DELETED' && !isLeftOnMachine ? [] : [{ id, region, until, isDeleted, isLeftOnMachine }];
 }
 
-/** A backup of the server has the files of the HSM backups that were on its machine at the time. */
+/**
+ * Whether a server backup may contain an HSM backup's file, because the file was on the server's machine at
+ * the time.
+ */
 const hasFile = ({ created, completed = Infinity }: KnownBackup, backup: BackupRecord): boolean =>
   backup.elsewhere === undefined && backup.created <= completed && (backup.deletion ?? Infinity) >= created;
 

@@ -1,4 +1,7 @@
-/** Facts about the accounts that have shared, restored or may restore a backup of an HSM cluster. */
+/**
+ * Custody facts about the other accounts that have shared, restored or may restore a backup of an HSM
+ * cluster.
+ */
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import type { Doubt } from '../../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
@@ -6,16 +9,16 @@ import { ANYBODY } from '../../../../custody/names.ts';
 import type { MaterialHistory } from '../secrets/key-history.ts';
 import type { HsmSharing } from './hsm-facts.ts';
 
-/** Returns facts about the party of another account. `Callers` in callers.ts implements it. */
+/** Produces the facts about another account. `Callers` in ../callers/callers.ts implements it. */
 export interface OtherAccounts {
   doubtFacts(origin: string, doubt: Doubt): readonly Fact[];
   holderFacts(origin: string, secret: string): readonly FactWithoutBasis[];
 }
 
 /**
- * Returns the facts about one other account. The server cannot know which secrets were passed on with a
- * shared backup, so that account is at best "not known". If the account has the material, the same holds for
- * everybody, because this report does not follow what that account does with it.
+ * Returns the facts about one other account. The server cannot see which secrets were passed on with a shared
+ * backup, so that account is at best "not known". If the account has the material, the same holds for all
+ * other parties, because this report does not follow what that account does with it.
  */
 export function sharingFacts(
   callers: OtherAccounts,

@@ -1,12 +1,14 @@
 /**
- * The facts of a server whose seal and engines are on a key host: docs/audit/custody-report.md, "Key hosts".
+ * Custody facts for a server that uses a key host: a separate machine that holds the seal and the root key,
+ * and runs the engines, which are the processes that hold key material. See docs/audit/custody-report.md,
+ * "Key hosts".
  *
  * A key host takes two things off the server's machine: the engines' memory, and the seal. `machineFacts`
- * omits those only if `hasEnginesElsewhere`. Everything in this file adds access, so it applies to an
- * undeclared key host too:
+ * omits those only if `hasEnginesElsewhere`. Everything in this file adds access, so it also applies to a key
+ * host that the operator has not declared:
  *
- * - The key host's own root and provider have the keys.
- * - The pre-shared key lies on the server, and its holder can do all that the server can.
+ * - The key host's own root user and hosting provider have the keys.
+ * - The pre-shared key is stored on the server, and its holder can do everything that the server can.
  * - A machine that once had the root key may have kept it, with all material of that time.
  */
 
@@ -37,7 +39,7 @@ import { KEPT_COPY, REMOTE_SERVICE } from './thief.ts';
 export const presentKeyHosts = ({ keyHosts }: Machine): readonly KeyHost[] =>
   keyHosts?.all.filter(({ until }) => until === undefined) ?? [];
 
-/** Returns the machine that the basis of a fact about the engines names. */
+/** Returns the machine that runs the engines, for use in the `basis` of facts. */
 export const engineHostOf = (machine: Machine): string =>
   (machine.seal.isOnKeyHost && presentKeyHosts(machine)[0]?.host) || machine.host;
 
@@ -84,7 +86,7 @@ export const keyHostMachineFacts = (people: People, machine: Machine): readonly 
         ...(needsQuorum ? [] : [{ fact: 'stored', secret: SEAL, place, under: CLEAR } as const]),
       ),
       ...rootFacts(people, host),
-      // The facts of the server already say for whom those work who choose the releases.
+      // Omit the `party` facts, because the server's facts already describe those who choose the releases.
       ...buildFacts(people, host, [ENGINE]).filter(({ fact }) => fact !== 'party'),
     ];
   });
@@ -95,7 +97,10 @@ interface Context {
   readonly accessPeriods: readonly AccessPeriod[];
 }
 
-/** `facts` are the subject's other facts, and MUST include every stored copy of a secret. */
+/**
+ * Returns the facts about access through the pre-shared key, and about former holders of the root key.
+ * `facts` are the other facts about the evaluated data, and MUST include every stored copy of a secret.
+ */
 export function keyHostAccessFacts(
   context: Context,
   keys: readonly KeyHistory[],
@@ -104,7 +109,7 @@ export function keyHostAccessFacts(
 ): readonly Fact[] {
   if (context.machine.keyHosts === undefined) return [];
   const stored = new Set(stillStored(new World({ at: toIsoTime(now), facts })).map(({ secret }) => secret));
-  // A deleted key counts while a backup has it, because the key host serves whatever token it is sent.
+  // A deleted key counts while a backup has it, because the key host uses any wrapped key that it is sent.
   const withCopies = keys.map((key) => ({
     ...key,
     materials: key.materials.filter(({ id, backend }) => backend === 'engine' && stored.has(id)),
@@ -122,7 +127,10 @@ export function keyHostAccessFacts(
 const servesEveryHolder = ({ machine }: Context) =>
   enforced('the key host, which serves whoever has the pre-shared key', engineHostOf(machine));
 
-/** The key host checks no policy, and no state of a key. */
+/**
+ * Returns the facts that let any holder of the pre-shared key use the keys. The key host checks neither
+ * policies nor key states.
+ */
 const useFacts = (context: Context, keys: readonly KeyHistory[]): readonly Fact[] => [
   ...withBasis(assumed('a thief can take over an address that the key host admits'), {
     fact: 'reachable',
@@ -142,9 +150,10 @@ const useFacts = (context: Context, keys: readonly KeyHistory[]): readonly Fact[
 ];
 
 /**
- * The key host keeps only the domain keys and the engines' material from the server. So the pre-shared key
- * opens every other secret that is stored under the seal, such as a key store's password or the files of an
- * unattended HSM. A kind of secret that is added later counts too.
+ * Returns the facts about the secrets that the pre-shared key decrypts. The key host withholds only the
+ * domain keys and the engines' material from the server. So the pre-shared key decrypts every other secret
+ * that is stored under the seal, such as a key store's password or the files of an automatically unlocked
+ * HSM. Kinds of secret that are added later are covered too.
  */
 function openedFacts(context: Context, keys: readonly KeyHistory[], facts: readonly Fact[]): readonly Fact[] {
   const inEngines = new Set(
@@ -156,7 +165,10 @@ function openedFacts(context: Context, keys: readonly KeyHistory[], facts: reado
     .map((fact) => ({ ...fact, under: KEY_HOST_KEY, basis: servesEveryHolder(context) }));
 }
 
-/** The thief of a reported copy is assumed to get the stored files again, as in ../secrets/theft.ts. */
+/**
+ * Returns the facts for a stolen pre-shared key. As in ../secrets/theft.ts, the attacker is assumed to be
+ * able to get the stored files again.
+ */
 const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
   withBasis(
     assumed('the pre-shared key was in use when a theft was reported'),
@@ -165,9 +177,7 @@ const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
     ),
   );
 
-/**
- * Whether the material existed before a time. That of a key which a question supposes is yet to be created.
- */
+/** Whether the material existed before a time. The material of a simulated key does not exist yet. */
 function existedBefore({ record, isSupposed }: KeyHistory, material: MaterialHistory, time: number): boolean {
   if (isSupposed && record === undefined) return false;
   // The lineage of a replica begins later than its material.
@@ -200,7 +210,8 @@ export function wasOnServer(
 }
 
 /**
- * Puts a copy of the material on each machine that had the root key while it existed, but has no engine now.
+ * Returns facts that assume a copy of the material on each machine that had the root key while the material
+ * existed, but runs no engine now.
  */
 function earlierMachineFacts(context: Context, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
   const { machine, people } = context;
@@ -224,8 +235,9 @@ function earlierMachineFacts(context: Context, key: KeyHistory, material: Materi
 }
 
 /**
- * A party that has left a key host, but still has access to the server, gets no exposure of the seal from
- * ../secrets/secrets.ts. So it counts as a keeper of the seal.
+ * Returns facts that make former administrators of a key host holders of the seal. This is needed only for
+ * those who still have access to the server, because ../secrets/secrets.ts records no past exposure of the
+ * seal for them.
  */
 function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly Fact[] {
   const atKeyHosts = ({ people }: AccessPeriod) =>
@@ -241,11 +253,11 @@ function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly
   );
 }
 
-/** `provider` is the name of a hosting company, or `nobody`. */
+/** Returns the command that declares a key host. `provider` is the name of a hosting company, or `nobody`. */
 export const declareKeyHost = (host: string, provider: string): string =>
   `lockholm custody declare --machine ${quoteForShell(host)} --provider ${provider}`;
 
-/** Returns a warning for each reason why a key host earns no credit at all. */
+/** Returns a warning for each reason why the report does not count a key host as protection. */
 export function keyHostWarnings(machine: Machine, people: People): readonly string[] {
   if (!machine.seal.isOnKeyHost) return [];
   const hosts = presentKeyHosts(machine);

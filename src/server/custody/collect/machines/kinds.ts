@@ -1,10 +1,11 @@
 /**
- * Says who can read what on each kind of machine. A kind that is missing here would give a false "No", so a
- * new name in platform/machines/names.ts does not compile until it has every member.
+ * The table that defines, for the custody report, who can read what on each kind of machine that works with
+ * the server: key hosts, HSM hosts and volume hosts. A missing kind would give a false "No", so a new kind in
+ * platform/machines/names.ts does not compile until it has a complete entry here.
  *
- * A kind describes only its processes, places and secrets. The rest follows for every host that those facts
- * name: an assumed root user (custody/defaults.ts), a hosting company (../parties/allegiance.ts) and a thief
- * (thief.ts).
+ * An entry produces facts only about the machine's processes, storage places and secrets. Other code adds the
+ * parties that have access to every host in those facts: an assumed root user (custody/defaults.ts), a
+ * hosting company (../parties/allegiance.ts) and an attacker who steals the machine (thief.ts).
  */
 
 import type { Fact } from '../../../../custody/facts.ts';
@@ -27,7 +28,7 @@ import { keyHostAccessFacts, keyHostMachineFacts, presentKeyHosts } from './key-
 import { hostsOf, registerOf } from './register.ts';
 import { volumeMachineFacts } from './volume-machines.ts';
 
-/** The part of a subject's context that the facts about machines depend on. */
+/** The data about the server and the evaluated key or bucket that the facts about machines depend on. */
 export interface MachineContext extends MaterialContext {
   readonly now: number;
   readonly related: Related;
@@ -38,11 +39,16 @@ export interface MachineContext extends MaterialContext {
   readonly disks: Disks;
 }
 
-/** A pre-shared key that gives access to keys or data. The thief of a reported copy has it too. */
+/**
+ * A pre-shared key that gives access to keys or data. An attacker who stole a copy of the server has it too.
+ */
 interface PresharedKey {
   /** The secret in the server's file, which ../secrets/setting-files.ts describes. */
   readonly secret: FileSecret;
-  /** Returns the hosts in use whose key is not known to be newer than a copy from before that time. */
+  /**
+   * Returns the hosts in use whose key may be in a copy of the server that was taken before the time
+   * `before`.
+   */
   stolenAt(server: Machine, before: number): readonly string[];
   /** The sentences that say why a stolen key must be replaced. */
   readonly why: string;
@@ -53,17 +59,22 @@ interface PresharedKey {
 interface MachineCustody {
   /** Returns the names by which declarations can refer to the things on a host. */
   names(host: string): Omit<Names, 'hosts'>;
-  /** Returns who can read what there. `hosts` has all names of this kind, if it is shown to every tenant. */
+  /**
+   * Returns the facts about who can read what on these machines. `hosts` has the names of all machines of
+   * this kind, if the kind is shown to every tenant.
+   */
   facts(context: MachineContext, hosts: readonly string[]): readonly Fact[];
-  /** Returns the facts that depend on all of the subject's other facts. */
+  /** Returns the facts that are computed from all other facts about the evaluated data. */
   dependentFacts(context: MachineContext, facts: readonly Fact[]): readonly Fact[];
-  /** The key of its link with the server, or the reason why that opens nothing. */
+  /** The key of the machine's link with the server, or the reason why that key gives no access to data. */
   readonly presharedKey: PresharedKey | { readonly harmless: string };
-  /** Whether it has the root key. If so, its former root users and providers count like the server's. */
+  /**
+   * Whether the machine has the root key. If so, its former root users and providers count like the server's.
+   */
   readonly hasRootKey: boolean;
   /**
-   * The reports that may name it. A machine that is shown only to its users is not in `Machine`, which every
-   * tenant gets. It is found through the rows that the viewer may read.
+   * Whose reports may name the machine. A machine that is shown only to its users is not in `Machine`, which
+   * every tenant gets. It is found through the rows that the viewer may read.
    */
   readonly shownTo: 'every tenant' | 'its users';
 }
@@ -71,7 +82,10 @@ interface MachineCustody {
 const NO_NAMES = { users: [], processes: [], places: [], secrets: [] } as const;
 const none = (): readonly Fact[] => [];
 
-/** Stored declarations use this name, so it keeps the command that ran such a host in 0.4.0. */
+/**
+ * Returns the name of an HSM host's user. It contains a command from version 0.4.0, and cannot change because
+ * stored declarations use it.
+ */
 export const hsmHostUser = (host: string): string => `lockholm hsm host on ${host}`;
 
 const hsmMachine = (kind: 'hsm-host' | 'tenant-hsm-host') =>
@@ -149,7 +163,7 @@ export const machineCustody = {
 
 const kinds: Readonly<Record<KindName, MachineCustody>> = machineCustody;
 
-/** Returns the facts about the machines of every kind, in two parts. */
+/** Returns the facts about the machines of every kind, split by whether the machine has the root key. */
 export function factsOfMachines(context: MachineContext) {
   const register = registerOf(context.machine);
   const part = (hasRootKey: boolean): readonly Fact[] =>
@@ -159,11 +173,17 @@ export function factsOfMachines(context: MachineContext) {
   return { withRootKey: part(true), others: part(false) };
 }
 
-/** `facts` are the subject's other facts, and MUST include every stored copy of a secret. */
+/**
+ * Returns the dependent facts of every kind. `facts` are all other facts, and MUST include every stored copy
+ * of a secret.
+ */
 export const dependentFactsOfMachines = (context: MachineContext, facts: readonly Fact[]): readonly Fact[] =>
   kindNames.flatMap((kind) => kinds[kind].dependentFacts(context, facts));
 
-/** Returns the pre-shared keys that the thief of a copy from before that time may have, one for each host. */
+/**
+ * Returns the pre-shared keys that may be in a copy of the server that was stolen before the time `before`,
+ * one for each host.
+ */
 export const stolenPresharedKeys = (server: Machine, before: number) =>
   kindNames.flatMap((kind) => {
     const key = kinds[kind].presharedKey;
@@ -201,7 +221,10 @@ export const clusterFacts = (context: MachineContext, location: HsmLocation): re
     .filter((holding) => locationOf(holding, context.machine) === location)
     .flatMap((holding) => hsmFacts({ ...context, tenant: context.tenantOf(holding.key.account) }, holding));
 
-/** A cluster on several machines counts for the first kind that fits. `hsmFacts` describes all of them. */
+/**
+ * Returns where a cluster runs. A cluster on several kinds of machine gets the first that fits, and
+ * `hsmFacts` still describes all its machines.
+ */
 function locationOf(holding: ClusterWithMaterial, server: Machine): HsmLocation {
   if (claimsOf(holding).length > 0) return 'tenant-hsm-host';
   return holding.cluster.members.some(({ host }) => host !== server.host) ? 'hsm-host' : 'server';

@@ -1,4 +1,7 @@
-/** Processes, folders and the seal of the running server. */
+/**
+ * Custody facts about the server's own machine: its processes, whether calls to them are encrypted, its data
+ * folder and its seal. The seal protects the root key, and each of its "slots" is one method of unsealing.
+ */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, OPERATOR } from '../../../../custody/facts.ts';
@@ -16,7 +19,7 @@ import type { Machine } from '../sources.ts';
 import { hasEnginesElsewhere } from './key-hosts.ts';
 import { REMOTE_SERVICE } from './thief.ts';
 
-/** Returns the facts about the server itself, which are the same for every subject. */
+/** Returns the facts about the server itself, which are the same for every key and bucket. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {
   const hasKeys = !hasEnginesElsewhere(machine, people);
   const names = hasKeys ? [FRONT, ENGINE] : [FRONT];
@@ -80,9 +83,9 @@ function sealFacts(people: People, machine: Machine): readonly Fact[] {
 export const isQuorum = (slot: string): boolean => slot.startsWith('quorum');
 
 /**
- * Whether the seal opens only with the help of another machine. The server cannot distinguish a local TPM
- * from a remote service, so this must be declared. The declaration names no slot. It therefore counts only
- * while exactly one slot opens without people, because a second one could be a TPM.
+ * Whether unsealing needs another machine. The server cannot distinguish a local TPM from a remote service,
+ * so the operator must declare this. The declaration names no slot. It therefore counts only while exactly
+ * one slot unseals automatically, because a second one could be a TPM.
  */
 const needsAnotherMachine = (
   { slots = ['file'], earlierSealSteps, needsQuorum }: Machine['seal'],
@@ -95,7 +98,8 @@ const needsAnotherMachine = (
   people.each('remote').some(({ secret }) => secret === SEAL);
 
 /**
- * Models all holders of the seal's slots as one party of the operator, in addition to any declared keepers.
+ * Returns the facts for one placeholder party that stands for all holders of the seal's slots, in addition to
+ * any declared holders.
  */
 export const slotHolderFacts = (): readonly Fact[] =>
   withBasis(

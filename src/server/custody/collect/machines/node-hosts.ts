@@ -1,6 +1,7 @@
 /**
- * The hosts on which nodes have run. Each has had the root key and may still have a copy of the seal, so it
- * counts until the seal is rotated. Rows are never deleted, because past exposure depends on them.
+ * Records the hosts on which the nodes of a high-availability cluster have run, for the custody report. Each
+ * has had the root key and may still have a copy of the seal, so it counts until the seal is rotated. Rows
+ * are never deleted, because the report also covers past access.
  */
 
 import { hash } from 'node:crypto';
@@ -19,7 +20,7 @@ interface HostRow extends NodeHost {
   readonly since: number;
 }
 
-/** The id of a row is a hash of all its members except `since`. */
+/** The table of hosts. A row's ID is a hash of all its members except `since`. */
 export const nodeHostTable = defineTable<HostRow>({
   name: 'node-host',
   sinceSchema: 9,
@@ -32,7 +33,9 @@ export const nodeHostTable = defineTable<HostRow>({
   charges: 'none',
 });
 
-/** A node MUST call this before it serves, and after each change of its seal. */
+/**
+ * Records a node's host and seal. A node MUST call this before it serves, and after each change of its seal.
+ */
 export async function recordNodeHost(
   rows: Rows,
   { host, user, seal }: NodeHost,

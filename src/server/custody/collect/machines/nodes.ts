@@ -1,6 +1,6 @@
 /**
- * The facts that nodes on PostgreSQL add to a report: more hosts, the database's administrator, and its
- * history.
+ * Describes a high-availability cluster for the custody report: the hosts of its nodes, and its PostgreSQL
+ * database, which keeps deleted rows for some time.
  */
 
 import { DAY_MS } from '../../../../base/clock.ts';
@@ -10,8 +10,8 @@ import type { People } from '../parties/people.ts';
 import type { KnownBackup, Machine, NodeHost } from '../sources.ts';
 
 /**
- * Removes equivalent hosts, because a cluster may have had thousands. Hosts give the same verdicts if they
- * have the same user and seal, and no declaration names them.
+ * Returns the machine with duplicate node hosts removed, because a cluster may have had thousands. Hosts give
+ * the same answers if they have the same user and seal, and no declaration names them.
  */
 export function withDistinctNodes(machine: Machine, declared: readonly Declared[]): Machine {
   const { nodes } = machine;
@@ -26,7 +26,7 @@ export function withDistinctNodes(machine: Machine, declared: readonly Declared[
   return { ...machine, nodes: { ...nodes, present: distinct(nodes.present), ever: distinct(nodes.ever) } };
 }
 
-/** Returns this machine, and one like it for each host of a node. */
+/** Returns this machine, followed by a copy of its description for each node's host. */
 export const machinesOf = (machine: Machine): readonly Machine[] => [
   machine,
   ...(machine.nodes?.present ?? []).map(({ host, user, seal }) => ({ ...machine, host, user, seal })),

@@ -1,17 +1,26 @@
-/** Reads the register of machines (platform/machines/register.ts) from the description of a server. */
+/**
+ * Lists the machines that work with a server, such as key hosts and volume hosts, for the custody report.
+ * platform/machines/register.ts defines this register.
+ */
 
 import type { KindName } from '../../../platform/machines/names.ts';
 import type { RegisteredMachine } from '../../../platform/machines/register.ts';
 import { registeredKeyHosts } from '../../records/key-hosts.ts';
 import type { Machine } from '../sources.ts';
 
-/** Key hosts are taken from `keyHosts`, because a question can suppose another one there. */
+/**
+ * Returns the server's registered machines. Key hosts are taken from `keyHosts`, where a simulation can
+ * replace them.
+ */
 export const registerOf = ({ registered = [], keyHosts }: Machine): readonly RegisteredMachine[] => [
   ...registeredKeyHosts(keyHosts),
   ...registered.filter(({ kind }) => kind !== 'key-host'),
 ];
 
-/** Returns every name that a machine of the kind has had. A machine that has ended may have kept copies. */
+/**
+ * Returns every name that a machine of this kind has had. Removed machines count, because they may have kept
+ * copies.
+ */
 export const hostsOf = (
   machines: readonly Pick<RegisteredMachine, 'kind' | 'names'>[],
   kind: KindName,

@@ -1,5 +1,6 @@
 /**
- * Decides which machines count as a tenant's because it added them:
+ * Decides which HSM machines the custody report counts as a tenant's own, and produces the facts about their
+ * root users and hosting providers. A tenant "claims" a machine by adding it to its account. See
  * docs/internals/decisions/hsm-hosts.md#a-tenants-machine.
  */
 
@@ -24,9 +25,9 @@ import { FORMER_HOST_PREFIX, TENANTS_HOST_SUFFIX } from '../parties/placeholders
 /**
  * Returns the machines of these clusters that count as an account's own. All of these must hold:
  *
- * - The account added the machine before it got the cluster's HSMs.
- * - The account has not removed it since.
- * - It never had an address of the operator.
+ * - The account added the machine before the cluster's HSMs were placed on it.
+ * - The account has not removed the machine since.
+ * - The machine never had an address of the operator.
  *
  * Facts refer to machines by name, so a name counts only if every machine that has had it qualifies.
  */
@@ -56,7 +57,10 @@ export async function claimedMachines(
   );
 }
 
-/** Facts put a machine's HSMs and files at its latest name, so only that name gets the present provider. */
+/**
+ * Returns the hosting providers for one of a machine's names. Facts put a machine's HSMs and files at its
+ * latest name, so only that name gets the current provider.
+ */
 function providersOf(
   machine: TenantMachine,
   isLatestName: boolean,
@@ -70,8 +74,8 @@ const hasDeclaredProvider = ({ host, provider, formerProviders = [] }: ClaimedMa
   [provider, ...formerProviders].some((each) => each?.host === host);
 
 /**
- * Returns what an account has declared about its machines. `past` also has the companies that rented them out
- * at some time after `since`, in milliseconds since the epoch.
+ * Returns the facts that an account has declared about its machines. `past` also has the companies that
+ * hosted them at some time after `since`, in milliseconds since the epoch.
  */
 export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, since: number) {
   const declared = ({ by, time }: { readonly by: string; readonly time: number }) =>
@@ -105,8 +109,8 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
 /**
  * Assumes a hosting company for each address at which the cluster once had HSMs, unless a provider is
  * declared for that address. This covers machines that were emptied, moved or removed. (Removing a machine
- * ends the account's declarations about it.) allegiance.ts does the same for the machines that have HSMs now,
- * and explains the exception.
+ * ends the account's declarations about it.) ../parties/allegiance.ts does the same for the machines that
+ * have HSMs now, and explains the exception.
  */
 export function supposedPastHosting(
   people: People,

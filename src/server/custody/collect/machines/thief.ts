@@ -1,8 +1,11 @@
 /**
- * Models the thief, who takes a whole machine: every file that the server can open, on any disk, and any TPM
- * or token that opens unattended. So collectors record only the machine that a place is on, and
- * `stolenPlaceFacts` gives the thief all such places. The same thief takes the machines of HSMs and volumes.
- * ../copies/files-together.ts has those who get less than a machine.
+ * Models an attacker with a stolen server (`thief-of-disk`) for the custody report. The attacker gets every
+ * file that the server can open, on any disk, and any TPM or token that unseals automatically. The same
+ * attacker steals the HSM and volume hosts.
+ *
+ * Other code therefore records only which machine a storage place is on, and `stolenPlaceFacts` makes the
+ * attacker a reader of all such places. ../copies/files-together.ts covers those who get less than a whole
+ * machine.
  */
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
@@ -10,14 +13,11 @@ import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 
 export const THIEF = 'thief-of-disk';
 
-/**
- * A machine's administrators can read places of these two kinds, but a thief cannot, because they are not in
- * the machine.
- */
+/** Two kinds of place that a machine's administrators can read, but that are not stolen with the machine. */
 export const KEPT_COPY = 'kept copy';
 export const REMOTE_SERVICE = 'remote service';
 
-/** Returns the thief's access to each place of these facts that is on a machine. */
+/** Returns facts that let the attacker read each place that `facts` put on a machine. */
 export function stolenPlaceFacts(facts: readonly Fact[]): readonly Fact[] {
   const stolen = factsOfKind(facts, 'place').filter(
     ({ host, kind }) => host !== undefined && kind !== KEPT_COPY && kind !== REMOTE_SERVICE,

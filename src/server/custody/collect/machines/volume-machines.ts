@@ -1,4 +1,7 @@
-/** The machines that have kept the volumes of nodes: docs/internals/decisions/volumes.md. */
+/**
+ * Custody facts about volume hosts: the machines that store, or have stored, the volumes of a
+ * high-availability cluster. See docs/internals/decisions/volumes.md.
+ */
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
@@ -8,10 +11,13 @@ import { buildFacts, type People } from '../parties/people.ts';
 import type { KeyHistory, StoragePeriod } from '../secrets/key-history.ts';
 
 /**
- * Returns the facts about one such machine. `keys` protect the content, which passes through the machine
- * unencrypted whenever it is read. `own` are the pseudo-keys of attached volumes and of unencrypted content,
- * which the machine holds now. `dataKeyPeriods` are the times at which it could get a data key of the
- * content.
+ * Returns the facts about one volume host.
+ *
+ * @param keys The keys that protect the content, which passes through the machine in plaintext whenever it is
+ *   read.
+ * @param own The pseudo-keys that stand for attached volumes and for unencrypted content, which the machine
+ *   holds now.
+ * @param dataKeyPeriods The periods in which the machine could get a data key of the content.
  */
 export function volumeMachineFacts(
   { people, accessPeriods }: { readonly people: People; readonly accessPeriods: readonly AccessPeriod[] },

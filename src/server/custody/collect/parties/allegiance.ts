@@ -1,12 +1,13 @@
 /**
- * Completes the facts of one subject with the declared set-up: who is the owner's, whose each machine is, and
- * who is under which law. It runs once, after every collector and after the search for copies, so that it
- * covers each party and machine that they add.
+ * Applies the declared deployment to the custody facts about one key or bucket (the "subject"). It determines
+ * which parties (people, companies and roles) work for the data's owner, who hosts each machine, and which
+ * jurisdiction (`law`) each party is subject to. It runs last, so that it covers every party and machine that
+ * other collectors add.
  *
- * Only a declaration narrows a party's laws. A party inherits those of the operator or the owner only if it
- * is known to work for them, as custodians and the holders of a quorum's shares do. A device or a program
- * that opens the seal may be another company's. So its holders stay under every law until they get one of
- * their own, and so do parties of unknown owner or role.
+ * Only a declaration narrows a party's jurisdictions. A party inherits those of the operator or the owner
+ * only if it is known to work for them, as custodians and the holders of a quorum's shares do. But a token or
+ * a program that unseals the server may belong to another company. So its holders stay subject to every
+ * jurisdiction until one is declared for them, and so do parties of unknown owner or role.
  */
 
 import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -45,6 +46,7 @@ interface Context {
 
 const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s backups work for you';
 
+/** Returns the facts with owners, hosting companies and inherited jurisdictions filled in. */
 export function withSetUp(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
   const { people } = context;
   const isNamed = (account: Owners['accounts'][number]) => declarationOf(people, account);
@@ -68,11 +70,14 @@ export function withSetUp(given: readonly Fact[], context: Context, owners: Owne
 const declarationOf = (people: People, { id, name }: Owners['accounts'][number]) =>
   people.each('selfhosted').find(({ account }) => accountAliases(id, name).includes(account));
 
-/** A declared tenant is an outsider for the data of other tenants. */
+/**
+ * Whether the fact describes a tenant other than the subject's owner. Such a tenant counts as an external
+ * party.
+ */
 const isOtherTenant = (fact: Fact, { tenants }: Owners): fact is FactOf<'party'> =>
   fact.fact === 'party' && fact.kind === 'tenant' && !tenants.includes(fact.party);
 
-/** If the subject's own account is declared as an outsider, replaces that party with the tenant. */
+/** If the subject's own account is declared as an external party, replaces that party with the tenant. */
 function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owners): readonly Fact[] {
   const [account, ...others] = owners.accounts;
   const [tenant] = owners.tenants;
@@ -89,9 +94,9 @@ function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owner
 
 /**
  * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
- * is root on the machines. The holders of a device's backups count as its people too. Holders, custodians and
- * keepers of the seal who are declared under a foreign law are excluded, because they can be ordered without
- * the owner.
+ * is root on the machines. The holders of a hardware HSM's backups count as the owner's people too. The
+ * exception is any backup holder, custodian or seal holder with a foreign jurisdiction, who can be compelled
+ * without the owner.
  */
 function runByOwner(
   facts: readonly Fact[],
@@ -126,7 +131,10 @@ function runByOwner(
   ];
 }
 
-/** All accounts whose owners run the server have one owner. Each keeps the laws that it has declared. */
+/**
+ * Treats all accounts that are declared as self-hosted as having the same owner. Each keeps its own
+ * jurisdictions.
+ */
 function withOwnAccounts(facts: readonly Fact[], { people, accounts }: Context): readonly Fact[] {
   const declared = people.each('selfhosted').map(({ account }) => account);
   const own = [...accounts.values()].filter(({ id, name }) =>
@@ -143,8 +151,8 @@ function withOwnAccounts(facts: readonly Fact[], { people, accounts }: Context):
 
 /**
  * Assumes a hosting company for each machine that has none declared. There is one exception: the operator's
- * machines, while no law is declared. The operator is then under every law and has the same access, so the
- * company would change no answer.
+ * machines, while no jurisdiction is declared. The operator is then subject to every jurisdiction and has the
+ * same access, so the company would change no answer.
  */
 function hostingFacts(facts: readonly Fact[], { people, machine }: Context): readonly Fact[] {
   const kind = 'host-provider';
@@ -177,7 +185,10 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
   );
 }
 
-/** Replaces the laws of the groups `operator` and `owner` with those of their members. */
+/**
+ * Replaces the jurisdictions of the groups `operator` and `owner` with facts that give them to the groups'
+ * members.
+ */
 function withInheritedLaws(
   facts: readonly Fact[],
   { people, machine }: Context,
@@ -186,7 +197,7 @@ function withInheritedLaws(
   const hasOnlyQuorums = machinesOf(machine).every(({ seal }) => (seal.heldSlots ?? []).every(isQuorum));
   const laws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
   const ofGroup = (name: string) => laws.get(name) ?? [];
-  // Owners who run the server themselves are its operator, so one law is enough for both.
+  // Owners who run the server themselves are its operator, so one declaration is enough for both.
   const asOperator = factsOfKind(facts, 'selfhosted').length > 0 ? ofGroup(OPERATOR) : [];
   const ofAccounts = owners.accounts
     .map(({ laws: own = [] }) => [

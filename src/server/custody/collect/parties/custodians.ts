@@ -1,4 +1,9 @@
-/** The effect of custodians on who can read: docs/audit/custody-report.md, "Multi-party approval". */
+/**
+ * Adjusts the custody facts for a server with custodians, the people who must approve sensitive operations.
+ * Staff who are restricted to the `lockholm` command ("confined") can then no longer act alone. An approval
+ * is modelled as a share of the secret that the operation yields. See docs/audit/custody-report.md,
+ * "Multi-party approval".
+ */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import {
@@ -29,14 +34,16 @@ import { type Issued, originOf } from '../callers/issued.ts';
 import type { Credentials, Machine, Sources } from '../sources.ts';
 import type { People } from './people.ts';
 
-/** Every other action counts as a way to read, so a new one cannot be forgotten. */
+/**
+ * The approvable actions that can only destroy data. Every other action counts as a way to read, so a new one
+ * cannot be forgotten.
+ */
 const ONLY_DESTROY: readonly string[] = ['clock', 'erase-backups'] satisfies readonly CoveredAction[];
 
 const sizeOf = (quorum: Quorum): number => approvingRoles.reduce((sum, role) => sum + (quorum[role] ?? 0), 0);
 
 /**
- * Returns the smallest quorum with which a requester could come to read content, and the size of that
- * coalition.
+ * Returns the smallest quorum for any action that could lead to content. `persons` also counts the requester.
  */
 export function weakestQuorum({ actions }: Rules): { readonly quorum: Quorum; readonly persons: number } {
   const [quorum = {}] = Object.entries(actions)
@@ -56,10 +63,10 @@ export interface CustodianContext {
 /**
  * Returns the accounts in which staff may still have a session that no custodian approved.
  *
- * Staff may have used an old access key after the rules began, and a session outlives the key that obtained
- * it. So every live session counts, until all sessions have been ended once. After that, a session still
- * counts if a role obtained it through a chain of sessions that began before the rules. Such a chain survives
- * the routine replacement of the key that signs sessions.
+ * Staff may have used an old access key after the approval rules took effect, and a session outlives the key
+ * that obtained it. So every live session counts, until all sessions have been ended once. After that, a
+ * session still counts if a role obtained it through a chain of sessions that began before the rules. Such a
+ * chain survives the routine replacement of the key that signs sessions.
  */
 function accountsWithOlderSessions(
   issued: Issued,
@@ -77,8 +84,8 @@ function accountsWithOlderSessions(
 }
 
 /**
- * Replaces each power of confined staff with a quorum. Each member of staff gets a share. So does each person
- * in the rules, because any of them can be the requester.
+ * Replaces each fact that gives confined staff a secret with a quorum for that secret. Each member of staff
+ * gets a share. So does each custodian, because any of them can be the requester.
  */
 export function withCustodians(
   facts: readonly Fact[],

@@ -1,5 +1,7 @@
 /**
- * Converts the declarations in the settings to facts, and checks them against the server's own observations.
+ * Converts declarations to custody facts, and validates them against what the server observes. A declaration
+ * is a statement by the operator about something that the server cannot see, such as who is root on a
+ * machine, or which jurisdiction (`law`) a party (a person, company or role) is subject to.
  */
 
 import { didYouMean } from '../../../../base/text/did-you-mean.ts';
@@ -45,6 +47,7 @@ function fieldValue(fact: FactName, key: string, value: string): unknown {
   return fields[key] === 'texts' ? value.split(', ') : value;
 }
 
+/** The names that exist on the server, against which declarations are checked. */
 export interface KnownNames extends Names {
   /** The name of the server's machine. */
   readonly host: string;
@@ -56,7 +59,7 @@ export interface KnownNames extends Names {
   /** The names of each account. */
   readonly accounts: readonly (readonly string[])[];
   readonly custodians: readonly string[];
-  /** The parties of all declarations so far. A former one still counts for the keys of its time. */
+  /** The parties of all declarations so far. A former party still counts for the keys of its time. */
   readonly earlierParties?: readonly string[];
   /** The places that still exist at their original location. */
   readonly present: readonly string[];
@@ -71,7 +74,8 @@ export interface CheckedDeclarations {
 }
 
 /**
- * The machine that the server runs on, whatever it is called. With several nodes, it is each of their hosts.
+ * In a declaration, this host name means the server's machine. In a high-availability cluster, it means every
+ * node's host.
  */
 export const THIS = 'this';
 
@@ -90,7 +94,7 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
     ...known.custodians,
     ...partiesIn(here.filter(({ fact }) => fact !== 'law' && fact !== 'confined')),
   ]);
-  // A law for an account declares that account as a party.
+  // Declaring a jurisdiction for an account also declares that account as a party.
   for (const fact of declared) {
     if (fact.fact !== 'law' || parties.has(fact.party)) continue;
     const { party, basis } = fact;
@@ -133,7 +137,9 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
   };
 }
 
-/** An account's id and name are one party, which gets the first of them that a declaration uses. */
+/**
+ * Gives each account one name in all declarations: its ID or its name, whichever a declaration uses first.
+ */
 function withOneNameForAccounts(declared: readonly Fact[], { accounts }: KnownNames): readonly Fact[] {
   const used = declared.flatMap((fact) =>
     'party' in fact && !builtInParties.includes(fact.party) ? fact.party : [],
@@ -202,7 +208,10 @@ const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact =
   because: `nobody is called ${name}${didYouMean(name, [...parties])}`,
 });
 
-/** An unrecognised law is kept as it is written, and rule 19 treats it as every law. */
+/**
+ * Checks a jurisdiction. An unrecognised one is kept as written, and custody/rules/authority.ts treats it as
+ * every jurisdiction.
+ */
 function checkedLaw(fact: Fact & { readonly fact: 'law' }): CheckedFact {
   const law = parseLaw(fact.law);
   return law === undefined
@@ -210,7 +219,7 @@ function checkedLaw(fact: Fact & { readonly fact: 'law' }): CheckedFact {
     : { effectiveFact: { ...fact, law } };
 }
 
-/** A party that is declared to belong to an unknown party belongs to the operator. */
+/** Checks a party's owner. If the owner is unknown, the party belongs to the operator. */
 function checkedOwner(fact: Fact & { readonly fact: 'party' }, parties: ReadonlySet<string>): CheckedFact {
   const { owner } = fact;
   if (owner !== OWNER && parties.has(owner)) return { effectiveFact: fact };
@@ -227,7 +236,7 @@ function checkedPlace(fact: Fact & { readonly fact: 'place' }, known: KnownNames
   return { effectiveFact: there, because: `${fact.place} is still where it was` };
 }
 
-/** Without a quorum, one share may be enough, so it counts as the whole secret. */
+/** Checks a share. If no quorum is declared, one share may be enough, so it counts as the whole secret. */
 function checkedShare(
   fact: Fact & { readonly fact: 'share' },
   known: KnownNames,
@@ -244,7 +253,7 @@ function checkedShare(
 interface Named {
   readonly kind: string;
   readonly all: (known: KnownNames) => readonly string[];
-  /** The name that an unknown name counts as. */
+  /** Returns the worst-case replacement for an unknown name. */
   readonly worst: (known: KnownNames) => string;
 }
 const fields: Readonly<Record<string, Named>> = {

@@ -1,9 +1,11 @@
 /**
- * Finds the parties who could have copied a secret, from the declarations of that time: rule 22.
+ * Finds the parties (people, companies and roles) who could have copied a secret in the past, for the custody
+ * report (rule 22 in docs/internals/custody-model.md). Each such exposure becomes an `ever` fact.
  *
- * The history of declarations divides time into access periods. A later declaration changes only later
- * periods, with one exception: the first declaration about a machine also replaces the worst-case defaults of
- * the periods before it.
+ * The source is the history of declarations: the operator's statements about who administers and hosts each
+ * machine. That history divides time into access periods. A later declaration changes only later periods,
+ * with one exception: the first declaration about a machine also replaces the worst-case defaults of the
+ * periods before it.
  */
 import { assumed, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
@@ -28,8 +30,8 @@ export interface AccessPeriod {
   readonly to: number | undefined;
   readonly people: People;
   /**
-   * The keepers that result from reading invalid declarations as the worst case. For example, a share without
-   * a quorum counts as the whole secret.
+   * The holders of secrets that result from reading invalid declarations as the worst case. For example, a
+   * share without a quorum counts as the whole secret.
    */
   readonly keepersAtWorst: readonly FactOf<'keeper'>[];
   /** The declared parties that could read the memory or the data folder of the server, or of a key host. */
@@ -48,7 +50,10 @@ export interface AccessPeriod {
 export interface MachineAccess {
   /** The parties that could read the machine's memory. */
   readonly memory: readonly string[];
-  /** The parties that could read its disks. These include the provider of a machine with sealed memory. */
+  /**
+   * The parties that could read its disks. These include the provider of a machine with sealed (confidential)
+   * memory.
+   */
   readonly disks: readonly string[];
 }
 
@@ -70,7 +75,10 @@ function providerAccess(people: People, host: string): MachineAccess {
   return { memory: isSealed ? [] : providers, disks: providers };
 }
 
-/** Returns the parties of one of the operator's machines. Its default administrators are the operator's. */
+/**
+ * Returns who has access to one of the operator's machines. If no root user is declared for it, the
+ * operator's administrators count.
+ */
 export function accessToHost(people: People, host: string): MachineAccess {
   const roots = partiesAt(people, 'root', host);
   return joinAccess([
@@ -178,8 +186,8 @@ export function accessPeriodsOf(
 }
 
 /**
- * Returns the companies that count as the provider of a machine whose provider is still not declared. These
- * are the same as in `hostingFacts` of allegiance.ts, which explains the condition.
+ * Returns the companies that count as the provider of a machine whose provider is still not declared. They
+ * are the same as in `hostingFacts` in allegiance.ts, which explains the condition.
  */
 function assumedProviders(present: People): readonly string[] {
   if (present.each('law').length === 0 && present.each('selfhosted').length === 0) return [];
@@ -191,9 +199,9 @@ function assumedProviders(present: People): readonly string[] {
 }
 
 /**
- * Applies the next declaration of a machine's provider to each period that has none. If a declaration was
- * removed before that period, the removed one counts too. The same applies to the administrators of other
- * machines than the server. The server's default administrators remain, as the placeholder `root`.
+ * Fills in the periods that declare no provider for a machine, with the next provider that is declared. If an
+ * earlier declaration was removed before such a period, that provider counts too. The administrators of
+ * machines other than the server are filled in likewise. For the server, the placeholder `root` remains.
  *
  * The server counts as one machine even if its host name changes, as it does in a container.
  */
@@ -231,8 +239,8 @@ export const secretHolders = (people: People) => [...people.each('keeper'), ...p
 
 /**
  * Returns the readers that are no longer declared and count as having had access to the server. A reader of
- * the data folder may have found the seal there. A reader who also kept the seal could open the copy that it
- * read.
+ * the data folder may have found the seal there. A reader who also held the seal could decrypt the copy that
+ * it read.
  */
 function formerReaders(people: People, present: People): readonly string[] {
   const keepers = secretHolders(people).flatMap(({ party, secret }) => (secret === SEAL ? party : []));
@@ -264,7 +272,10 @@ export function exposures(
   ]);
 }
 
-/** Times are milliseconds since the epoch. `to` is infinite while the access lasts. */
+/**
+ * A continuous span of access by one party. Times are milliseconds since the epoch, and `to` is infinite
+ * while the access lasts.
+ */
 interface AccessSpan {
   readonly party: string;
   readonly from: number;

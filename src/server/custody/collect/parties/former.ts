@@ -1,4 +1,9 @@
-/** Facts about parties that are no longer declared, and about laws that no longer apply to a party. */
+/**
+ * Custody facts about the past: parties (people, companies and roles) that are no longer declared, and
+ * jurisdictions (`law`) that no longer apply to a party. They still count, because a secret that was copied
+ * cannot be taken back. An "exposure" (an `ever` fact) records that a party could have copied a secret in a
+ * period.
+ */
 
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
@@ -22,10 +27,12 @@ const formerKind = (kind = ''): string => (PROVIDER_KINDS.includes(kind) ? kind 
 const isServerRole = (party: string): boolean => SERVER_ROLES.some((role) => role === party);
 
 /**
- * Returns facts about parties that once had access but have been removed or replaced. A former keeper still
- * counts as having its secret, such as the seal, because nobody can prove that no copy is left. The same goes
- * for shares, and for earlier quorums: splitting a secret again does not invalidate its old shares.
- * `suppliers` are no longer declared either, although `facts` may name them as holders of sessions.
+ * Returns facts about parties that once had access but have been removed or replaced. A former holder of a
+ * secret, such as the seal, still counts as having it, because it cannot be proved that no copy is left. The
+ * same applies to shares and earlier quorums: splitting a secret again does not invalidate its old shares.
+ *
+ * @param suppliers The former suppliers of token issuers' keys. They are no longer declared, although `facts`
+ *   may name them as holders of sessions.
  */
 export function formerFacts(
   accessPeriods: readonly AccessPeriod[],
@@ -67,11 +74,11 @@ export function formerFacts(
 }
 
 /**
- * Returns facts about the exposures of parties whose laws have been declared again since. A government that
- * could order a party at that time may have obtained the secret, but cannot order the party now. So the
- * exposure is repeated for a separate party that is under the earlier law and has no other access.
+ * Returns facts about parties whose jurisdiction has changed since an exposure. The earlier government may
+ * have obtained the secret at the time, but cannot compel the party now. So the exposure is repeated for a
+ * separate party that has the earlier jurisdiction and no other access.
  *
- * `facts` MUST have the present laws of all parties, including inherited ones.
+ * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
  */
 export function earlierLawFacts(
   accessPeriods: readonly AccessPeriod[],
@@ -83,9 +90,9 @@ export function earlierLawFacts(
   return factsOfKind(facts, 'party').flatMap((described) => {
     const laws = presentLaws.get(described.party);
     const exposed = exposures.get(described.party);
-    // A party without a law is under every law.
+    // A party without a jurisdiction is already subject to all of them.
     if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
-    // The first declaration of a law also applies to the periods before it.
+    // The first declaration of a jurisdiction also applies to the periods before it.
     const declared = fillFromNext(
       accessPeriods.map(({ people }) => {
         const wasYours = people.each('selfhosted').some(({ account }) => account === selfHosted?.account);
@@ -94,7 +101,7 @@ export function earlierLawFacts(
     );
     const ended = declared.map((each = []) =>
       each
-        // An order under your own earlier law was an order to you.
+        // Skip periods in which the owner ran the server, because an order would then have gone to the owner.
         .filter(({ fact: { party }, wasYours }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
         .map(({ fact }) => fact)
         .filter(({ law }) => !laws.some((present) => present.law === law)),
@@ -126,11 +133,12 @@ function during(
 
 /**
  * Returns facts about the time in which the owner, who now runs the server, was the operator's customer. The
- * operator's people count as the owner's now, so their exposures of that time are repeated for a separate
- * party that belongs to the operator and has the laws of that time.
+ * operator's people count as the owner's now. So their exposures of that time are repeated for a separate
+ * party, which belongs to the operator and has the jurisdictions of that time.
  *
- * That time consists of the periods that are declared as `hosted`, and of those after the owner's declaration
- * was removed. A period before any answer takes the first one.
+ * That time consists of the periods that are declared as `hosted`, and of those after the owner's
+ * `selfhosted` declaration was removed. The first declaration of either kind also applies to the periods
+ * before it.
  */
 export function earlierOperatorFacts(
   accessPeriods: readonly AccessPeriod[],
@@ -147,7 +155,7 @@ export function earlierOperatorFacts(
     if (owner !== TENANT || periods.length === 0) return [];
     const exposures = during(accessPeriods, wasCustomer, exposed.get(name) ?? []);
     if (exposures.length === 0) return [];
-    // If no law was declared in that time, the party is under every law.
+    // If no jurisdiction was declared in that time, the party is subject to all of them.
     const laws = new Map(
       periods.flatMap(({ people }) => lawsOf(people, name).map((each) => [each.law, each])),
     );
@@ -159,7 +167,10 @@ export function earlierOperatorFacts(
   });
 }
 
-/** Returns the valid laws that were declared for a party. The operator's people inherit the operator's. */
+/**
+ * Returns the valid jurisdictions that were declared for a party. The operator's people inherit the
+ * operator's.
+ */
 function lawsOf(people: People, party: string): readonly FactOf<'law'>[] {
   const declaredFor = (name: string) =>
     people.each('law').filter((fact) => fact.party === name && parseLaw(fact.law) !== undefined);

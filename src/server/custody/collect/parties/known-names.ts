@@ -1,4 +1,7 @@
-/** The names that declarations can refer to: docs/reference/declared-facts.md, "Names". */
+/**
+ * Lists the hosts, users, processes, storage places and secrets that exist on this server. The operator's
+ * declarations for the custody report may refer only to these: see docs/reference/declared-facts.md, "Names".
+ */
 
 import {
   accountAliases,
@@ -30,14 +33,14 @@ interface Inventory {
   readonly backups: readonly KnownBackup[];
   readonly domainKeys: readonly number[];
   readonly accounts: readonly { readonly id: string; readonly name: string }[];
-  /** The row ids of all S3 roots. */
+  /** The row IDs of all SSE-S3 root keys. */
   readonly s3Roots: readonly string[];
   readonly custodians: readonly string[];
   readonly hsms: Names;
   readonly earlierParties: readonly string[];
 }
 
-/** Lists the hosts, users, processes, places and secrets against which declarations are checked. */
+/** Returns the names against which declarations are checked. */
 export function collectKnownNames({
   machine,
   backups,

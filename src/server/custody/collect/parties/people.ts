@@ -1,6 +1,8 @@
 /**
- * The parties of a server: those that the settings declare, and a placeholder for each role without a
- * declared party, so that no path to the data is missed.
+ * Custody facts about the parties of a server: the people, companies and roles that could have access. The
+ * operator can declare them by name. Each role without a declared party gets a placeholder that is named
+ * after the role, so that no path to the data is missed. The role `keeper` holds the seal, and `build`
+ * chooses the software.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -62,8 +64,8 @@ export class People {
   }
 
   /**
-   * The parties who can act as the server's user. Only that user can open the operator's socket, so staff are
-   * among them, unless they are declared to run nothing but the command.
+   * The parties who can act as the server's user. That includes staff, because only that user can open the
+   * operator's socket, unless they are declared as `confined` to the `lockholm` command.
    */
   get serversUser(): readonly string[] {
     return [...this.of('service-account'), ...this.#unconfinedStaff];
@@ -78,8 +80,8 @@ export class People {
   }
 
   /**
-   * A role's placeholder counts even after the role is declared by name, because it stands for the people who
-   * had the role before.
+   * Whether a party works for the operator. A role's placeholder counts even after the role is declared by
+   * name, because it stands for the people who had the role before.
    */
   worksForOperator = (party: string): boolean =>
     this.operators.includes(party) || (SERVER_ROLES.some((role) => role === party) && !this.owner(party));
@@ -126,7 +128,7 @@ const party = (name: string, owner: string): FactWithoutBasis => ({
 });
 
 /**
- * Returns the placeholder parties, the keepers of the seal, and each party's access to the machine and the
+ * Returns the placeholder parties, the holders of the seal, and each party's access to the machine and the
  * network.
  */
 export function peopleFacts(people: People, machine: Machine, tenants: readonly string[]): readonly Fact[] {
@@ -218,7 +220,10 @@ function keepers(people: People): readonly Fact[] {
   );
 }
 
-/** The supposed thieves: a thief of the running machine has what root has. */
+/**
+ * Returns the three hypothetical attackers: with a stolen server, with a stolen backup, and with root on the
+ * running machine.
+ */
 const thieves = ({ host }: Machine): readonly Fact[] =>
   withBasis(
     assumed('somebody may take it'),

@@ -1,4 +1,7 @@
-/** The names that the report makes up for parties that no declaration describes. */
+/**
+ * The names that the custody report generates for parties (people, companies and roles) that the operator has
+ * not declared.
+ */
 
 import { parseAccountId } from '../../../../base/ids.ts';
 import { NETWORK, OPERATORS_ROOT } from '../../../../custody/defaults.ts';
@@ -7,12 +10,21 @@ import { ANYBODY, HIDDEN_ACCOUNT, issuerOfParty } from '../../../../custody/name
 import { UNNAMED } from './people.ts';
 
 export const FORMER_HOST_PREFIX = 'the hosting company of ';
-/** The suffix keeps a tenant from giving laws to a party that the operator has declared. */
+/**
+ * The suffix for a hosting provider that a tenant declares. It keeps the tenant from changing the
+ * jurisdiction of the operator's party of the same name.
+ */
 export const TENANTS_HOST_SUFFIX = ' (your HSM machine’s host)';
-/** The suffix keeps an authority apart from a declared party of the same name. */
+/**
+ * The suffix for an authority that served a legal order. It keeps the authority apart from a declared party
+ * of the same name.
+ */
 export const ORDER_SUFFIX = ' (by legal order)';
 
-/** Whether the name has the form of such a party. A law can be declared for it without declaring it first. */
+/**
+ * Whether the name is a generated one. A jurisdiction can be declared for such a party without declaring the
+ * party first.
+ */
 export const isPlaceholder = (name: string): boolean =>
   [NETWORK, OPERATORS_ROOT].includes(name) ||
   issuerOfParty(name) !== undefined ||
@@ -20,11 +32,17 @@ export const isPlaceholder = (name: string): boolean =>
   name.startsWith(FORMER_HOST_PREFIX) ||
   [TENANTS_HOST_SUFFIX, ORDER_SUFFIX].some((suffix) => name.endsWith(suffix));
 
-/** Whether the name means one party. The others stand for an open set, which is under every law. */
+/**
+ * Whether a party can have a jurisdiction. Names that stand for an open set of callers cannot, and are
+ * subject to every jurisdiction.
+ */
 export const canHaveLaw = (party: string): boolean =>
   ![ANYBODY, 'any account', HIDDEN_ACCOUNT].includes(party) && !party.startsWith(UNNAMED);
 
-/** Returns the issuers that nobody is declared to run. With `among`, it returns only those parties. */
+/**
+ * Returns the token issuers that no company is declared to run. If `among` is given, only those parties are
+ * considered.
+ */
 export const undeclaredIssuers = (facts: readonly Fact[], among?: readonly string[]): readonly string[] =>
   factsOfKind(facts, 'party').flatMap(({ party, kind }) =>
     kind === 'other-account' && (among?.includes(party) ?? true) ? (issuerOfParty(party) ?? []) : [],

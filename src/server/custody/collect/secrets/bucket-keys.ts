@@ -1,6 +1,7 @@
 /**
- * Facts about bucket keys. They encrypt the headers and metadata of objects, whatever key protects the
- * content. They are wrapped under the account's S3 root, and the front caches them in plaintext after use.
+ * Custody facts about bucket keys. A bucket key encrypts the headers and metadata of a bucket's objects,
+ * whatever key protects their content. It is wrapped under the account's SSE-S3 root key, and the API process
+ * caches it in plaintext after use.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
@@ -37,7 +38,10 @@ export async function bucketKeysOf(rows: Rows, account: AccountId): Promise<read
   return found;
 }
 
-/** A cached bucket key counts as the ability to use its S3 root, until the front evicts it. */
+/**
+ * Returns facts that let the API process use an account's SSE-S3 root key for as long as one of its bucket
+ * keys is cached.
+ */
 export function bucketKeyFacts(
   { host }: Machine,
   keys: readonly BucketKeyOf[],

@@ -1,4 +1,7 @@
-/** Facts about an account's credentials: who has them, and where they are stored. */
+/**
+ * Custody facts about an account's access keys: which parties (people, companies and roles) have them, and
+ * where they are stored in plaintext.
+ */
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
@@ -31,7 +34,8 @@ export interface AccountCredentials {
 }
 
 /**
- * Returns the facts about the access keys of the subject's own account. They are modelled as a single secret.
+ * Returns the facts about the access keys of the account that owns the evaluated data. They are modelled as a
+ * single secret.
  */
 export function credentialFacts(
   people: People,
@@ -60,7 +64,7 @@ export function credentialFacts(
   ];
 }
 
-/** Facts about another account whose users may use a key by its policy or a grant. */
+/** Returns the facts about another account that the key policy or a grant allows to use a key. */
 export function otherAccountFacts(
   people: People,
   machine: Machine,
@@ -81,8 +85,8 @@ export function otherAccountFacts(
 }
 
 /**
- * Returns where the account's access keys are in clear. Staff count as keepers, because they can create new
- * ones.
+ * Returns facts about where the account's access keys are stored in plaintext. Staff count as holders too,
+ * because they can create new ones.
  */
 function placesOf(
   people: People,

@@ -1,4 +1,7 @@
-/** Facts about data keys that were returned in plaintext, and so are beyond the server's control. */
+/**
+ * Counts the data keys that KMS has returned in plaintext, for the custody report. Those keys are beyond the
+ * server's control.
+ */
 
 import { recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
@@ -8,8 +11,8 @@ import type { Sources } from '../sources.ts';
 import type { KeyHistory } from './key-history.ts';
 
 /**
- * Counts the outputs of each KMS key from the journal. An S3 root has no events; its objects are counted in
- * the store.
+ * Counts the outputs of each KMS key from the audit log. SSE-S3 root keys are skipped, because they have no
+ * events.
  */
 export async function keyOutputsOf(
   sources: Sources,
@@ -21,7 +24,9 @@ export async function keyOutputsOf(
   return new Map(await Promise.all(counted));
 }
 
-/** Returns a warning if the journal has a gap. That concerns all keys, so it names none. */
+/**
+ * Returns a warning if part of the audit log is unreadable. That affects all keys, so the warning names none.
+ */
 export async function countWarnings({ keyOutputs }: Pick<Sources, 'keyOutputs'>): Promise<readonly string[]> {
   // Answers that need no counts must not fail because of a damaged page.
   const outputs = await keyOutputs('').catch(ignoreDamage);

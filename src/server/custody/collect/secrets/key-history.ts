@@ -1,11 +1,12 @@
 /**
- * Reads the history of the keys that protect a subject: each key material, where it came from, and when it
- * was stored.
+ * Reads the history of a key for the custody report: each key material, where it came from, and when it was
+ * stored.
  *
  * The present row of a key is not enough, because a deleted material may still be in a backup, and a former
- * administrator may have copied it. So the history is built from the key's lineage, whose records outlive the
- * key. Keys that are not in KMS, such as S3 roots, SSE-C keys and keys in HSMs, get a history of the same
- * shape, so that the other collectors can treat all of them alike.
+ * administrator may have copied it. So the history is built from the key's "lineage": the records of each
+ * material's creation, import and deletion, which outlive the key. Keys that are not in KMS, such as SSE-S3
+ * root keys, SSE-C keys and keys in HSMs, get a history of the same shape, so that the other collectors can
+ * treat all of them alike.
  */
 
 import { type AccountId, type AccountRegion, type KeyId, keyArn, type Region } from '../../../../base/ids.ts';
@@ -54,7 +55,7 @@ export interface StoragePeriod {
 interface Moment {
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** The id of the journal entry that records it. */
+  /** The id of the audit log entry that records it. */
   readonly entry: string;
 }
 
@@ -88,7 +89,7 @@ export interface KeyHistory {
   readonly materials: readonly MaterialHistory[];
   /** The external key store of a key that still exists. */
   readonly externalStore?: Pick<ExternalStoreRecord, 'id' | 'endpoint' | 'state'>;
-  /** Set if a question supposes the materials, so that `record` does not describe them. */
+  /** Set if the materials are simulated, so that `record` does not describe them. */
   readonly isSupposed?: boolean;
 }
 

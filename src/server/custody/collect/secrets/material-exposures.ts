@@ -1,4 +1,8 @@
-/** Rule 22 for key material in the engines: who could have copied it, or an encrypted copy of it. */
+/**
+ * Finds the past exposure of KMS key material that the server's engines hold (rule 22 in
+ * docs/internals/custody-model.md): who could have copied the material, or its ciphertext. Each result is an
+ * `ever` fact, which names a secret, a party (a person, company or role) and a period.
+ */
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { Fact } from '../../../../custody/facts.ts';

@@ -1,4 +1,7 @@
-/** Facts about the origin of key material, and where it is or was stored. */
+/**
+ * Custody facts about key material: where it came from, which files and processes have it, and whether it has
+ * been destroyed. The custody rules derive from these facts who can obtain the material.
+ */
 
 import type { AccountId } from '../../../../base/ids.ts';
 import { assumed, enforced, isAssumed, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -25,16 +28,16 @@ export interface MaterialContext extends ExposureContext {
   /** Whether an HSM may have exported the material without reporting it. */
   readonly mayHaveUnknownExports: (material: MaterialHistory) => boolean;
   /**
-   * Returns an export that no key of this server imported. Whoever has its unwrapping key has the material.
+   * Returns an export that no key of this server imported. Any holder of its unwrapping key has the material.
    */
   readonly findUntracedExport: (material: MaterialHistory) => Export | undefined;
 }
 
 const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFacts>> = {
   engine: engineFacts,
-  // These facts are collected with those of the clusters.
+  // ../hsms/hsm.ts produces these facts.
   hsm: () => [],
-  // disks.ts has these facts.
+  // ../copies/disks.ts produces these facts.
   volume: () => [],
   client: ({ machine, accessPeriods }, key, { id }) => [
     ...inRequests(machine, key, id),
@@ -43,7 +46,10 @@ const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFa
   ],
 };
 
-/** Returns the origin of each material of a key and, unless HSMs hold it, its locations and exposures. */
+/**
+ * Returns the origin of each material of a key and, unless HSMs hold it, its locations and who could have
+ * copied it in the past.
+ */
 export const materialFacts = (context: MaterialContext, key: KeyHistory): readonly Fact[] =>
   key.materials.flatMap((material) => [
     ...withBasis(recorded(key.name === undefined ? 'store' : 'lineage'), {
@@ -55,7 +61,10 @@ export const materialFacts = (context: MaterialContext, key: KeyHistory): readon
     ...locationFacts[material.backend](context, key, material),
   ]);
 
-/** Returns the material's origin. A single untraced import or export makes it `outside`. */
+/**
+ * Returns the facts about the material's origin. A single untraced import or export makes the origin
+ * `outside`.
+ */
 function originFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
   const { knowsHsm, mayHaveUnknownExports, findUntracedExport } = context;
   const originFact = (from: FactOf<'came'>['from'], entry?: string): readonly Fact[] =>
@@ -126,7 +135,8 @@ function engineFacts(context: MaterialContext, key: KeyHistory, material: Materi
 }
 
 /**
- * An SSE-C key is in the front's memory, because each request that reads or writes the object contains it.
+ * Returns the facts about an SSE-C key. It is in the API process's memory, because every read or write of the
+ * object contains it.
  */
 const inRequests = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact[] =>
   withBasis(
@@ -146,8 +156,8 @@ const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[
   );
 
 /**
- * Deleted material counts as destroyed only after it was erased from the store's files, and if no related key
- * has it.
+ * Returns the `destroyed` fact of a deleted material. There is none until the material is erased from the
+ * store's files, or while a related key has it.
  */
 function destructionFacts(
   { erasurePending, isHeld }: MaterialContext,

@@ -1,6 +1,7 @@
 /**
- * Generates facts from the inventory of secrets: where each is stored, which process has it, and who once had
- * it.
+ * Generates custody facts for the server's own secrets, such as domain keys, session keys and access keys:
+ * where each is stored, which process has it in memory, and who could once have copied it.
+ * ../../records/inventory.ts lists the kinds of secret that are tracked.
  */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -33,7 +34,7 @@ export interface StoredSecret {
 
 interface SecretSources {
   readonly keys: readonly KeyHistory[];
-  /** Every account that can reach the subject. */
+  /** Every account that can access the evaluated key or data. */
   readonly accounts: readonly { readonly id: string; readonly credentials: readonly Credentials[] }[];
   readonly holdings: readonly ClusterWithMaterial[];
   readonly domainKeys: readonly number[];
@@ -65,7 +66,7 @@ const finders: Readonly<
     ),
 };
 
-/** Returns the secrets of every tracked kind that bear on a subject. */
+/** Returns the secrets of every tracked kind that can lead to the evaluated key or data. */
 export const findSecrets = (sources: SecretSources): readonly StoredSecret[] =>
   (Object.keys(finders) as TrackedKind[]).flatMap((kind) =>
     finders[kind](sources).map((found) => ({ kind, ...found })),
@@ -92,8 +93,8 @@ interface Context {
 }
 
 /**
- * Returns the `stored`, `mem` and `ever` facts. Those of key material depend on its backend: see
- * materials.ts.
+ * Returns the facts about where the secrets are stored (`stored`), held in memory (`mem`) and were exposed in
+ * the past (`ever`). materials.ts does this for key material.
  */
 export function secretFacts(
   { machine, people, domainKeys, accessPeriods }: Context,
@@ -102,7 +103,7 @@ export function secretFacts(
   const present = accessPeriods.at(-1)?.partiesWithAccess ?? [];
   const isFormer = (party: string) => !present.includes(party);
   const former = ({ partiesWithAccess }: AccessPeriod) => partiesWithAccess.filter(isFormer);
-  // The server's parties have not had any seal that was created since only key hosts have the root key.
+  // After the root key moved to key hosts, people with access only to the server could no longer get a seal.
   const leftServer = (hasEnginesElsewhere(machine, people) ? machine.keyHosts?.since : undefined) ?? Infinity;
   const formerWithSeal = (period: AccessPeriod, index: number) =>
     (index === 0 ? 0 : period.from) < leftServer
@@ -129,7 +130,10 @@ export function secretFacts(
   ];
 }
 
-/** The session key signs for every principal, so the front accepts it wherever it accepts any caller. */
+/**
+ * Returns facts that let the session key do whatever any access key can, because sessions for every principal
+ * are derived from it.
+ */
 export const sessionKeyFacts = ({ host }: Machine, facts: readonly Fact[]): readonly Fact[] =>
   factsOfKind(facts, 'accepts')
     .filter(

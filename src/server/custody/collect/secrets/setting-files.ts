@@ -1,6 +1,7 @@
 /**
- * The secrets in the files that settings name. server/operator/custody/setting-files.ts says which setting
- * has which.
+ * Custody facts about the secrets in files that the configuration names, such as the database password: who
+ * can read each file, and what access its secret gives. server/operator/custody/setting-files.ts maps
+ * settings to these secrets.
  */
 
 import { enforced, withBasis } from '../../../../custody/basis.ts';
@@ -20,7 +21,7 @@ interface Context {
   readonly machine: Machine;
   readonly keys: readonly KeyHistory[];
   readonly backups: readonly BackupGroup[];
-  /** The subject's other facts. */
+  /** The other facts about the evaluated key or data. */
   readonly facts: readonly Fact[];
 }
 
@@ -53,7 +54,8 @@ const opening =
     );
 
 const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
-  // The bucket of the objects contains no keys, but its credentials may also open the bucket of the backups.
+  // The bucket that stores objects contains no keys, but its credentials may also give access to the backup
+  // bucket.
   'bucket-credentials': opening(({ backups: [first] }) => first?.where === 'bucket'),
   'database-password': opening(({ place }) => place === DATABASE),
   'volume-host-key': ({ machine, keys, facts }, secret) => {
@@ -74,7 +76,8 @@ const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
     );
     return credential(secret, served);
   },
-  // key-hosts.ts has what it gives. The supervisor has it in memory, and runs as the server's user.
+  // ../machines/key-hosts.ts describes the access that this key gives. The supervisor process has it in
+  // memory, and runs as the server's user.
   'key-host-key': ({ machine, people }, secret) => ({
     facts: people
       .each('account')
@@ -91,7 +94,7 @@ const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
   }),
 };
 
-/** Returns the facts of those secrets that bear on a subject. */
+/** Returns the facts about the secret files that can lead to the evaluated key or data. */
 export function settingFileFacts(context: Context): readonly Fact[] {
   const { people, machine } = context;
   return (Object.keys(describers) as FileSecret[]).flatMap((name) => {

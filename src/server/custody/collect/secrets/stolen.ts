@@ -1,6 +1,7 @@
 /**
- * Decides what the thief of a reported copy has. The verdicts (theft.ts) and the list of what remains
- * (../../theft/remaining.ts) both ask this class, so that they cannot disagree.
+ * Determines what an attacker has after the operator has reported the theft of the server's seal and data:
+ * which key materials, access keys, disks and HSM clusters. The custody answers (theft.ts) and the list of
+ * remaining recovery steps (../../theft/remaining.ts) both use this class, so that they cannot disagree.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
@@ -45,6 +46,7 @@ interface StolenParts {
   readonly findCopies: (key: KeyHistory) => Promise<readonly Copy[]>;
 }
 
+/** What the attacker in a reported theft has, as far as the viewer of the report may see. */
 export class Stolen {
   readonly theft: Theft;
   readonly accounts: readonly Account[];
@@ -87,7 +89,10 @@ export class Stolen {
 
   isKnown = (account: string): boolean => this.#accessEnded.has(account);
 
-  /** Returns until when the thief could call the APIs as the account. It is infinite for a hidden account. */
+  /**
+   * Returns the time until which the thief could call the APIs as the account. It is infinite if the account
+   * is not secured yet, or is hidden from the viewer.
+   */
   accessEnded = (account: string): number => this.#accessEnded.get(account) ?? Infinity;
 
   isSecured = (account: string): boolean => Number.isFinite(this.accessEnded(account));
@@ -95,7 +100,10 @@ export class Stolen {
   canActIn = (account: AccountId | string): boolean =>
     !this.isSecured(account) || this.accessKeys.some(({ value }) => value.account === account);
 
-  /** Material that was imported while the thief could call the APIs may be the thief's own. */
+  /**
+   * Whether the thief has a material. Material that was imported while the thief could call the APIs counts,
+   * because the thief may have supplied it.
+   */
   hasMaterial({ account, record }: KeyHistory, material: MaterialHistory): boolean {
     const { id, inHsm, sourceHsms, storagePeriods, backend } = material;
     const hsms = [...(inHsm ? [inHsm] : []), ...sourceHsms];
@@ -109,8 +117,9 @@ export class Stolen {
   }
 
   /**
-   * Whether the thief has a material, from this key or from any copy that the verdicts count (related.ts).
-   * A key that the viewer cannot see is its owner's concern.
+   * Whether the thief has a material, from this key or from any copy that the custody answers count
+   * (../copies/related.ts). Returns false for a key that the viewer cannot see, which its owner's report
+   * covers.
    */
   async hasMaterialOf(key: KeyHistory | undefined, id: string): Promise<boolean> {
     const material = key?.materials.find((each) => each.id === id);
@@ -124,8 +133,8 @@ export class Stolen {
 
   /**
    * Whether the thief may have the data key of a volume or snapshot, or a key for its connection. A copy
-   * under the same KMS key keeps the data key, although it is wrapped under the newest material. So the whole
-   * pool counts, with the sources that were in it.
+   * under the same KMS key keeps the data key, although it is wrapped under the newest material. So all disks
+   * that share the data key (the "pool") count, including its former sources.
    */
   async hasDisk(rows: Rows, disks: Disks, disk: Disk): Promise<boolean> {
     const pool = [disk, ...disks.inPool(disk.pool)];

@@ -1,6 +1,7 @@
 /**
- * Facts about the thief of a reported copy. Unlike the other thieves it is real, and it keeps what it took.
- * It is assumed to obtain the stored files again, so every secret that it has counts as reading the data.
+ * Custody facts about the attacker in a reported theft of the server's seal and data. Unlike the report's
+ * hypothetical attackers, this one is real, and keeps what it took. It is assumed to be able to obtain the
+ * stored files again, so each secret that it has counts as access to the data under that secret.
  */
 
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -26,7 +27,7 @@ interface TheftContext {
   readonly disks: Disks;
   readonly related: Related;
   readonly secrets: readonly StoredSecret[];
-  /** Every account that can reach the subject. */
+  /** Every account that can access the evaluated key or data. */
   readonly accounts: readonly AccountCredentials[];
 }
 
@@ -60,7 +61,10 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
   );
 }
 
-/** `id` may also stand for an issuer, the callers of XKS proxies, or accounts that the viewer cannot see. */
+/**
+ * Returns the facts about an account's stolen credentials. `id` may also stand for an issuer, the callers of
+ * XKS proxies, or accounts that the viewer cannot see.
+ */
 function credentialFacts(
   stolen: Stolen,
   { id, credentials }: AccountCredentials,
@@ -73,7 +77,10 @@ function credentialFacts(
   return isStolen ? [keeps(credentialName(id))] : [];
 }
 
-/** No later change of keys takes back the content that was in the copy, or that was read with its keys. */
+/**
+ * Returns the facts about content that was in the stolen copy, or could be read with its keys. No later
+ * change of keys undoes that.
+ */
 async function contentFacts(stolen: Stolen, context: TheftContext): Promise<readonly FactWithoutBasis[]> {
   const { rows, disks, related } = context;
   const { subject, disk, earlier = [] } = related.question;
@@ -98,7 +105,10 @@ async function contentFacts(stolen: Stolen, context: TheftContext): Promise<read
     : [];
 }
 
-/** Content of unknown age is no older than the buckets that it has been in, and a key's than the key. */
+/**
+ * Returns the earliest time at which the content can have existed. If the time of writing is unknown, that is
+ * the creation of its oldest bucket or, for a key, of the key.
+ */
 function contentSince({
   contentSince: written,
   bucketKeys = [],
