@@ -123,7 +123,7 @@ export function draftRestore(
 export async function planRestore(draft: RestoreDraft, isContinued = false): Promise<RestorePlan> {
   const { layout, settings, copy, missingFiles, readable } = draft;
   if (copy !== undefined && !isContinued && !namesIn(copy).includes('points'))
-    throw refusal(`${copy} has no backup: name one run of the pulled copy.`);
+    throw refusal(`${copy} has no backup: name one run of the off-site backup.`);
   const backup = await requireBackup(settings, copy);
   checkSite({ layout, settings: withoutFiles(settings, missingFiles) });
   const source = await findSource(readable);
