@@ -55,7 +55,8 @@ async function requireSameFile(ours: string | undefined, servers: string): Promi
 }
 
 function textOf({ Changed, NeedRestart }: ReloadedSettings): string {
-  const changed = Changed.length === 0 ? 'Nothing changed.' : `In force now: ${Changed.join(', ')}.`;
-  if (NeedRestart.length === 0) return changed;
-  return `${changed}\nChanged, and in force after a restart: ${NeedRestart.join(', ')}.`;
+  const lines: string[] = [];
+  if (Changed.length > 0) lines.push(`In force now: ${Changed.join(', ')}.`);
+  if (NeedRestart.length > 0) lines.push(`Changed, and in force after a restart: ${NeedRestart.join(', ')}.`);
+  return lines.join('\n') || 'Nothing changed.';
 }

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { countedEntries } from '../../base/text/counted.ts';
 import type { CheckpointFacts } from '../../server/log-tree/operations/tree.ts';
 import { witnessName } from '../../server/platform/audit/log-tree.ts';
 import { callOperator } from '../operator-client.ts';
@@ -28,10 +29,10 @@ export const checkpointLines = (
   { Size, Root, Signed, Witnesses, Doubt }: CheckpointFacts,
   entries = Size,
 ): readonly string[] => [
-  `${Size} entries, signed ${Signed}, root ${Root}`,
+  `${countedEntries(Size)}, signed ${Signed}, root ${Root}`,
   ...Witnesses.map((witness) => {
     const name = witnessName(witness.Key);
-    const behind = `${Math.max(0, entries - witness.Size)} entries behind the audit log`;
+    const behind = `${countedEntries(Math.max(0, entries - witness.Size))} behind the audit log`;
     if ((witness.Problem ?? Doubt) === undefined) return `cosigned by ${name}, ${behind}`;
     const last = witness.Cosigned
       ? `Its last cosignature, of ${witness.Cosigned}, is ${behind}`

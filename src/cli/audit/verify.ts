@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
+import { counted, countedEntries } from '../../base/text/counted.ts';
 import { printable } from '../../base/text/printable.ts';
 import { openCheckpoint } from '../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../base/tlog/error.ts';
@@ -101,7 +102,8 @@ async function verifyLog(
   using log = await openStoredLog(data);
   const { first = 0, checkpoint: signed } = log.record ?? {};
   if (signed === undefined) {
-    if (saved) throw new TlogError('mismatch', `it has no checkpoint, but had one of ${saved.size} entries`);
+    if (saved)
+      throw new TlogError('mismatch', `it has no checkpoint, but had one of ${countedEntries(saved.size)}`);
     throw new Failure('The log has no checkpoint yet. Wait a minute, or run: lockholm audit checkpoint');
   }
   const key = trusted ?? parseVerifierKey('log', String(signed.key));
@@ -178,28 +180,44 @@ function describeGap(facts: unknown): string {
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
   const { approvalLine } = await import('../../verify/approvals/replay.ts');
   const { Extends, Times, Witnesses } = result;
-  const counted = (count: number, text: string) => (count > 0 ? [`${count} ${text}`] : []);
+  const ifAny = (count: number, singular: string, plural: string, rest: string) =>
+    count > 0 ? [`${counted(count, singular, plural)} ${rest}`] : [];
   printFacts([
     ['key', result.Key],
-    ['checkpoint', `${result.Size} entries, root ${result.Root}`],
+    ['checkpoint', `${countedEntries(result.Size)}, root ${result.Root}`],
     ['witnesses', ...Witnesses.map(({ Name, Cosigned }) => `${Name}, at ${Cosigned}`)],
-    ['verified', `${result.Checked} entries${Times ? `, from ${Times.join(' to ')}` : ''}`],
+    ['verified', `${countedEntries(result.Checked)}${Times ? `, from ${Times.join(' to ')}` : ''}`],
     ['approvals', approvalLine(result.Approvals), ...result.Approvals.unchecked],
     ['rows accepted', ...result.RowsAccepted.map((time) => `at ${time}`)],
     ['gaps', ...result.Gaps],
     [
       'not checked',
-      ...counted(result.GoneBeforeTree, 'entries that were gone before the tree was built'),
-      ...counted(result.Removed, 'entries that retention has removed; their hashes are intact'),
-      ...counted(result.ErasedBodies, 'bodies that were erased'),
-      ...counted(result.Lost, 'entries that were lost, and replaced by lockholm audit repair'),
-      ...counted(result.Later, 'entries after the checkpoint'),
+      ...ifAny(
+        result.GoneBeforeTree,
+        'entry that was',
+        'entries that were',
+        'gone before the tree was built',
+      ),
+      ...ifAny(
+        result.Removed,
+        'entry that retention has removed; its hash is',
+        'entries that retention has removed; their hashes are',
+        'intact',
+      ),
+      ...ifAny(result.ErasedBodies, 'body that was', 'bodies that were', 'erased'),
+      ...ifAny(
+        result.Lost,
+        'entry that was',
+        'entries that were',
+        'lost, and replaced by lockholm audit repair',
+      ),
+      ...ifAny(result.Later, 'entry', 'entries', 'after the checkpoint'),
     ],
     [
       'extends',
       Extends === undefined
         ? 'nothing, because no checkpoint was saved before'
-        : `the saved checkpoint of ${Extends.Size} entries${Extends.Origin === result.Origin ? '' : `, from the earlier log ${Extends.Origin}`}`,
+        : `the saved checkpoint of ${countedEntries(Extends.Size)}${Extends.Origin === result.Origin ? '' : `, from the earlier log ${Extends.Origin}`}`,
     ],
     ['saved in', result.State],
   ]);

@@ -76,7 +76,7 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
             'yes: every file matches its hash',
             client
               ? 'Every file was decrypted and is authentic.'
-              : 'Only the seal can detect a forgery: the first start after a restore checks that.',
+              : 'In a folder, this command cannot detect forged files, even with a seal. The server checks for them at its first start after a restore.',
           ],
         ]);
     });

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { countedEntries } from '../../base/text/counted.ts';
 import { parseVerifierKey } from '../../base/tlog/note.ts';
 import { checkpointAge } from '../../server/custody/model/checkpoint.ts';
 import { withDistinctAliases } from '../../server/custody/report/overview.ts';
@@ -52,7 +53,7 @@ async function verify(file: string, options: Options): Promise<void> {
     ['Made', [...new Set([times[0], times.at(-1)])].join(' to ')],
     [
       'Checkpoint',
-      ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${size} entries`),
+      ...distinct(({ checkpoint: { origin, size } }) => `${origin}, ${countedEntries(size)}`),
       `It is ${checkpointAge(report.validAt)}.`,
     ],
     ['Signed by', key.text, ...(trust.key ? [] : [UNPINNED])],

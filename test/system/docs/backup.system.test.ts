@@ -23,6 +23,13 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
   for (const name of ['seal', 'backups']) await mkdir(join(cwd, name), { mode: 0o700 });
   // The page ends with the set-up, which most readers have from `init`.
   const setUp = sectionBlocks(PAGE, 'Set up backups without init');
+  // Pruning is irreversible, so a reader must not run it by copying the commands for another task.
+  assert.deepEqual(
+    shellBlocks(PAGE)
+      .filter((block) => block.includes('backup prune'))
+      .map((block) => block.trim()),
+    ['lockholm backup prune --now --data past'],
+  );
   const page = [...setUp, ...shellBlocks(PAGE).filter((block) => !setUp.includes(block))]
     .join('WHEN=$(date -u +%FT%TZ)\n')
     .replaceAll('/mnt', cwd)

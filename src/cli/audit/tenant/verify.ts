@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { resolve } from 'node:path';
+import { countedEntries } from '../../../base/text/counted.ts';
 import { printable, printableJson } from '../../../base/text/printable.ts';
 import { parseVerifierKey, verifierKey } from '../../../base/tlog/note.ts';
 import { recordOf } from '../../../server/platform/audit/cloudtrail.ts';
@@ -174,10 +175,10 @@ function show(found: Verified, { key, saved, witnesses }: Expected, path: string
     ],
     [
       'Checkpoint',
-      `${found.origin}, ${found.size} entries of all accounts`,
+      `${found.origin}, ${countedEntries(found.size)} of all accounts`,
       found.extended === undefined
         ? `It ${saved ? 'is the first that this check has seen of the new log' : 'was not compared with an earlier one'}.`
-        : `It extends the saved one of ${found.extended} entries.`,
+        : `It extends the saved one of ${countedEntries(found.extended)}.`,
     ],
     ['Log key', logKey.text, ...(key || saved ? [] : [UNPINNED])],
     ['Witnesses', witnesses.map(({ name }) => name).join(', ') || 'none required; name them with --witness'],

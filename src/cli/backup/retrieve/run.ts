@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { unfinishedBucketPath } from '../../../base/files/data-files.ts';
 import { assertDefined } from '../../../base/ids.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { shellCommand as sh } from '../../../base/text/printable.ts';
 import type { RetrievalInput } from '../../../server/backup/operations/retrieve-objects.ts';
 import type { BucketRow, LifecycleRule } from '../../../server/services/s3/index.ts';
@@ -229,7 +230,7 @@ const resultLines = (
   ...(CreatedBucket
     ? [`Created ${ToBucket}, with the old versioning and default key, and no other setting.`]
     : []),
-  `Versions and delete markers retrieved into ${ToBucket}: ${Versions}; ${readableSize(Bytes)}, as of ${Point}.`,
+  `Recovered ${counted(Versions, 'version or delete marker', 'versions and delete markers')} (${readableSize(Bytes)}) into ${ToBucket}, from the recovery point of ${Point}.`,
   ...(Expires === undefined
     ? []
     : [

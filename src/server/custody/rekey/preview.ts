@@ -93,7 +93,8 @@ export async function previewRekey(
 
 /** The restored copy from which objects are retrieved reaches no key store. */
 const versioningAdvice = (bucket: string): string =>
-  'A deleted object under a key store cannot be retrieved from the backup. Turn on versioning: ' +
+  'The new key is in a custom or external key store, so lockholm backup retrieve cannot recover objects that you delete. ' +
+  'To keep deleted objects in the bucket, enable versioning: ' +
   `aws s3api put-bucket-versioning --bucket ${bucket} --versioning-configuration Status=Enabled`;
 
 async function compareCustody(
