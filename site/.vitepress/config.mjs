@@ -13,7 +13,10 @@ const normalizeWord = (word) => {
   return term.length > 3 ? term.replace(/ies$/, 'y').replace(/([^su])s$/, '$1') : term;
 };
 
-/** Ranks guides before the reference, internals, source code and history, and a page's introduction before its sections. */
+/**
+ * Ranks guides before the reference, internals, source code and history, and a page's introduction before its
+ * sections.
+ */
 const weighSection = (id, _term, { titles }) => {
   if (/internals|CHANGELOG|^\/src\//.test(id)) return 0.2;
   return (id.includes('/reference/') ? 0.6 : 1) * (titles.length === 0 ? 1.5 : 1);

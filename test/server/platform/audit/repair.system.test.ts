@@ -138,7 +138,7 @@ test('a repair loses only the damaged entries and hides none, and the server, it
   await verifyAsTenant(3, '--accept-loss');
   await callOperator(data, 'BeginNewLog', {});
   await callOperator(data, 'CreateCheckpoint', {});
-  assert.match(await verify(0), new RegExp(`${lost.length} entries that were lost`));
+  assert.match(await verify(0), new RegExp(`${lost.length} (entry that was|entries that were) lost`));
   await audit(3, 'verify', '--all', '--state', path('saved'));
   assert.match(await verifyAsTenant(3), /began the new log/);
   await verifyAsTenant(0, '--accept-loss');
