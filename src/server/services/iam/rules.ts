@@ -56,7 +56,7 @@ export function requireValidSids({ statements }: PolicyDocument): void {
 }
 
 /**
- * A limit that includes white space. AWS's quota ignores white space, and by itself would allow 20 MB in one
+ * A limit that includes white space. AWS's quota ignores white space, and alone would allow 20 MB in one
  * row.
  */
 const MAX_INLINE_TEXT = 256 * 1024;
