@@ -1,5 +1,9 @@
 #!/usr/bin/env node
-/** The entry point of the `lockholm` command. */
+/**
+ * The entry point of the `lockholm` command. It maps each command name to the module that implements it, and
+ * supplies the commands with the server code that they need. Modules are imported on demand, so that commands
+ * start quickly and the server process loads only its own code.
+ */
 import type { Command } from 'commander';
 import { findUntrustedPart } from './base/files/trusted-path.ts';
 import { assertDefined } from './base/ids.ts';
@@ -20,14 +24,15 @@ import { loadSettings, type Settings, type WrittenRow } from './server/settings/
 import { IN_MEMORY, writtenRows } from './server/settings/table.ts';
 
 const { argv, env } = process;
-// Node would open its debugger at this signal, on a port that is open to every user of the machine.
+// By default, SIGUSR1 makes Node open its debugger on a port that every user of the machine can reach.
 process.on('SIGUSR1', () => undefined);
 const settingsFor = (flags: Flags): Settings =>
   readSettings({ ...flags, config: findSettingsFile(flags.config) });
 function serverSettingsFor(flags: Flags): Settings {
   const config = findSettingsFile(flags.config);
   const settings = readSettings({ ...flags, config });
-  // These programs run before custodians could approve them, so the ownership of the file decides.
+  // The seal's programs run before custodians could approve them, so trust them only if no other user can
+  // change the configuration file.
   const namesProgram = settings.sealCommand !== null || settings.sealPkcs11 !== null;
   const part = namesProgram && config !== undefined ? findUntrustedPart(config) : undefined;
   if (part === undefined) return settings;
@@ -69,7 +74,8 @@ const keyHost: KeyHostParts = {
     return serveKeys(serverSettingsFor(given), () => serverSettingsFor(given));
   },
 };
-// A lockholm.yaml in the current folder may be a server's, so these two read only a file that is named.
+// A lockholm.yaml in the current folder may be a server's, so HSM and volume hosts read only a file that is
+// named.
 const hsmHost: HsmHostParts = {
   flags,
   inspect: async (given) =>
@@ -87,7 +93,7 @@ type Runner = (given: Flags, settings: Settings) => Promise<void>;
 const runHsms: Runner = async (given, { servers }) =>
   (await import('./cli/machine/hsm-host.ts')).runHsmHost(hsmHost, given, servers);
 
-/** `serve` runs each kind of machine with one of these. Each loads only its own code. */
+/** The function with which `serve` runs each kind of host. Each imports only its own code. */
 const runners: Readonly<Record<KindName, Runner>> = {
   'key-host': async (given) => (await import('./cli/machine/key-host.ts')).runKeyHost(keyHost, given),
   'hsm-host': runHsms,
@@ -249,10 +255,13 @@ const commands = new Map<string, Register>([
   ],
 ]);
 
-/** The process of `serve` has the root key, so it loads no code that only other commands need. */
+/** The `serve` process holds the root key, so it loads no code that only other commands need. */
 const isServe = argv[2] === 'serve';
 
-/** Returns the commands that `words` need. Without words it returns all, as the generated reference does. */
+/**
+ * Returns a program with the commands that the arguments `words` need. Without arguments it has all commands,
+ * which the generated reference uses.
+ */
 export async function programFor(words: readonly string[]): Promise<Command> {
   const program = addVersionFlag(newProgram(), words);
   // Commander prints the version before it looks for a command.

@@ -3,6 +3,7 @@ import { registerList } from './access-key/list.ts';
 import { registerRename } from './access-key/rename.ts';
 import { registerStatusChange } from './access-key/status-change.ts';
 
+/** Registers `lockholm account access-key` and its subcommands. */
 export function registerAccessKey(program: Command): void {
   const accessKey = program
     .command('access-key')

@@ -1,5 +1,6 @@
 /**
- * Sends the calls of commands to the public APIs, signed with a tenant's credentials. Calls are not retried.
+ * The client with which CLI commands call the server's public APIs (the AWS JSON APIs, IAM and S3). Calls are
+ * signed with a tenant's credentials, and are not retried.
  */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
@@ -34,13 +35,14 @@ export class ApiFailure extends Failure {
 export interface S3Request {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
   readonly bucket: string;
-  /** Not encoded. */
+  /** The object key, not URI-encoded. */
   readonly key?: string | undefined;
   readonly query?: S3Query;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Buffer;
 }
 
+/** A buffered response. */
 export interface ApiReply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
@@ -52,7 +54,10 @@ type JsonModel = Model & {
   readonly metadata: { readonly endpointPrefix: string };
 };
 
-/** Methods reject with ApiFailure if the server refuses the call, and with Failure if it is unreachable. */
+/**
+ * A client for one server and profile. Methods reject with ApiFailure if the server refuses the call, and
+ * with Failure if the server is unreachable.
+ */
 export class ApiClient {
   readonly #profile: Profile;
   readonly #route: Route;
@@ -68,7 +73,10 @@ export class ApiClient {
     this.#profile = profile;
   }
 
-  /** A command that calls only one service names it, as in an ARN. See `MAIN_SERVICE`. */
+  /**
+   * Loads the profile that the options select, and returns a client for it.
+   * @param service The service whose endpoint to use, named as in an ARN. The default is `MAIN_SERVICE`.
+   */
   static async open(options: ProfileOptions, service?: string): Promise<ApiClient> {
     return new ApiClient(await loadProfile(options, process.env, service), options);
   }

@@ -1,7 +1,9 @@
 /**
- * Finds the server and the credentials for calls to Lockholm's public APIs. It adds two things to the common
- * resolver of profiles: the files of a local data folder, and protection against the variables of a test
- * server. There is no default endpoint, so a call never goes to AWS by accident.
+ * Finds the server and the credentials with which CLI commands call Lockholm's public APIs.
+ *
+ * This extends the standard resolution of AWS profiles in two ways. It also reads the client files in a local
+ * data folder, and it keeps leftover environment variables of a test server from being mixed with a real
+ * server's profile. There is no default endpoint, so a call never goes to AWS by accident.
  */
 
 import { join } from 'node:path';
@@ -37,28 +39,29 @@ import { unsetCommand } from './variable-commands.ts';
 
 export interface CaFile {
   readonly path: string;
-  /** Whether AWS_CA_BUNDLE names it, which overrides the profile. */
+  /** Whether the path comes from AWS_CA_BUNDLE, which overrides the profile. */
   readonly isOverride: boolean;
-  /** Whether it has several certificates, like the system's store, and so must not be overwritten. */
+  /** Whether the file has several certificates, like the system's store, and so must not be overwritten. */
   readonly isShared: boolean;
 }
 
+/** Everything that a command needs to call a server's public APIs. */
 export interface Profile {
   readonly endpoint: URL;
   readonly region: string;
   readonly credentials: AwsCredentials;
   /**
-   * Returns the current credentials, if `credentials` expire. It renews them only shortly before that, so
-   * call it for each request. Rejects with a Failure.
+   * Returns current credentials, and is set only if credentials expire. Call it for each request: it renews
+   * them only shortly before they expire. Rejects with a Failure.
    */
   readonly renew?: (() => Promise<AwsCredentials>) | undefined;
   /** The certificates to trust instead of the system's, in PEM. */
   readonly ca: string | undefined;
   /** The file that `ca` comes from. */
   readonly caFile?: CaFile | undefined;
-  /** More options for TLS, which win over `ca`. */
+  /** Further TLS options, which take precedence over `ca`. */
   readonly tls?: ConnectionOptions | undefined;
-  /** The verifier key of the server's log, from the join file. */
+  /** The public key that verifies the server's audit log. `lockholm login` takes it from the join file. */
   readonly logKey?: string;
 }
 
@@ -73,9 +76,8 @@ export const addProfileOptions = optionGroup((command) =>
 export type ProfileOptions = Pick<ServerOptions, 'data'> & OrUndefined<OptionsOf<typeof addProfileOptions>>;
 
 /**
- * The service whose endpoint a command uses, unless it calls only another service. A command sends all its
- * calls to one server. That must be the server with the keys, because an emulator of other services lacks
- * Lockholm's own API.
+ * The service whose endpoint a command uses by default. A command sends all its calls to one server, and that
+ * must be the server with the keys: an emulator that serves other services lacks Lockholm's own API.
  */
 export const MAIN_SERVICE = 'kms';
 
@@ -84,9 +86,12 @@ export const hasServerVariable = (env: Environment): boolean =>
   hasProfileVariable(env) || endpointVariable(env, MAIN_SERVICE) !== undefined;
 
 /**
+ * Returns the endpoint, Region and credentials for a command.
+ *
  * Credentials come from `--profile`, then from the environment, then from the data folder, and last from the
- * user's default profile. If they come without an endpoint, the data folder's is used. Rejects with a Failure
- * if one is missing. The key `test` in the environment yields to a profile that a variable names.
+ * user's default profile. If they come without an endpoint, the data folder's is used. A profile that a
+ * variable selects takes precedence over the access key `test` in the environment.
+ * @throws Failure if the endpoint, the Region or the credentials are missing.
  */
 export async function loadProfile(
   options: ProfileOptions,
@@ -145,7 +150,9 @@ export async function findServer(
   return { url, isFromDataFolder: !named, ca, caFile, local };
 }
 
-/** Returns no settings if the data folder belongs to another user. */
+/**
+ * Reads the default profile in the data folder. Returns no settings if the folder belongs to another user.
+ */
 async function readClientSettings(data: string): Promise<Section> {
   const config = join(data, 'config');
   const profiles = await readProfiles([config, config]).catch(() => undefined);
@@ -171,7 +178,7 @@ export async function selectProfile(
 const isChosen = ({ profile }: ProfileOptions, env: Environment): boolean =>
   Boolean(profile || hasProfileVariable(env) || env.AWS_SHARED_CREDENTIALS_FILE);
 
-/** Returns the profiles that have the selected one: the user's own, or those of the data folder. */
+/** Returns the set of profiles that contains the selected one: the user's own, or the data folder's. */
 export async function findProfiles(options: ProfileOptions, env: Environment): Promise<Profiles> {
   const name = profileNameOf(options.profile, env);
   const own = await readProfiles(awsFiles(env));
@@ -180,14 +187,16 @@ export async function findProfiles(options: ProfileOptions, env: Environment): P
   const local = await readProfiles([join(options.data, 'config'), join(options.data, 'credentials')]);
   const settings = settingsOf(local, name);
   if (!settings?.aws_access_key_id || !settings.aws_secret_access_key) return own;
-  // The front writes these files, so they must not make a command run a program or send a file.
+  // The API process can write these files, so drop any setting that would run a program or send a file.
   const harmless = Object.entries(settings).filter(([key]) => LOCAL_SETTINGS.test(key));
   return { ...local, config: new Map([[name, Object.fromEntries(harmless)]]), credentials: new Map() };
 }
 
 const LOCAL_SETTINGS = /^(?:aws_\w+|region|endpoint_url|ca_bundle|lockholm_log_key)$/;
 
-/** `serve --dev` and LocalStack have their users export these, with `test` as both parts of the key. */
+/**
+ * The variables that users of `serve --dev` and LocalStack export. Their access key id and secret are `test`.
+ */
 const TEST_VARIABLES = /^AWS_(?:ENDPOINT_URL|ACCESS_KEY_ID$|SECRET_ACCESS_KEY$|REGION$|DEFAULT_REGION$)/;
 
 const isTestKey = (...parts: readonly (string | undefined)[]): boolean => parts.includes('test');
@@ -225,10 +234,16 @@ export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): str
   return `${advice}\nAWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE`;
 }
 
-/** `lockholm init` moves the first account's root access key out of the data folder. */
+/**
+ * The command that selects the first account's root access key, which `lockholm init` moves to the recovery
+ * folder.
+ */
 export const USE_RECOVERY_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=RECOVERY_FOLDER/credentials';
 
-/** Unlike the `aws` command, this never falls back to the machine's role, which belongs to AWS. */
+/**
+ * Returns the profile's credential source, or throws a Failure. Unlike the AWS CLI, this never falls back to
+ * the machine's instance role, whose credentials are for AWS.
+ */
 async function requireSource(
   profile: ResolvedProfile,
   { profile: named, data }: ProfileOptions,
@@ -249,7 +264,9 @@ async function requireSource(
   return source;
 }
 
-/** A command may load its profile several times, and must ask only once for an MFA code. */
+/**
+ * Caches credential providers, so that a command that loads its profile several times asks for one MFA code.
+ */
 const renewals = new WeakMap<Environment, Map<string, () => Promise<AwsCredentials>>>();
 
 async function openCredentials(

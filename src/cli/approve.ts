@@ -1,3 +1,8 @@
+/**
+ * `lockholm approve`: a custodian (an approver of sensitive operator actions) reviews a request or a legal
+ * finding, and signs it with an SSH key.
+ */
+
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { replaceFileDurably } from '../base/files/durable-file.ts';

@@ -8,6 +8,7 @@ import { registerTail } from './audit/tail.ts';
 import { registerVerify } from './audit/verify.ts';
 import { registerWho } from './audit/who.ts';
 
+/** Registers `lockholm audit` and its subcommands. */
 export function registerAudit(program: Command): void {
   const audit = program
     .command('audit')

@@ -1,4 +1,7 @@
-/** Waits while the server's backup cannot take more bulk work: docs/internals/decisions/bulk-work.md. */
+/**
+ * Waits while the server refuses bulk work, such as a migration, because its backup cannot keep up. See
+ * docs/internals/decisions/bulk-work.md.
+ */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { BACKUP_NOT_READY } from '../base/aws/bulk-work.ts';
@@ -7,12 +10,12 @@ import { printable } from '../base/text/printable.ts';
 import { printNotice } from './output.ts';
 import { progressLine } from './progress.ts';
 
-/** Each attempt leaves an event, and may cost a request to the source. */
+/** The backoff between attempts. Each attempt adds an audit event, and may cost a request to the source. */
 const pauseMs = exponentialBackoff(1000, 60_000);
 const REPEAT_NOTICE_MS = 3_600_000;
 
 export interface PauseListener {
-  /** It is called with the server's reason for as long as work is paused, also by concurrent requests. */
+  /** Called repeatedly with the server's reason while work is paused, possibly by concurrent requests. */
   onPause?(reason: string): void;
   readonly signal?: AbortSignal;
 }

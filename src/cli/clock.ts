@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { registerAcknowledge } from './clock/acknowledge.ts';
 
+/** Registers `lockholm admin clock` and its subcommand. */
 export function registerClock(program: Command): void {
   const clock = program
     .command('clock')

@@ -1,10 +1,14 @@
-/** Makes a printed command reach the same server as the current one, with the same credentials. */
+/**
+ * Builds the commands that the CLI suggests as next steps. It adds flags such as `--profile` and `--data`, so
+ * that a suggested command reaches the same server with the same credentials as the current one.
+ */
 import { resolve } from 'node:path';
 import type { ProfileOptions } from './api-profile.ts';
 import { quoteForShell } from './output.ts';
 
 export type Target = Partial<ProfileOptions>;
 
+/** Returns the flags that select the target's server and credentials, without those that have defaults. */
 export function serverFlags({ data, profile, endpointUrl, region }: Target): readonly string[] {
   const flags = {
     '--data': data === resolve(process.env.LOCKHOLM_DATA || 'data') ? undefined : data,
@@ -21,12 +25,17 @@ export const commandLine = (target: Target, ...words: readonly string[]): string
 
 const API_COMMAND =
   /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|machine remove)/;
-/** The profile of a join file has the server's address, so these need no other flag. */
+/**
+ * Commands that use a profile from a join file. That profile has the server's address, so they need no flags.
+ */
 const WITH_JOINED_PROFILE = /^lockholm (?:login|account secure) .*--profile /;
 const AWS_COMMAND = /^aws \w+ [\w-]+/;
 const OPERATOR_COMMAND = /^lockholm (?:admin reload|status$|(?:admin |account (?=access-key))?[\w-]+ [\w-]+)/;
 
-/** Adds the flags to a command that is already quoted, before any `--`. Other text is returned unchanged. */
+/**
+ * Adds the target's flags to a command that is already quoted, before any `--`. Other text is returned
+ * unchanged.
+ */
 export function withTarget(line: string, target: Target): string {
   const { data, ...remote } = target;
   const insert = (name: RegExp, flags: Target) =>

@@ -1,6 +1,6 @@
 /**
- * Registers only the commands that a command line needs, because loading them all takes longer than most take
- * to run.
+ * Registers only the commands that a command line needs. Loading all commands takes longer than most take to
+ * run.
  */
 import type { Command } from 'commander';
 
@@ -8,14 +8,13 @@ import type { Command } from 'commander';
 export type Register = (parent: Command) => Promise<unknown>;
 
 /**
- * The commands by their words. A subcommand with a row of its own, such as `seal unseal`, runs without its
- * siblings.
+ * The commands by name. A subcommand with its own entry, such as `seal unseal`, loads without its siblings.
  */
 export type CommandTable = ReadonlyMap<string, Register>;
 
 /**
- * Adds what `words` call to `program`. Without a known first word it adds everything, under
- * `headings`, for the help and its hints.
+ * Adds the command that the first arguments name to `program`. If the first argument is not a known command,
+ * adds all commands under `headings`, for the help and for suggestions.
  */
 export async function registerCommands(
   program: Command,

@@ -1,8 +1,11 @@
-/** Shell completion. The script contains all words, so pressing Tab starts no process. */
+/**
+ * `lockholm admin completion`: prints the shell completion script. The script contains all command names and
+ * flags, so pressing Tab starts no process.
+ */
 import type { Command, CommandUnknownOpts } from 'commander';
 import { print } from './output.ts';
 
-/** `loadAll` returns a program with every command. */
+/** Registers the command. `loadAll` returns a program with every command loaded. */
 export function registerCompletion(admin: Command, loadAll: () => Promise<Command>): void {
   admin
     .command('completion')

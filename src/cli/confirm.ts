@@ -3,8 +3,9 @@ import { ask } from './hsm/prompt.ts';
 import { printNotice } from './output.ts';
 
 /**
- * Shows what will happen, and asks unless `--yes` was given. Rejects with a Failure if the user does not
- * agree. Its message is `instead` if there is no terminal.
+ * Prints the effects of an action, and asks for confirmation unless `--yes` was given.
+ * @param instead The error message if there is no terminal to ask on.
+ * @throws Failure if the user does not agree.
  */
 export async function confirm(
   effects: readonly string[],

@@ -1,3 +1,5 @@
+/** `lockholm console`: prints a single-use sign-in link for the web console. */
+
 import type { Command } from 'commander';
 import * as model from '../base/aws/shapes/lockholm.ts';
 import { isLoopback } from '../base/net/loopback.ts';

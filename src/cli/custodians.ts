@@ -1,3 +1,8 @@
+/**
+ * `lockholm custodians`: sets and shows the rules for multi-party approval. Custodians are the people who
+ * approve sensitive operator actions by signing requests with their SSH keys.
+ */
+
 import type { Command } from 'commander';
 import { parseDocument } from 'yaml';
 import { readText } from './custodians/files.ts';

@@ -7,6 +7,7 @@ import { registerReceipt } from './custody/receipt-add.ts';
 import { registerReport } from './custody/report.ts';
 import { registerVerify } from './custody/verify.ts';
 
+/** Registers `lockholm custody` and its subcommands. */
 export function registerCustody(program: Command): void {
   const custody = program
     .command('custody')

@@ -1,7 +1,9 @@
+/** The options that select a PostgreSQL database, for commands that open the database directly. */
+
 import { optionGroup } from './options.ts';
 import type { Flags } from './program.ts';
 
-/** Merges flags, environment and settings file. */
+/** Returns the database settings, merged from the flags, the environment and the configuration file. */
 export type StoreSettings = (flags: Flags) => Readonly<Record<'store' | 'storePasswordFile', string | null>>;
 
 export const addStoreOptions = optionGroup((command) =>

@@ -1,6 +1,7 @@
 /**
- * A policy shows a deleted user or role by its unique id, and cannot be saved with it. Commands that edit a
- * policy therefore drop these ids. No caller has them, so that changes no decision.
+ * Removes deleted principals from a policy that a command edits. The server shows a deleted user or role by
+ * its unique id, and refuses to save a policy that contains such an id. No caller has these ids, so removing
+ * them changes no authorization decision.
  */
 import { isUniqueId } from '../base/ids.ts';
 

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { registerRevokeSessions } from './domain/revoke-sessions.ts';
 import { registerRotate } from './domain/rotate.ts';
 
+/** Registers `lockholm admin domain` and its subcommands. */
 export function registerDomain(program: Command): void {
   const domain = program
     .command('domain')

@@ -1,11 +1,11 @@
-/** Errors of commands: a message that says what to do next, and an exit code. */
+/** The errors of CLI commands. Each has a message with the next step for the user, and an exit code. */
 import { getSystemErrorMessage, inspect } from 'node:util';
 import { messageOf } from '../base/errors.ts';
 import { printableLines } from '../base/text/printable.ts';
 
 export const EXIT_FAILURE = 1;
 export const EXIT_USAGE = 2;
-/** A backup, restore or rekey finished, but something is missing from it. */
+/** The command finished, but its result is incomplete, as when a backup or a migration lacks some objects. */
 export const EXIT_INCOMPLETE = 3;
 
 /**
@@ -26,7 +26,7 @@ export function report(error: unknown, debug: boolean): void {
   console.error(printableLines(text));
 }
 
-/** Words an error of the file system as Unix commands do, without Node's code and system call. */
+/** Formats a file system error as Unix commands do, without Node's error code and system call. */
 function describeFileError(error: unknown): string | undefined {
   if (!(error instanceof Error) || 'dest' in error) return undefined;
   const { path, errno } = error as NodeJS.ErrnoException;

@@ -1,4 +1,4 @@
-/** HSM clusters and custom key stores in `lockholm status`. */
+/** Formats the sections of `lockholm status` about HSM clusters and custom key stores. */
 import type {
   HsmStatus,
   ShownCluster,

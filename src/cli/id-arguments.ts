@@ -1,4 +1,7 @@
-/** The names and ids that people type. The server checks ids too, but answers with a regular expression. */
+/**
+ * Resolves the account names and validates the order ids in command-line arguments. The server validates ids
+ * too, but its error messages only show a regular expression.
+ */
 
 import { type Command, InvalidArgumentError } from 'commander';
 import { parseAccountId } from '../base/ids.ts';
@@ -8,7 +11,9 @@ import type * as operatorClient from './operator-client.ts';
 
 export const ACCOUNT_HELP = 'the account’s name or 12-digit ID';
 
-/** main.ts supplies this, so that a command without an account does not load the client. */
+/**
+ * Loads the operator client. main.ts supplies this, so that a command without an account does not load it.
+ */
 type LoadClient = () => Promise<typeof operatorClient>;
 
 /**
@@ -18,7 +23,7 @@ export function resolveAccountNames(program: Command, loadClient: LoadClient): v
   program.hook('preAction', async (_, command) => {
     const { account, ...target } = command.opts() as Target & { readonly account?: string };
     if (typeof account === 'string') {
-      // `givenFlags` skips an option that has lost its source.
+      // Keep the option's source, because `givenFlags` only returns options whose source is the command line.
       const source = command.getOptionValueSource('account');
       command.setOptionValueWithSource('account', await findAccountId(account, target, loadClient), source);
     }
@@ -30,8 +35,8 @@ export function resolveAccountNames(program: Command, loadClient: LoadClient): v
 }
 
 /**
- * An id always means itself, even if another account has it as its name. Rejects unless one account has the
- * name.
+ * Returns the id of the account with this name or id. An id takes precedence over another account's name.
+ * Rejects with a Failure unless exactly one account matches.
  */
 async function findAccountId(
   given: string,

@@ -6,6 +6,7 @@ import { registerList } from './key-store/list.ts';
 import { registerRehearse } from './key-store/rehearse.ts';
 import { registerRestore } from './key-store/restore.ts';
 
+/** Registers `lockholm key-store` and its subcommands. */
 export function registerKeyStore(program: Command): void {
   const keyStore = program
     .command('key-store')

@@ -4,6 +4,7 @@ import { registerImport } from './key/import.ts';
 import { registerLifeCycle } from './key/life-cycle.ts';
 import { registerList } from './key/list.ts';
 
+/** Registers `lockholm key` and most of its subcommands. main.ts adds those that load separately. */
 export function registerKey(program: Command): void {
   const key = program
     .command('key')

@@ -1,6 +1,6 @@
 /**
- * The Unix sockets of `volume connect` and `hsm pkcs11`. They carry plaintext, so by default only their owner
- * may open them.
+ * Creates the Unix sockets on which `volume connect` and `hsm pkcs11` listen. They carry plaintext, so by
+ * default only their owner may open them.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { promisify } from 'node:util';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { createPrivateFolder, statePath } from './user-state.ts';
 
-/** The limit of macOS, which is lower than that of Linux. */
+/** The longest socket path on macOS, whose limit is lower than Linux's. */
 const MAX_PATH_BYTES = 103;
 
 /** Returns the absolute path of the socket. The default one is in a private folder, which is created. */
@@ -23,13 +23,13 @@ export async function chooseSocketPath(id: string, given: string | undefined): P
   if (Buffer.byteLength(path) > MAX_PATH_BYTES)
     throw new Failure(`${path} is too long for a socket. Choose another path with --socket.`, EXIT_USAGE);
   if (given === undefined) await createPrivateFolder(dirname(path));
-  // For a missing folder, `listen` would report EACCES.
+  // Check the folder here, because `listen` would report a missing one as EACCES.
   else if (!existsSync(dirname(path)))
     throw new Failure(`There is no folder ${dirname(path)}. Choose another path with --socket.`);
   return path;
 }
 
-/** Names or numbers. The members of `group` may open the socket too. */
+/** The owner and group of a socket, as names or numeric ids. Members of `group` may open the socket too. */
 export interface SocketOwners {
   readonly owner?: string | undefined;
   readonly group?: string | undefined;

@@ -1,3 +1,8 @@
+/**
+ * `lockholm login`: creates AWS CLI profiles, either by single sign-on at a server's URL, or from a join file
+ * (a file with access keys that the operator hands to a new account's owner).
+ */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { addJoinOptions } from './login/join-options.ts';
@@ -67,8 +72,9 @@ export function registerLogin(program: Command): void {
 }
 
 /**
- * Only the spelling decides. Otherwise a file that is planted under the name of a server would turn a sign-in
- * there into a profile of the planter's account.
+ * Whether the argument names a join file and not a server. Only its syntax counts, not whether a file exists.
+ * Otherwise an attacker could plant a file named like a server, and give the user a profile of the attacker's
+ * account.
  */
 const isFileName = (given = ''): boolean =>
   !given.includes('://') && /^-$|^(?:\.{0,2}|[A-Za-z]:)[/\\]|\.(?:join|json)$/.test(given);
@@ -80,13 +86,13 @@ async function signInAt(url: string | undefined, options: Options): Promise<void
   if (credentials !== undefined) return printCredentials(origin, credentials);
   const { signIn } = await import('./login/sign-in.ts');
   const choices = { ...last?.choices, ...given };
-  // The two flags exclude each other, also if one of them is repeated from the last login.
+  // `--device` and `--port` conflict, so a given flag overrides the other one from the last login.
   if (given.device) delete choices.port;
   if (given.port !== undefined) delete choices.device;
   await signIn({ origin, fingerprint, choices, yes });
 }
 
-/** Accepts the form that `openssl` prints too, in capitals and with colons. */
+/** Parses a SHA-256 fingerprint. Also accepts the form that `openssl` prints, in capitals and with colons. */
 function toFingerprint(given: string): string {
   const digits = given.replaceAll(':', '').toLowerCase();
   if (Buffer.from(digits, 'hex').length === 32 && digits.length === 64) return digits;

@@ -1,3 +1,5 @@
+/** `lockholm logout`: deletes and revokes the single sign-on tokens that `lockholm login` saved. */
+
 import type { Command } from 'commander';
 import { messageOf } from '../base/errors.ts';
 import { EXIT_FAILURE } from './failure.ts';
@@ -21,7 +23,10 @@ export function registerLogout(program: Command): void {
     });
 }
 
-/** Returns whether there was a login. Its tokens are deleted first, since the provider may never answer. */
+/**
+ * Signs out of one server, and returns whether the user was signed in. The tokens are deleted before they are
+ * revoked, because the identity provider may never respond.
+ */
 async function signOut(origin: string): Promise<boolean> {
   const login = await withLock(origin, async () => {
     const found = await readLogin(origin);

@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
 import { addMigrateOptions } from './migrate/options.ts';
 
-/** The code of this command is loaded when it runs, so that the others start no slower. */
+/**
+ * Registers `lockholm migrate`. The implementation (migrate/run.ts) is loaded only when the command runs, so
+ * that it does not slow down the start of other commands.
+ */
 export function registerMigrate(program: Command): void {
   const command = program
     .command('migrate')

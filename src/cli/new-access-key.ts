@@ -1,4 +1,7 @@
-/** Writes new access keys to a join file or a credentials file, or shows them once. */
+/**
+ * Delivers new access keys to the operator who created them. The keys are written to a join file (which the
+ * account's owner passes to `lockholm login`) or to an AWS credentials file, or are shown once.
+ */
 
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -26,10 +29,12 @@ import type { ServerOptions } from './program.ts';
 
 export type KeyOptions = ServerOptions & OptionsOf<typeof addKeyOptions>;
 
+/** A new access key, with the settings that a client profile needs. */
 export interface NewKey {
   readonly accountId: string;
   /**
-   * For a new account, this is the administrator's key and `root` is the root's. Otherwise it is a root key.
+   * For a new account, `key` is the administrator's key and `root` is the root user's. Otherwise `key` is a
+   * root key.
    */
   readonly key: AccessKeySecret;
   readonly root?: AccessKeySecret;
@@ -40,10 +45,7 @@ export interface NewKey {
   readonly caFile?: string | undefined;
 }
 
-/**
- * Returns the members of a request that concern its join file. Rejects with a Failure if that could not be
- * written.
- */
+/** Returns the request fields for a join file. Rejects with a Failure if the file could not be written. */
 export async function joinInput({ out, url, ca, request }: KeyOptions & { readonly request?: string }) {
   if ((url ?? ca) !== undefined && (out ?? request) === undefined)
     throw new Failure('--url and --ca need --out or --request.', EXIT_USAGE);
@@ -63,8 +65,8 @@ export async function readCaBundle(path: string): Promise<string> {
 }
 
 /**
- * Checks that the profiles can be written; call it before creating the key. If `accountId` is not known yet,
- * the default profile name cannot be taken either.
+ * Checks that the profiles can be written. Call it before creating the key. `accountId` is omitted for a new
+ * account, whose default profile name cannot be in use yet.
  */
 export async function checkKeyOptions(
   options: KeyOptions,
@@ -102,14 +104,17 @@ export async function deliverKey(
   else showProfile({ file: options.profileFile, profile }, made);
 }
 
-/** The secrets exist nowhere else, so they are shown if the file cannot be written. */
+/** Writes the join file. If that fails, prints its content, because the secrets exist nowhere else. */
 const writeJoinFile = (file: string, text: string): Promise<void> =>
   writeFile(file, text, { flag: 'wx', mode: 0o600, flush: true }).catch((error: Error) => {
     print(text);
     throw new Failure(`${file} could not be written (${error.message}): its content is shown above.`);
   });
 
-/** Only a server without custodians writes the file in clear, so it has no join code. */
+/**
+ * Prints how to use a plaintext join file. Only a server without custodians writes one, so it has no join
+ * code.
+ */
 const showJoinFile = (file: string, { account, endpoint, administrator }: JoinFile): void =>
   print(
     `${file} has secret access keys of account ${account} at ${endpoint}.\n` +
@@ -135,7 +140,10 @@ const inAwsForm = ({ AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey 
   secretAccessKey,
 });
 
-/** The secrets exist nowhere else, so they are shown if the file cannot be written. */
+/**
+ * Writes the keys to the credentials file. If that fails, prints them, because the secrets exist nowhere
+ * else.
+ */
 async function writeProfiles({ file, profile }: ProfileLocation, made: NewKey): Promise<void> {
   try {
     for (const [name, key] of sections(profile, made))

@@ -1,3 +1,5 @@
+/** Opens URLs in the user's browser. The URLs may come from a server, so they are validated first. */
+
 import { spawn } from 'node:child_process';
 import { win32 } from 'node:path';
 import { printNotice } from './output.ts';

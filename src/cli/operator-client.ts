@@ -1,4 +1,7 @@
-/** Sends the calls of commands to a running server, over the operator's socket in its data folder. */
+/**
+ * The client for the operator API, which a running server offers on a Unix socket in its data folder. CLI
+ * commands use it for administration, and to find out why a server is not ready.
+ */
 
 import { stat } from 'node:fs/promises';
 import { createAgent, DIRECT, readBody, startRequest } from '../base/net/outgoing.ts';
@@ -16,8 +19,10 @@ const MAX_REPLY = 256 * 1024 * 1024;
 const SILENT_MS = 30_000;
 
 /**
- * Calls an operation of the server that runs on the folder `data`. Rejects with OperatorFailure if the server
- * refuses the call, and with Failure if it is unreachable or sends nothing for `silentMs`.
+ * Calls an operation of the operator API.
+ * @param data The server's data folder.
+ * @param silentMs The idle timeout in milliseconds. The default is 30 seconds.
+ * @throws OperatorFailure if the server refuses the call, and Failure if it is unreachable or times out.
  */
 export const callOperator = <Name extends OperatorName, const Given>(
   data: string,
@@ -27,7 +32,10 @@ export const callOperator = <Name extends OperatorName, const Given>(
   signal?: AbortSignal,
 ): Promise<OperatorOutput<Name>> => callUnchecked(data, operation, input, silentMs, signal);
 
-/** Like `callOperator`, with the signed request of the custodians in JSON, if there is one. */
+/**
+ * Like `callOperator`, but also sends `approval`: the request that the custodians signed, as JSON, if there
+ * is one.
+ */
 export const callApproved = <Name extends OperatorName, const Given>(
   data: string,
   operation: Name,
@@ -36,9 +44,7 @@ export const callApproved = <Name extends OperatorName, const Given>(
 ): Promise<OperatorOutput<Name>> =>
   callUnchecked(data, operation, Object.assign({ Approval: approval }, input));
 
-/**
- * Like `callOperator`, without the compiler's checks. It is for an operation that is named only at run time.
- */
+/** Like `callOperator`, without type checks, for an operation whose name is known only at run time. */
 export async function callUnchecked<Output>(
   data: string,
   operation: string,
@@ -48,7 +54,8 @@ export async function callUnchecked<Output>(
 ): Promise<Output> {
   const change = sealChangeOf(operation, input);
   const seal = change && (await callUnchecked<SealState>(data, 'DescribeSeal', {}));
-  // A key host obeys only a permit that was written there.
+  // A change of the seal needs a permit file beside the seal. A key host accepts only a permit that was
+  // written on its own machine, so none is written here in that case.
   using _ = change && seal && seal.KeyHost === undefined ? permitChange(seal.Path, change) : undefined;
   const call = { method: 'POST', path: `/${operation}`, body: JSON.stringify(input), silentMs, signal };
   const { status, body } = await post(data, call).catch((error) => {
@@ -57,7 +64,8 @@ export async function callUnchecked<Output>(
   if (status === 200) return JSON.parse(body) as Output;
   const { code, message = `The server answered ${status} to ${operation}: see the server log.` } =
     refusalOf(body);
-  // The server reports only the part that gave up first, which is usually the audit log.
+  // The server reports only the component that failed first, usually the audit log, so look for the root
+  // cause.
   const outage = status >= 500 && code !== HELD ? await findKeyHostOutage(data) : undefined;
   const cause = outage === undefined ? '' : `\nThat is because ${outage}. For the remedy: lockholm status`;
   throw new OperatorFailure(message + cause, code, code === HELD ? JSON.parse(body).hold : undefined);
@@ -81,7 +89,8 @@ export async function askServer<Name extends OperatorName, const Given>(
 }
 
 /**
- * A sealed or held server's port is closed. If one runs on `data`, returns a new line with what it waits for.
+ * Returns an extra line for an error message if the server on `data` is sealed or in recovery mode, and
+ * otherwise an empty string. In both states, the server's port is closed.
  */
 export const sealedHint = (data: string): Promise<string> =>
   callOperator(data, 'DescribeSeal', {}, 2000).then(
@@ -90,7 +99,9 @@ export const sealedHint = (data: string): Promise<string> =>
       error instanceof OperatorFailure && error.hold ? `\nIn ${data}: ${error.message}` : '',
   );
 
-/** The answer of a server that is not ready. A held one gives `hold` instead of `reason`. */
+/**
+ * The health check's response if the server is not ready. In recovery mode it has `hold` instead of `reason`.
+ */
 interface Unready {
   readonly reason?: string;
   /** The kind of the problem that `reason` describes, such as `KeyHostUnavailable`. */
@@ -99,8 +110,8 @@ interface Unready {
 }
 
 /**
- * Returns why the server on `data` is not ready, if it answers so. Unlike a call, this needs no database.
- * Never rejects.
+ * Returns the server's failing health check, if any. Unlike an API call, this needs no database. Never
+ * rejects.
  */
 const askHealth = (data: string): Promise<Unready | undefined> =>
   post(data, { method: 'GET', path: '/healthz', body: '', silentMs: 2000, signal: undefined })
@@ -127,14 +138,14 @@ export async function findOutage(
 export const findKeyHostOutage = (data: string): Promise<string | undefined> =>
   findOutage(data, 'KeyHostUnavailable');
 
-/** Whether a held server runs on `data`. Never rejects. */
+/** Whether the server on `data` is running in recovery mode. Never rejects. */
 export const reportsHold = async (data: string): Promise<boolean> =>
   (await askHealth(data))?.hold !== undefined;
 
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {
   readonly code: string | undefined;
-  /** Set if the server is held. */
+  /** The cause of recovery mode, if the server is in that mode. */
   readonly hold: Hold | undefined;
   constructor(message: string, code: string | undefined, hold?: Hold) {
     super(message);

@@ -1,9 +1,10 @@
 /**
- * The types of options, inferred from the flags that define them, so that a misspelt flag is a type error.
+ * Helpers that infer the TypeScript types of command-line options from the Commander calls that define them,
+ * so that a misspelt flag is a type error.
  *
- * Each `.option()` returns the command with a type that has one more option, and `.action()` gives that type
- * to its function. So the calls must form one chain, and the action's parameters must have no annotation: a
- * type whose members are all optional would be accepted however they are spelt.
+ * Each `.option()` returns the command with a type that has one more option, and `.action()` passes that type
+ * to its callback. So the calls must form one chain. The callback's parameters must have no annotation,
+ * because a type whose members are all optional would be accepted however they are spelt.
  */
 import type { Command, OptionValues } from 'commander';
 
@@ -18,8 +19,9 @@ export interface OptionGroup<Added, Rest extends unknown[] = []> {
 }
 
 /**
- * The options of a group, or of the command that a function returns. If they are passed to a function with a
- * type of its own, give that type's keys as `_Needed`: each of them must then have a flag.
+ * The options of a group, or of the command that a function returns. If the options are passed to a function
+ * that declares its own type, give that type's keys as `_Needed`. The compiler then checks that each has a
+ * flag.
  */
 export type OptionsOf<Source, _Needed extends keyof Inferred<Source> = never> = Inferred<Source>;
 
@@ -35,8 +37,8 @@ export const optionGroup = <Added extends OptionValues, Rest extends unknown[]>(
 ) => add as unknown as OptionGroup<Added, Rest>;
 
 /**
- * Declares values that no flag in the chain defines, since a hook sets them or the table of settings has
- * their flag.
+ * Adds option types without adding flags, for values that a hook sets or whose flags come from the settings
+ * table.
  */
 export const setElsewhere = <Values extends OptionValues>() =>
   ((command: Command) => command) as unknown as OptionGroup<Values>;

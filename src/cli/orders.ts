@@ -7,6 +7,7 @@ import { registerReport } from './orders/report.ts';
 import { registerRequest } from './orders/request.ts';
 import { registerShow } from './orders/show.ts';
 
+/** Registers `lockholm orders` and its subcommands. */
 export function registerOrders(program: Command): void {
   const orders = program
     .command('orders')

@@ -1,4 +1,7 @@
-/** Standard output of commands. All text is made printable. */
+/**
+ * Prints the output of commands, and quotes words for the user's shell. Control characters are escaped, so
+ * that untrusted text cannot manipulate the terminal.
+ */
 import {
   printable,
   printableJson,
@@ -47,6 +50,9 @@ export const quoteForShell = (word: string): string =>
 export const quoteForPowerShell = (word: string): string =>
   /^(?:--)?\w[\w:./\\-]*$/.test(word) ? word : asPowerShellString(word);
 
-/** PowerShell also ends a string at a typographic quotation mark. */
+/**
+ * Returns a single-quoted PowerShell string. Typographic quotes are doubled too, because they also end a
+ * string.
+ */
 export const asPowerShellString = (text: string): string =>
   `'${printable(text).replace(/['\u2018-\u201b]/g, '$&$&')}'`;

@@ -12,7 +12,7 @@ const changes = new Map<string, string>();
 
 /**
  * Records the current state of `subject`, replacing any earlier one. Together they form a sentence, such as
- * "The key 1234" and "has no alias." The state also says how to finish or undo the change, if that is needed.
+ * "The key 1234" and "has no alias." If necessary, the state also explains how to finish or undo the change.
  */
 export function recordChange(subject: string, state: string): void {
   changes.set(subject, state);

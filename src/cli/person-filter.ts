@@ -4,8 +4,8 @@ import { EXIT_USAGE, Failure } from './failure.ts';
 import { askServer } from './operator-client.ts';
 
 /**
- * Returns the entries of the person that `--who` names. A declared party has the name of its account, which
- * only a running server can look up. Rejects with a Failure for an unknown name.
+ * Filters entries by the principal that `--who` names: a user, a role, or an account by id or name. Account
+ * names are resolved by the running server on `data`. Rejects with a Failure for an unknown name.
  */
 export async function entriesOfPerson<Entry extends { readonly Principal: string }>(
   data: string,

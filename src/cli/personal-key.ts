@@ -1,8 +1,9 @@
 /**
- * A person has one age key for all that is delivered to them: a join file, a new root access key, and a share
- * of the seal. They sign approvals with another key, because this one may be used on the server.
+ * Locates the user's personal age key. It decrypts everything that is delivered to that person: a join file,
+ * a new root access key, and a Shamir share of the seal. Approvals are signed with a different key, because
+ * this one may be used on the server.
  */
 import { statePath } from './user-state.ts';
 
-/** The file has the name that it had when it opened only the files of accounts. */
+/** Returns the key's path. The file's name dates from when the key only decrypted the files of accounts. */
 export const personalKeyPath = (): string => statePath('account-key.txt');

@@ -5,6 +5,7 @@ import { registerRemoveStatement } from './policy/remove-statement.ts';
 import { registerReset } from './policy/reset.ts';
 import { registerWhoCan } from './policy/who-can.ts';
 
+/** Registers `lockholm policy` and its subcommands. */
 export function registerPolicy(program: Command): void {
   const policy = program
     .command('policy')

@@ -35,7 +35,10 @@ export function renewingCredentials(
     );
 }
 
-/** The profile's endpoint is the Lockholm server's, which must not get a token of IAM Identity Center. */
+/**
+ * Gets a session from AWS. The profile's endpoint is ignored, because it names the Lockholm server, which
+ * must not receive a token of IAM Identity Center.
+ */
 async function openAtAws(profile: ResolvedProfile, source: SdkSource): Promise<Session> {
   const { connectProfile } = await import('../custody/aws/collect/profile.ts');
   const atAws = await connectProfile({ ...profile, endpointOf: () => undefined }, undefined, askMfaCode);

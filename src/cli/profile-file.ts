@@ -1,6 +1,6 @@
 /**
- * Adds a profile to an AWS credentials file. The checks run before the key is created, so that its secret is
- * not lost.
+ * Adds profiles to an AWS credentials file, and replaces access keys in it. Callers check the file before
+ * they create a key, so that its secret is not lost to a failed write.
  */
 import { access, chown, constants, open, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';

@@ -1,4 +1,7 @@
-/** Builds the command line: parsing, the data folder, errors and exit codes. */
+/**
+ * The root of the `lockholm` command line. It defines the common options, resolves the data folder, and turns
+ * errors into messages and exit codes.
+ */
 
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -26,20 +29,22 @@ const NO_PROFILE = /^error: unknown option '--profile[=']/;
 const NOT_FOR_TENANTS =
   "error: unknown option '--profile'. This command uses no access key. If it needs the server, ask the operator to run it.\n";
 
-/** Finds the data folder by the server's own settings. Throws an error that says what is wrong with them. */
+/**
+ * Returns the data folder according to the server's configuration. Throws if the configuration is invalid.
+ */
 export type FindData = (flags: Flags) => string;
 
 /**
  * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
- * or the settings file.
+ * or the configuration file.
  */
 export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
-    // The folder of a new server does not come from the settings of another.
+    // `init` creates a new server, whose folder must not come from another server's configuration.
     if (command.name() === 'init' && command.parent === program) return;
     useInstalledSettings(command, find);
     if (!hasOption(command, 'data')) return;
-    // This command creates the settings file if it is missing, and so finds the data folder itself.
+    // `custody declare` creates the configuration file if it is missing, and so finds the data folder itself.
     if (command.name() === 'declare') return;
     const flags = givenFlags(command);
     const data = find(flags);
@@ -57,9 +62,9 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
   command.options.some((option) => option.attributeName() === name);
 
 /**
- * Makes the settings of `lockholm init` the default of `--config`, unless the command is about another data
- * folder. A command that starts a server never gets them, because a trial would then use the real seal and
- * backup.
+ * Defaults `--config` to the file that `lockholm init` installed, unless the command names another data
+ * folder. Commands that start a server are exempt, because a trial server would otherwise use the real seal
+ * and backup.
  */
 function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
@@ -71,8 +76,9 @@ function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void
 }
 
 /**
- * A data folder names the server that commands send key material to. The rule is that of Linux's
- * `protected_symlinks`.
+ * Whether another user may have created `path` in a world-writable folder, by the rule of Linux's
+ * `protected_symlinks`. That is dangerous, because the data folder determines which server receives key
+ * material.
  */
 function mayBePlanted(path: string): boolean {
   try {
@@ -92,7 +98,7 @@ export function givenFlags(command: CommandUnknownOpts): Flags {
   return Object.fromEntries(given);
 }
 
-/** `resolveDataFolders` gives each command with `--data` a folder, also if the flag is left out. */
+/** Types `data` as always present. `resolveDataFolders` sets it even if the flag is omitted. */
 export const withDataFolder = setElsewhere<{ data: string }>();
 
 /** Adds the options that locate the server, and `--json`. */
@@ -122,7 +128,7 @@ export async function runProgram(
     await program.parseAsync([...argv]);
     return Number(process.exitCode ?? 0);
   } catch (error) {
-    // Commander has printed help or what is wrong already.
+    // Commander has already printed the help or the usage error.
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : EXIT_USAGE;
     report(error, (env.LOCKHOLM_DEBUG ?? '') !== '');
     return error instanceof Failure ? error.exitCode : EXIT_FAILURE;

@@ -1,5 +1,6 @@
 /**
- * The one way out when a server's data has gone back in time, or contradicts its journal:
+ * `lockholm recover`: brings a server back into service after its data was rolled back, or contradicts its
+ * audit log. The command shows each finding with a proposed step, and applies the steps with `--yes`. See
  * docs/operations/rollback-recovery.md.
  */
 

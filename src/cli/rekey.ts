@@ -1,4 +1,7 @@
-/** `lockholm key rekey` (docs/storage/re-encrypting-a-bucket.md). */
+/**
+ * `lockholm key rekey`: re-encrypts the objects of a bucket under another key, or under newer key material.
+ * The server does the work, one page of objects per request. See docs/storage/re-encrypting-a-bucket.md.
+ */
 
 import type { Command } from 'commander';
 import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey } from '../base/aws/rekey.ts';
@@ -109,7 +112,10 @@ async function announceNeed(requestPage: RequestPage): Promise<void> {
 const onPause = (reason: string): void =>
   announcePause(reason, 'If the old key is in other hands and you cannot wait, add --despite-backup.');
 
-/** Repeating a page is harmless. If the very first gets no response, the address is probably wrong. */
+/**
+ * Returns a function that requests one page, with retries. Repeating a page is harmless. A first request
+ * without a response is not retried, because the address is probably wrong.
+ */
 function pagesOf(
   api: ApiClient,
   { bucket, query }: ReturnType<typeof rekeyRequest>,
@@ -131,6 +137,8 @@ function pagesOf(
   };
 }
 
-/** A long page has the status 200 even if it fails, so the code counts too. */
+/**
+ * Whether an error is worth retrying. The code is checked too, because a slow page can fail with status 200.
+ */
 const isServerFault = ({ code, status }: ApiFailure): boolean =>
   ['InternalError', 'ServiceUnavailable', 'SlowDown'].includes(code) || (status >= 502 && status <= 504);

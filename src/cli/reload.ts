@@ -1,3 +1,5 @@
+/** `lockholm admin reload`: makes a running server reload its configuration file. */
+
 import { realpath } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { retry } from '../base/scheduling/retry.ts';
@@ -20,7 +22,7 @@ export function registerReload(program: Command): void {
     if (await writeRequest(data, 'ApproveSettings', {}, options)) return;
     const file = findSettingsFile(config);
     if (file !== undefined) {
-      // A reload may be the remedy for a server that cannot report its status.
+      // Ignore a failure here, because the reload may be what fixes a server that cannot report its status.
       const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
       if (status?.SettingsFile !== undefined) await requireSameFile(file, status.SettingsFile);
     }
@@ -34,7 +36,10 @@ export function registerReload(program: Command): void {
 
 const RESTART_WAIT_MS = 60_000;
 
-/** A new folder is in force only once the front has restarted with a sandbox that covers it. */
+/**
+ * Waits until the API process has restarted with a sandbox that includes the new folder for on-demand
+ * backups.
+ */
 async function awaitSandbox(data: string): Promise<void> {
   const deadline = performance.now() + RESTART_WAIT_MS;
   const requireCovered = async () => {
@@ -46,7 +51,7 @@ async function awaitSandbox(data: string): Promise<void> {
   await retry(requireCovered, { isTransient: () => performance.now() < deadline, pauseMs: 200 });
 }
 
-/** The server reloads its own file, so changes in another one have no effect. */
+/** Throws a Failure if the user's configuration file is not the one that the server reloads. */
 async function requireSameFile(ours: string | undefined, servers: string): Promise<void> {
   if (ours === undefined || (await isSameFile(ours, servers))) return;
   throw new Failure(

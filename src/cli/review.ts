@@ -1,3 +1,8 @@
+/**
+ * `lockholm custodians review`: lists the operator actions that ran with multi-party approval, and records a
+ * reviewer's signed finding on whether an action was justified.
+ */
+
 import { type Command, Option } from 'commander';
 import { isoTime } from '../base/aws/operator-shapes.ts';
 import { isReviewOverdue, needsReview } from '../server/platform/service/custodians/actions.ts';

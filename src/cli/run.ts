@@ -1,3 +1,8 @@
+/**
+ * `lockholm custodians run`: submits a request that the custodians have signed (multi-party approval), or a
+ * reviewer's signed finding, and shows the result.
+ */
+
 import type { Command } from 'commander';
 import { needsReview } from '../server/platform/service/custodians/actions.ts';
 import type { OperatorName, OperatorOutput } from '../server/platform/service/operator/api.ts';
@@ -17,7 +22,7 @@ import { submitFinding } from './review.ts';
 import { followRotation } from './seal/rotate.ts';
 import { showChanged } from './seal/show.ts';
 
-/** `path` is the file of the request, or `-`, and `input` is what it asks for. */
+/** Shows an operation's result. `path` is the request's file or `-`, and `input` is the operation's input. */
 type FollowUp<Output> = (output: Output, data: string, path: string, input: object) => Promise<void> | void;
 
 type FollowUps = { readonly [Name in OperatorName]?: FollowUp<OperatorOutput<Name>> };
@@ -43,7 +48,7 @@ const showMembers: FollowUp<object> = (output) =>
     ]),
   );
 
-/** Shows the results of the operations for which a list of members is not enough. */
+/** The operations whose results need more than a plain list of fields. */
 const followUps: FollowUps = {
   CreateAccount: showCredentials,
   CreateAccessKey: showCredentials,

@@ -1,4 +1,7 @@
-/** `lockholm admin scrub`: docs/operations/scrub-and-repair.md. */
+/**
+ * `lockholm admin scrub`: starts the server's check of all stored data for damage, waits for it, and shows
+ * what was found and repaired. See docs/operations/scrub-and-repair.md.
+ */
 
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -114,7 +117,7 @@ const HEADINGS = {
   unreadable: 'COULD NOT BE READ',
 };
 
-/** Returns what needs the operator, with the next steps. */
+/** Returns the problems that need the operator's attention, with the next steps. */
 async function findProblems(found: ScrubDescription, { data, report }: Options): Promise<readonly string[]> {
   const recover = commandLine({ data }, 'recover');
   const steps: Record<Damage['Kind'], string> = {

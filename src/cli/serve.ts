@@ -1,3 +1,5 @@
+/** `lockholm serve`: starts the server, or a key, HSM or volume host, and prints how to use it. */
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -25,11 +27,11 @@ export interface ServeFlag {
   readonly isObsolete?: true;
 }
 
-/** The caller supplies `start`, which starts the server. Its errors are shown to the user. */
+/** The functions that main.ts supplies to start a server. Their errors are shown to the user. */
 export interface ServeParts {
   readonly flags: readonly ServeFlag[];
   start(flags: Flags): Promise<RunningServer>;
-  /** Unless the settings are those of a server, returns a function that runs the machine to its end. */
+  /** Returns a function that runs the configured host service until it stops, or undefined for a server. */
   findMachine(flags: Flags): (() => Promise<void>) | undefined;
   /** Returns what is wrong with the files that the settings name. */
   check(flags: Flags): Promise<readonly string[]>;
@@ -112,7 +114,7 @@ export function addSettingFlags(command: Command, flags: readonly ServeFlag[]): 
     );
 }
 
-/** Returns the advice that a machine of the operator prints at its start. */
+/** Returns the enrollment hint that an operator's host prints when it starts. */
 export const howToAdmit = (data: string): string =>
   `To enroll this host on a server: lockholm machine code --data ${quoteForShell(data)}`;
 
@@ -155,13 +157,14 @@ const ignoredHooks = (): readonly string[] =>
   );
 
 /**
- * `npm run up` starts the server with a channel, on which it waits for the console's address before it builds
- * that.
+ * Prints the console's address, and sends it to the parent process if there is an IPC channel. `npm run up`
+ * waits for that message before it builds the console.
  */
 async function showConsole(served: ServerSummary): Promise<void> {
   const { consoleUrl } = served;
   if (consoleUrl === undefined) return;
-  // The output of a service or a container is a log, even if it is a terminal.
+  // Print a sign-in link only under `npm run up`. The output of a service or container is a log, even on a
+  // terminal.
   const isWatched = process.send !== undefined && process.stdout.isTTY;
   const link = isWatched ? await signInLink(served).catch(() => undefined) : undefined;
   print(`\nThe console is at ${consoleUrl}`);
@@ -174,9 +177,9 @@ async function showConsole(served: ServerSummary): Promise<void> {
 }
 
 /**
- * Runs `lockholm console`, with the access key that the user can read in the data folder. Rejects if that is
- * missing or refused. It is another process, because this one has the root key and should load no client of
- * the APIs.
+ * Returns a sign-in link from `lockholm console`, using the access key in the data folder. Rejects if that
+ * key is missing or refused. A child process makes the call, because this process holds the root key and
+ * should not load an API client.
  */
 async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
   const env = {
@@ -186,8 +189,8 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
     AWS_CONFIG_FILE: join(data, 'config'),
   };
   const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
-  // A lockholm.yaml in the current folder may be valid only with the server's flags, and the front could
-  // write one into the data folder.
+  // Run in `/`, so that no lockholm.yaml is picked up. One in the current folder may be valid only with the
+  // server's flags, and the API process could write one into the data folder.
   const { stdout } = await promisify(execFile)(process.execPath, hardened(args), { env, cwd: '/' });
   return stdout.trim();
 }
@@ -195,7 +198,7 @@ async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
 const howToUseDev = (endpoint: string): readonly string[] => [
   'With --dev it accepts every access key and checks no signature: never keep real data here. For example:',
   `  export AWS_ENDPOINT_URL=${endpoint} AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test`,
-  // JavaScript reads only the first, and boto3 only the second.
+  // The JavaScript SDK reads only AWS_REGION, and boto3 only AWS_DEFAULT_REGION.
   '  export AWS_REGION=us-east-1 AWS_DEFAULT_REGION=us-east-1',
   '  aws kms create-key',
 ];
@@ -209,8 +212,8 @@ function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly stri
       `To make an access key: lockholm account create-access-key 000000000000 --data ${quoteForShell(data)}`,
     ];
   }
-  // The front writes both files, and an AWS client runs the `credential_process` of either.
-  // That gains it nothing only if it can read the seal anyway.
+  // The API process can write both files, and an AWS client would run a `credential_process` in either. So
+  // recommend the files only if the seal is in the data folder, where that process can read it anyway.
   if (dirname(seal) !== data) {
     return [
       `To use it, enter the access key from ${credentials} here, then for example: aws kms create-key`,

@@ -1,4 +1,6 @@
-/** Stops the commands that need a server's machine with a clear message on Windows. */
+/**
+ * Refuses the commands that need a Linux server, with a clear message. main.ts loads this only on Windows.
+ */
 import type { Command, CommandUnknownOpts } from 'commander';
 import { Failure } from './failure.ts';
 

@@ -1,3 +1,5 @@
+/** `lockholm admin set`: validates changes to settings, and writes them to the configuration file. */
+
 import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Command } from 'commander';
@@ -16,7 +18,7 @@ import { loadSettingsFile, setMachines } from './machine/settings.ts';
 import { print, printNotice } from './output.ts';
 import { asUsageError, DEFAULT_FILE, findSettingsFile } from './settings-file.ts';
 
-/** Registers `admin set`, with which `doctor` can give a command for a finding about a setting. */
+/** Registers `admin set`. `lockholm doctor` suggests this command to fix a setting. */
 export function registerSet(admin: Command): void {
   admin
     .command('set')
@@ -50,7 +52,7 @@ export function registerSet(admin: Command): void {
         ['data', 'hsmFiles', 'seal', 'backup', 'onDemandBackups'].includes(name),
       );
       const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
-      // systemd builds the sandbox at a start, so a reload cannot open a folder.
+      // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
       const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
       print(
         `Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
@@ -62,7 +64,10 @@ export function registerSet(admin: Command): void {
     });
 }
 
-/** One file must not have both forms of a setting. Throws Failure if the list cannot hold a change. */
+/**
+ * Moves the older settings for single hosts into the `machines` list, because a file must not have both
+ * forms. Throws Failure if the list cannot represent a change.
+ */
 function foldIntoMachines(file: DeclarationsFile, settings: Settings, changes: readonly WrittenRow[]): void {
   if (!changes.some(({ key, isFormer }) => isFormer || key === 'machines')) return;
   const folded = file.isNew ? settings : loadSettingsFile(file.path, machinesIn(settings));
@@ -79,7 +84,7 @@ function foldIntoMachines(file: DeclarationsFile, settings: Settings, changes: r
 
 function parseChange(pair: string) {
   const [given = '', ...value] = pair.split('=');
-  // A former name in the file would have no effect beside the present one.
+  // Write a renamed setting under its current name, which would override the former name in the file.
   const renaming = renamings.find(({ former }) => former.key === given);
   const key = renaming?.current.key ?? given;
   const rows = writtenRows.filter(({ takes }) => takes !== undefined);

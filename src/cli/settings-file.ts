@@ -1,3 +1,8 @@
+/**
+ * Finds the configuration file for the server and the CLI. A configuration can name programs to run, so a
+ * file that was not named explicitly is used only if an attacker could not have planted it.
+ */
+
 import { lstatSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
@@ -20,20 +25,22 @@ export function asUsageError<T>(read: () => T): T {
 }
 
 /**
- * The link to the settings that `lockholm init` wrote for this user. XDG Base Directory Specification,
- * "XDG_CONFIG_HOME".
+ * Returns the path of the link to the configuration file that `lockholm init` wrote for this user. See the
+ * XDG Base Directory Specification, "XDG_CONFIG_HOME".
  */
 export const userSettingsLink = (): string =>
   resolve(process.env.XDG_CONFIG_HOME || join(homedir(), '.config'), 'lockholm', DEFAULT_FILE);
 
-/** Returns the places of the settings that `lockholm init` writes. A user may have no home folder. */
+/**
+ * Returns the paths at which `lockholm init` installs a configuration file. A user may have no home folder.
+ */
 export const installedPlaces = (): readonly string[] =>
   process.env.XDG_CONFIG_HOME || process.env.HOME ? [userSettingsLink(), SYSTEM_FILE] : [SYSTEM_FILE];
 
 /**
- * Returns the settings file of the server and of all commands: `--config`, LOCKHOLM_CONFIG, or
- * ./lockholm.yaml. Settings name programs to run. So the last is ignored unless it belongs to this user or to
- * root, and causes a Failure if a server's front could have written it.
+ * Returns the configuration file: `--config`, LOCKHOLM_CONFIG, or ./lockholm.yaml. The last is ignored unless
+ * it belongs to this user or to root.
+ * @throws Failure if a server's API process could have written ./lockholm.yaml.
  */
 export function findSettingsFile(flag: string | undefined, env = process.env): string | undefined {
   const named = flag ?? env.LOCKHOLM_CONFIG;
@@ -47,9 +54,9 @@ export function findSettingsFile(flag: string | undefined, env = process.env): s
 }
 
 /**
- * Whether the current folder is in a server's `data`, `backup` or `on-demand-backups`. The front could
- * remove any mark from those, so this asks the settings that it cannot write: the environment, the files of
- * `lockholm init`, and files in the folders above.
+ * Whether the current folder is inside a server's `data`, `backup` or `on-demand-backups` folder, which the
+ * API process can write. That process could remove a marker file, so the folders are taken from sources that
+ * it cannot write: the environment, the files of `lockholm init`, and configuration files in parent folders.
  */
 function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
   const here = process.cwd();
@@ -70,8 +77,9 @@ function isInFolderOfFront(env: NodeJS.ProcessEnv): boolean {
 }
 
 /**
- * Without `seal` or a key host, the seal is in the data folder, so a planted file gains nothing. Any
- * `machines` counts, because it may name a key host, or the pre-shared key of this one.
+ * Returns the folders in which a planted file would be dangerous. Without `seal` or a key host there are
+ * none, because the API process can already read the seal in the data folder. Any `machines` setting counts,
+ * because it may name a key host, or this machine's pre-shared key.
  */
 function frontFolders(base: string, settings: Readonly<Record<string, unknown>>): readonly string[] {
   if (!settings.seal && !settings['key-host'] && !settings.machines) return [];
@@ -81,12 +89,15 @@ function frontFolders(base: string, settings: Readonly<Record<string, unknown>>)
   );
 }
 
-/** The file need not be valid alone, because a server may add flags. */
+/**
+ * Like `frontFolders`, for a file. The file is not validated, because a server may complete it with flags.
+ */
 function frontFoldersOfFile(file: string): readonly string[] {
   try {
     return frontFolders(dirname(file), parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) ?? {});
   } catch (error) {
-    // The sandbox lets the front change the mode of its user's files, so this one may name any folder.
+    // The API process can change the mode of its user's files, and may have hidden this one. Assume the
+    // worst.
     const isDenied = (error as NodeJS.ErrnoException).code === 'EACCES';
     return isDenied && statSync(file).uid === process.getuid?.() ? ['/'] : [];
   }
@@ -100,7 +111,9 @@ function realPathOf(path: string): string {
   }
 }
 
-/** Whether `ours` is the settings file that a server has reported. `servers` is empty if it reads none. */
+/**
+ * Whether `ours` is the configuration file that a server has reported. `servers` is empty if it reads none.
+ */
 export const isSameFile = async (ours: string, servers: string): Promise<boolean> =>
   servers !== '' && (await realpath(ours)) === (await realpath(servers).catch(() => servers));
 

@@ -1,3 +1,5 @@
+/** `lockholm status`: shows the state of a running server and its problems, with advice for each. */
+
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { DAY_MS } from '../base/clock.ts';
@@ -68,7 +70,7 @@ function showStatus(status: Status, { json, check, data }: Options): void {
     throw new Failure(`The server needs attention: ${status.Problems.map(({ Kind }) => Kind).join(', ')}.`);
 }
 
-/** Prints the one problem that a server can report without its database or its key host. */
+/** Prints the outage of the database or the key host, which is all that the server can report during one. */
 function showOutage(
   Kind: 'DatabaseUnavailable' | 'KeyHostUnavailable',
   Detail: string,
@@ -88,7 +90,7 @@ const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
     cause,
   );
 
-/** The settings that a client profile needs, apart from keys. */
+/** Returns the endpoint, Region and CA file that a client profile needs for the server on `data`. */
 export async function clientDefaults(data: string): Promise<Pick<NewKey, 'endpoint' | 'region' | 'caFile'>> {
   const { Endpoint, ClientRegion, Certificates } = await callOperator(data, 'GetStatus', {});
   const hasLocalCa = Certificates.some(({ Use }) => Use === 'local-ca');
@@ -152,7 +154,10 @@ function databaseText({ Database }: Status): readonly string[] {
   return [Url, `${readableSize(Space.FreeBytes)} free of ${readableSize(Space.Bytes)}`];
 }
 
-/** Only the custody report knows whether keys, buckets and volumes remain. */
+/**
+ * Summarizes a reported theft. Only the custody report can list the keys, buckets and volumes that are still
+ * exposed.
+ */
 function theftText({ Theft }: Status, data: string): readonly string[] {
   if (Theft === undefined) return [];
   const { Reported, UnsecuredAccounts: count } = Theft;

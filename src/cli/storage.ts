@@ -3,6 +3,7 @@ import { registerErase } from './storage/erase.ts';
 import { registerLimit } from './storage/limit.ts';
 import { registerUsage } from './storage/usage.ts';
 
+/** Registers `lockholm admin storage` and its subcommands. */
 export function registerStorage(program: Command): void {
   const storage = program
     .command('storage')

@@ -1,4 +1,4 @@
-/** Gets the session of a role from the server's STS. */
+/** A small STS client, with which CLI commands assume a role on a Lockholm server. */
 import aws4 from 'aws4';
 import { areWellFormed } from '../base/aws/credentials.ts';
 import type { Session } from '../base/aws/profiles/session.ts';
@@ -17,7 +17,7 @@ export interface StsServer {
   readonly ca: string | undefined;
 }
 
-/** A server was unreachable or had a fault of its own, so a later attempt may succeed. */
+/** The server was unreachable or had an internal error, so a later attempt may succeed. */
 export class Unavailable extends Failure {}
 
 /** STS has refused the call. */

@@ -1,6 +1,6 @@
 /**
- * Shared parts of the commands that perform a whole task through the public APIs
- * (docs/internals/decisions/task-commands.md).
+ * Helpers for task commands, such as `key create`, which combine several public API calls into one task:
+ * locking, polling, paging and printing the result. See docs/internals/decisions/task-commands.md.
  */
 
 import { hash } from 'node:crypto';
@@ -56,7 +56,10 @@ export const abandonTask = (api: ApiClient, subject: string): Promise<void> =>
 const POLL_MS = 200;
 const WAIT_MS = 120_000;
 
-/** Polls until `pending` returns undefined. Otherwise it returns what is missing, which a timeout reports. */
+/**
+ * Polls `read` until `pending` returns undefined, and returns the last value. Until then, `pending` returns a
+ * description of what is missing. Rejects with that description after two minutes.
+ */
 export async function poll<T>(read: () => Promise<T>, pending: (found: T) => string | undefined): Promise<T> {
   for (const deadline = performance.now() + WAIT_MS; ; await delay(POLL_MS)) {
     const found = await read();
@@ -93,13 +96,13 @@ export interface TaskResult {
   /** Printed with `--json`. */
   readonly data: object;
   readonly text: string;
-  /** The subject of the custody answer. */
+  /** The resource for which the custody summary (who can read it) is printed. */
   readonly subject: string;
 }
 
 /**
- * Prints the result, and one line about its custody. The task is done, so a failure to get the answer is only
- * reported.
+ * Prints a task's result, and one line about who can read the resource. The task is done, so a failure to get
+ * that line is only a notice.
  */
 export async function finishTask(options: TaskOptions, result: TaskResult): Promise<void> {
   if (options.json) printJson(result.data);
@@ -111,12 +114,14 @@ export async function finishTask(options: TaskOptions, result: TaskResult): Prom
   }
 }
 
-/** With an endpoint, the report is requested as the tenant, from the server that the task has called. */
+/**
+ * Prints the custody summary. Setting the endpoint requests it as the tenant, from the server that the task
+ * used.
+ */
 async function printCustody(options: TaskOptions, subject: string): Promise<void> {
   const endpointUrl = (await loadProfile(options)).endpoint.origin;
   const asTenant = { ...options, endpointUrl };
-  // Without a profile, the printed command would ask the server of the data folder, which a tenant does not
-  // have.
+  // Without a profile, the suggested command would use the data folder, which a tenant does not have.
   const isComplete = options.profile !== undefined || existsSync(options.data);
   // AWS_PROFILE may have been set for this command alone. An access key in the environment overrides it.
   const { env } = process;

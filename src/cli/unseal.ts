@@ -1,3 +1,8 @@
+/**
+ * `lockholm seal unseal`: submits a share holder's Shamir share to the server, after decrypting it with the
+ * holder's age key if necessary.
+ */
+
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { decryptWithIdentities } from '../base/crypto/age.ts';
@@ -34,7 +39,8 @@ export function registerUnseal(program: Command): void {
     await requireTrustedSocket(data);
     let state = before;
     for (const Share of await findShares(identity, before)) {
-      // The server chooses what the key decrypts, and the key may open other secrets too.
+      // Send only what looks like a share. The server chose the ciphertext, and the key may decrypt other
+      // secrets.
       if (!SHARE_LINE.test(Share.trim())) throw new Failure(NOT_A_SHARE);
       state = await callOperator(data, 'Unseal', { Share });
       if (before.Sealed && !state.Sealed) break;
@@ -46,9 +52,9 @@ export function registerUnseal(program: Command): void {
 }
 
 /**
- * Staff can read the encrypted shares, and could collect the decrypted ones with a socket of their own. The
- * server's socket admits only its own user and root, and the staff's socket belongs to root, so no other
- * owner is needed.
+ * Throws a Failure if another user could have replaced the server's socket. Staff can read the encrypted
+ * shares, and could collect the decrypted ones through a socket of their own. Legitimate sockets belong to
+ * root or to the server's user.
  */
 async function requireTrustedSocket(data: string): Promise<void> {
   const socket = await findOperatorSocket(data);

@@ -1,3 +1,8 @@
+/**
+ * `lockholm admin upgrade`: upgrades the schema of a high-availability cluster's PostgreSQL database to this
+ * release.
+ */
+
 import type { Command } from 'commander';
 import { connectToStore } from '../server/platform/database/postgres/connect.ts';
 import { addStoreOptions, type StoreSettings } from './database.ts';

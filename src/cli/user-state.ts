@@ -1,4 +1,4 @@
-/** The files that commands keep for their user between runs. */
+/** Stores the files that commands keep for their user between runs, by default in ~/.local/state/lockholm. */
 import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
@@ -6,7 +6,7 @@ import { readFileIfExists, replaceFileDurably, syncFolder } from '../base/files/
 import { retry } from '../base/scheduling/retry.ts';
 import { Failure } from './failure.ts';
 
-/** XDG Base Directory Specification, "XDG_STATE_HOME". */
+/** Returns a path in the user's state folder. See the XDG Base Directory Specification, "XDG_STATE_HOME". */
 export const statePath = (...names: readonly string[]): string =>
   resolve(process.env.XDG_STATE_HOME || join(homedir(), '.local', 'state'), 'lockholm', ...names);
 

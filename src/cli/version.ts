@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
 import { lockholmVersion } from '../base/files/version.ts';
 
-/** Commander prints the version as soon as it reads the flag, so `--json` is looked up in `args` here. */
+/**
+ * Adds `--version`. Commander prints the version as soon as it reads the flag, so `--json` is taken from
+ * `args`.
+ */
 export function addVersionFlag(program: Command, args: readonly string[]): Command {
   const versions = { lockholm: lockholmVersion(), node: process.versions.node };
   const text = args.includes('--json')

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { registerConnect } from './volume/connect.ts';
 import { registerRevoke } from './volume/revoke.ts';
 
+/** Registers `lockholm volume` and its client subcommands. main.ts adds `volume host`. */
 export function registerVolume(program: Command): void {
   const volume = program
     .command('volume')

@@ -1,3 +1,7 @@
+/**
+ * `lockholm admin wait`: waits until a server is ready, by polling its health check or its operator socket.
+ */
+
 import { existsSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
 import { type Command, Option } from 'commander';
@@ -64,7 +68,8 @@ export function registerWait(program: Command, settingsFor: (flags: Flags) => Li
 }
 
 /**
- * Returns the server's URL. It is looked up for each attempt, because a starting server has yet to write it.
+ * Polls until the server is ready, and returns its URL. The URL is looked up for each attempt, because a
+ * starting server may not have written it yet.
  */
 async function untilReady(options: Options, configured: string, namesServer: boolean): Promise<string> {
   const { env } = process;
@@ -74,7 +79,8 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   if (given && !URL.canParse(given)) throw new Failure(`${given} is not a URL.`, EXIT_USAGE);
   // The user's default profile may be that of another service.
   const hasProfile = Boolean(options.profile || hasProfileVariable(env) || env.AWS_CONFIG_FILE);
-  // A restored folder has no `config`, and the settings and the environment still point at the old server.
+  // Use the socket if a folder was named. A restored folder has no `config` file, and the configuration and
+  // the environment still point at the old server.
   const usesSocket = namesServer && !options.endpointUrl && !options.profile;
   const hasOwnConfig = resolvePath(env.AWS_CONFIG_FILE ?? '') === resolvePath(options.data, 'config');
   const isForFolder = !given && (!hasProfile || hasOwnConfig);
@@ -82,7 +88,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   let trusted: CaFile | undefined;
   const deadline = performance.now() + seconds * 1000;
   const attempt = async () => {
-    // A held server's port is closed, so only its socket shows the hold.
+    // In recovery mode the server's port is closed, so only its socket reports that state.
     if (usesSocket || (isForFolder && (await reportsHold(options.data))))
       return await requireReady(options.data, deadline - performance.now());
     const { url, ca, caFile } = await findServer(
@@ -100,7 +106,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
     await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
     return endpoint;
   };
-  // The deadline usually cuts the last attempt short, and then the one before it has the reason.
+  // The deadline usually cuts the last attempt short, so report the error of the attempt before it.
   let earlier: unknown;
   const attemptWithReason = () =>
     attempt().catch((error: unknown) => {
@@ -110,7 +116,8 @@ async function untilReady(options: Options, configured: string, namesServer: boo
     });
   try {
     return await retry(attemptWithReason, {
-      // Only a person ends the hold of a single server. That of nodes may end when their repository returns.
+      // A single server leaves recovery mode only through the operator, so stop waiting. Nodes of a
+      // high-availability cluster may leave it once their backup repository is reachable.
       isTransient: (error) =>
         !(error instanceof OperatorFailure && error.hold?.isNode === false) &&
         performance.now() + POLL_MS <= deadline,
@@ -119,7 +126,7 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   } catch (error) {
     if (error instanceof OperatorFailure && error.hold) throw error;
     const hint = usesSocket ? '' : await sealedHint(options.data);
-    // A call that waits for the database looks like a server that hangs.
+    // Ask the health check for the reason, because a call that waits for the database only times out.
     const reason =
       (usesSocket && (await unreadyReason(options.data))) ||
       untrustedAdvice(error, trusted) ||

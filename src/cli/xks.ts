@@ -5,6 +5,7 @@ import { registerDelete } from './xks/delete.ts';
 import { registerKeys } from './xks/keys.ts';
 import { registerList } from './xks/list.ts';
 
+/** Registers `lockholm xks` and its subcommands. */
 export function registerXks(program: Command): void {
   const xks = program
     .command('xks')

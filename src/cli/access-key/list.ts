@@ -3,6 +3,7 @@ import { callOperator } from '../operator-client.ts';
 import { printJson, printTable } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
+/** Registers `lockholm account access-key list`. */
 export function registerList(accessKey: Command): void {
   const command = accessKey
     .command('list')

@@ -3,6 +3,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
+/** Registers `lockholm account access-key rename`. */
 export function registerRename(accessKey: Command): void {
   const command = accessKey
     .command('rename')

@@ -1,3 +1,5 @@
+/** `lockholm account access-key activate` and `deactivate`: change the status of an access key. */
+
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { callOperator } from '../operator-client.ts';

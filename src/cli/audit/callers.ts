@@ -1,4 +1,4 @@
-/** Selects events by the caller that `--who` names. */
+/** Selects audit log events by the caller that `--who` names. */
 
 import { asWord } from '../../base/text/printable.ts';
 import { isPerson, parsePerson } from '../../server/custody/subjects/person-name.ts';
@@ -13,12 +13,12 @@ import { readJournal } from './journal.ts';
 
 type EventCaller = Pick<EventSummary, 'PersonSubject'>;
 
-/** Whether `who` is the name of a person who signs in, because it names no account, user or role. */
+/** Whether `who` is the name of a single sign-on user, and not an account, an IAM user or a role. */
 export const isPersonName = (who: string): boolean => parsePerson(who) === undefined;
 
 /**
- * Returns a test for the events of `who` in the journal of the folder `data`. The name of a session is not
- * evidence, so a person is found only by the member that the server sets.
+ * Returns a predicate for the events of `who` in the audit log of the data folder. Callers choose their
+ * session names, so a single sign-on user is matched only by the identity field that the server sets.
  */
 export async function callerMatcher(data: string, who: string): Promise<(event: ParsedEvent) => boolean> {
   const principal = parsePerson(who);
@@ -28,8 +28,8 @@ export async function callerMatcher(data: string, who: string): Promise<(event: 
 }
 
 /**
- * Returns the ids of the people who have or had a name. If the server is stopped or sealed, it reads the
- * whole journal instead, because a rename can be of any age.
+ * Returns the ids of the single sign-on users who have or had a name. If the server is stopped or sealed,
+ * reads the whole audit log instead, because a rename can be of any age.
  */
 async function findPeople(data: string, name: string): Promise<ReadonlySet<string>> {
   try {
@@ -45,7 +45,10 @@ async function findPeople(data: string, name: string): Promise<ReadonlySet<strin
   return ids;
 }
 
-/** Returns a function that takes each event that matched `who`, and warns if they are of several people. */
+/**
+ * Returns a function to call with each event that matched `who`. It warns if the events belong to different
+ * people.
+ */
 export function watchSubjects(who: string | undefined): (event: EventCaller) => void {
   if (who === undefined || !isPersonName(who)) return () => {};
   const subjects = new Set<string>();

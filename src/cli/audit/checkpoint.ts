@@ -1,3 +1,8 @@
+/**
+ * `lockholm audit checkpoint`: has the server sign a checkpoint (the audit log's size and Merkle root), and
+ * shows which witnesses have cosigned it.
+ */
+
 import type { Command } from 'commander';
 import type { CheckpointFacts } from '../../server/log-tree/operations/tree.ts';
 import { witnessName } from '../../server/platform/audit/log-tree.ts';
@@ -23,7 +28,7 @@ export function registerCheckpoint(audit: Command): void {
   });
 }
 
-/** `entries` is the size of the journal. */
+/** Formats a checkpoint and its witnesses. `entries` is the current size of the audit log. */
 export const checkpointLines = (
   { Size, Root, Signed, Witnesses, Doubt }: CheckpointFacts,
   entries = Size,

@@ -1,8 +1,9 @@
 /**
- * Runs `lockholm audit verify` again in the kernel's sandbox: docs/internals/distrusting-the-front.md.
+ * `lockholm audit verify --confined`: reruns the verification in a child process inside the kernel's sandbox.
  *
- * The front writes the database and the journal. The weekly check parses them unattended, and as the user
- * that owns the seal. Without the sandbox, a flaw in SQLite would let the front out of its own.
+ * The sandboxed API process writes the database and the audit log. The weekly verification parses them
+ * unattended, as the user that owns the seal. Without its own sandbox, a flaw in SQLite would let a
+ * compromised API process escape. See docs/internals/distrusting-the-front.md.
  */
 import { once } from 'node:events';
 import { dirname } from 'node:path';
@@ -16,7 +17,10 @@ import type { ServerOptions } from '../program.ts';
 import { asUsageError, findSettingsFile } from '../settings-file.ts';
 import { createPrivateFolder } from '../user-state.ts';
 
-/** Resolves with the exit code. The command reaches only the data folder and the folder of `state`. */
+/**
+ * Runs the verification, and resolves to its exit code. It can reach only the data folder and the folder of
+ * `state`.
+ */
 export async function verifyConfined({ data, config }: ServerOptions, state: string): Promise<number> {
   const flags = { data, config: findSettingsFile(config) };
   const settings = asUsageError(() => loadSettings({ flags, env: process.env, cwd: process.cwd() }));
@@ -28,7 +32,7 @@ export async function verifyConfined({ data, config }: ServerOptions, state: str
   }));
   const plan = isSandboxed(settings) ? volumeHostPlan(frontPlan(settings, flags.config, more)) : undefined;
   const given = process.argv.slice(2).filter((word) => word !== '--confined');
-  // The sandbox may hide the settings, of which the command needs only the data folder.
+  // The sandbox may hide the configuration file, and the command needs only the data folder from it.
   const argv = [programFile('main'), ...given, '--config', '/dev/null', '--data', data, '--state', state];
   const child = spawnConfined(plan, { flags: process.execArgv, argv, env: process.env, stdout: 'inherit' });
   const [code] = await once(child, 'exit');

@@ -1,6 +1,6 @@
 /**
- * `audit tail --cursor`: a file that records the last entry that was printed
- * (docs/internals/formats/journal.md, "Cursors").
+ * `lockholm audit tail --cursor`: prints the audit log from a saved position. A cursor file records the last
+ * entry that was printed. See docs/internals/formats/journal.md, "Cursors".
  */
 
 import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
@@ -90,7 +90,7 @@ async function findStart(data: string, path: string): Promise<ReadOptions> {
     if (entry.id === id || entry.index > from) return { from: from + 1 };
     break;
   }
-  // After a restore or a power cut, indexes are used again. The events that took them are later than the
+  // A restore or a power failure has reused the index. Resume by time: the new events are later than the
   // cursor's.
   printNotice(`lockholm: the audit log no longer has the event of ${path}, so earlier events are repeated.`);
   return { since: Number(time) };

@@ -1,3 +1,8 @@
+/**
+ * `lockholm audit export`: saves a tenant's audit log with its checkpoint and proofs, for offline
+ * verification.
+ */
+
 import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -39,7 +44,10 @@ export function registerExport(audit: Command): void {
   });
 }
 
-/** It does not verify, so that a tenant can keep the evidence of a failed check. Returns the file's size. */
+/**
+ * Writes the export, and returns its size in bytes. Nothing is verified, so that a tenant can keep the
+ * evidence of a failed verification.
+ */
 async function exportLog(file: string, options: Options): Promise<number> {
   // An earlier export may be the only copy of entries that the server has since lost.
   if (existsSync(file)) throw new Failure(`${file} exists. Name a new file.`);

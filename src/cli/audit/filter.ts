@@ -1,4 +1,4 @@
-/** Which events a command shows. */
+/** Builds the filter that selects audit log events from options such as `--key`, `--who` and `--since`. */
 
 import { DAY_MS, parseIsoDate } from '../../base/clock.ts';
 import { accountInArn, parseKeyId } from '../../base/ids.ts';
@@ -28,8 +28,8 @@ export interface Filter {
   readonly since: number | undefined;
   readonly matches: (entry: JournalEntry) => boolean;
   /**
-   * Call this if nothing matched. Rejects with a Failure if the key, account or event name is nowhere in the
-   * journal.
+   * Call this if nothing matched. Rejects with a Failure if the key, account or event name is not in the log
+   * at all.
    */
   readonly requireKnown: () => Promise<void>;
 }
@@ -47,7 +47,7 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
     const envelope = parseEnvelope(entry);
     // A cross-account call has two events. Unless an account is selected, show only the caller's.
     if (account === undefined && isOwnerCopy(envelope)) return false;
-    // This comes first, because an entry that is not shown can still change which key an alias names.
+    // Check the key first, because the matcher tracks alias changes, even in entries that are not shown.
     if (keys !== undefined && !keys.matches(entry, arnsOf(envelope, bodyOf(envelope, entry)))) return false;
     const time = Date.parse(envelope.time);
     if (since !== undefined && time < since) return false;

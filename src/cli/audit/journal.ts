@@ -1,6 +1,6 @@
 /**
- * Reads the journal of a data folder from its files, or through the running node if the journal is in
- * PostgreSQL.
+ * Reads the audit log for the operator's commands. The log's storage layer, the journal, is read from its
+ * files in the data folder, or through the running node if it is in PostgreSQL.
  */
 
 import { journalPath, journalTokenPath } from '../../base/files/data-files.ts';
@@ -47,7 +47,7 @@ async function openJournal(data: string): Promise<JournalSource> {
   if (ask !== undefined) return throughNode(ask);
   await refuseOldFolder(data);
   const folder = journalPath(data);
-  // If the folder cannot be read, the reader of the blocks reports that.
+  // Ignore errors here, because `JournalFiles.open` reports an unreadable folder.
   const restored = await findRestoredLog(folder).catch(() => undefined);
   return restored ? inRestored(folder, restored.first) : inBlocks(await JournalFiles.open(folder));
 }
@@ -72,8 +72,8 @@ const inBlocks = (files: JournalFiles): JournalSource => ({
 });
 
 /**
- * No server has started on this folder since its restore. Its size is not known, so it is read at
- * once.
+ * Reads the log of a restored folder on which no server has started yet. Its size is unknown, so it is read
+ * whole.
  */
 const inRestored = (folder: string, first: number): JournalSource => ({
   extent: async () => ({ first, size: first + 1 }),
@@ -123,8 +123,8 @@ export async function lastEntries(
 }
 
 /**
- * Reads up to the size that the journal has at first, because each call adds an event. Returns the next
- * index.
+ * Yields entries up to the journal's initial size, and returns the next index. The limit is needed because
+ * each call adds an event.
  */
 async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<JournalEntry, number> {
   let page = await ask(query);
@@ -136,9 +136,12 @@ async function* readPages(ask: AskNode, query: JournalQuery): AsyncGenerator<Jou
   }
 }
 
-/** Returns undefined unless the journal is in PostgreSQL. */
+/**
+ * Returns a function that reads the journal through the running node, or undefined unless it is in
+ * PostgreSQL.
+ */
 export async function findNode(data: string): Promise<AskNode | undefined> {
-  // If the folder cannot be read, the reader of the files reports that.
+  // Ignore errors here, because the reader of the journal's files reports an unreadable folder.
   const Token = await readFileIfExists(journalTokenPath(data)).catch(() => undefined);
   if (Token === undefined) return undefined;
   return (query, signal) => callOperator(data, 'ReadJournal', { ...query, Token }, undefined, signal);

@@ -1,4 +1,7 @@
-/** Formats an event as one line: time, account, operation, result, resources, caller, address and id. */
+/**
+ * Formats an audit log event as one line: time, account, operation, result, resources, caller, address and
+ * id.
+ */
 
 import { personLabel } from '../../base/aws/person-label.ts';
 import { addressInWords } from '../../base/aws/source-address.ts';
@@ -28,7 +31,7 @@ export const originLabel = (
     ? operatorLabel(event)
     : `${personLabel(event.PersonVia)} ${asWord(event.Person)}`;
 
-/** Describes how a caller's credentials go back to the operator. */
+/** Labels credentials that the operator created, or that derive from such an access key. */
 function operatorLabel({
   AccessKeyId,
   OperatorCredential: origin,
@@ -37,10 +40,7 @@ function operatorLabel({
   return origin === AccessKeyId ? `operator-created ${origin}` : `via ${origin}`;
 }
 
-/**
- * Omits the account and Region, which the line already shows. A different Region, as of a related key, is
- * kept.
- */
+/** Shortens an ARN by omitting the account and the Region `home`, which the line already shows. */
 function shortArn(arn: string, home: string): string {
   const [, , , region, , ...resource] = arn.split(':');
   if (resource.length === 0) return arn;

@@ -1,7 +1,9 @@
 /**
- * Resolves a name to events. An alias matches all events of its current key, and those of an earlier key
- * while it pointed to that key. The alias's history comes from the journal. A running server is also asked
- * for the current key, because the alias may be older than the journal's retention.
+ * Matches audit log events by the name of a key, alias, bucket or object.
+ *
+ * An alias matches all events of its current key, and those of an earlier key while the alias pointed to it.
+ * The alias's history comes from the log. A running server is also queried for the current key, because the
+ * alias may be older than the log's retention period.
  */
 
 import { parseKeyId } from '../../base/ids.ts';
@@ -72,7 +74,7 @@ const anyArn = (isWanted: (arn: string) => boolean): NamedKeys => ({
 const isNamed = (arn: string, name: string): boolean =>
   !arn.startsWith('arn:aws:s3:') && (arn === name || arn.endsWith(`:${name}`) || arn.endsWith(`/${name}`));
 
-/** An alias pointed to a key between two entries of the journal, inclusive. */
+/** The range of log entries, inclusive, during which an alias pointed to a key. */
 interface Span {
   readonly alias: string;
   readonly key: string;
@@ -84,6 +86,7 @@ interface Span {
 const OPEN = Number.POSITIVE_INFINITY;
 const CHANGES = ['CreateAlias', 'UpdateAlias', 'DeleteAlias'];
 
+/** Tracks which keys an alias has pointed to, and matches the events of those keys. */
 class AliasHistory implements NamedKeys {
   readonly #name: string;
   readonly #spans: Span[] = [];

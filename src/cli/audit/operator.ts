@@ -1,3 +1,8 @@
+/**
+ * `lockholm audit operator`: shows a tenant the server's multi-party approval rules, and the operator actions
+ * and legal orders that concern the tenant's account.
+ */
+
 import type { Command } from 'commander';
 import * as model from '../../base/aws/shapes/lockholm.ts';
 import { rulesInWords } from '../../server/operator/custodians/words.ts';

@@ -1,3 +1,8 @@
+/**
+ * `lockholm audit repair`: rewrites damaged segment files of the audit log while the server is stopped.
+ * Intact entries are kept, lost entries are replaced with placeholders, and the damaged originals are saved.
+ */
+
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -71,9 +76,12 @@ export function registerRepair(audit: Command): void {
 const readSegment = async (folder: string, first: number): Promise<Buffer> =>
   (await readFile(blocksPath(folder, first)).catch(ignoreMissing)) ?? Buffer.alloc(0);
 
-/** Rejects with Failure if there is none. A missing file counts as the end of the segment before it. */
+/**
+ * Returns the damaged segments, or rejects with Failure if there are none. A segment whose files are all
+ * missing counts as the end of the previous segment.
+ */
 async function findDamaged(folder: string, head: Head, files: readonly string[]): Promise<readonly Span[]> {
-  // The index of a segment may have outlived its blocks.
+  // A segment's index file may still exist although its blocks file is missing.
   const names = (await readdir(folder)).map((name) => name.replace(/\.index$/, '.blocks'));
   const firsts = [...new Set([head.first, ...segmentsIn(names), head.segment])].filter(
     (first) => first >= head.first && first <= head.segment,
@@ -92,7 +100,7 @@ async function findDamaged(folder: string, head: Head, files: readonly string[])
   throw new Failure('No damage was found in a segment.');
 }
 
-/** The segment is replaced in one step, after its original has been kept in the folder `originals`. */
+/** Repairs one segment. The original is saved in the folder `originals`, and then replaced atomically. */
 async function repair(span: Span, head: Head, originals: string, options: Options) {
   const { data } = options;
   const folder = journalPath(data);
@@ -121,7 +129,8 @@ async function requireLossAllowed({ first, end }: Span, lost: number, head: Head
     );
   if (!yes) throw new Failure(`${problem} ${advice} Otherwise add --yes.`, EXIT_USAGE);
   using log = await openStoredLog(data);
-  // The tree would take the placeholders for the real entries, and no check would show the loss.
+  // If the Merkle tree does not cover the entries yet, it would include the placeholders as real entries, and
+  // no verification would show the loss.
   if (log.record === undefined || first < log.record.first || end > log.record.size)
     throw new Failure(
       'The log’s tree does not cover the damaged entries yet, so they cannot be replaced. Let the server run ' +

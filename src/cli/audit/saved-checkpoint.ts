@@ -1,6 +1,6 @@
 /**
- * The checkpoint that `audit verify` saved last time: docs/internals/formats/log-tree.md, "Saved
- * checkpoints".
+ * Loads and saves the audit log checkpoint from the last `lockholm audit verify`. The next run checks that
+ * the log extends it. See docs/internals/formats/log-tree.md, "Saved checkpoints".
  */
 import { resolve } from 'node:path';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
@@ -10,7 +10,10 @@ import { parseVerifierKey, type VerifierKey } from '../../base/tlog/note.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import { writePrivateFile } from '../user-state.ts';
 
-/** The log contradicts a checkpoint, or lacks a signature. Status 1 means that it could not be checked. */
+/**
+ * The exit code if the log contradicts a checkpoint or lacks a signature. Code 1 means that it could not be
+ * checked.
+ */
 export const EXIT_LOG_WRONG = 3;
 
 export interface SavedCheckpoint extends Checkpoint {

@@ -1,3 +1,5 @@
+/** `lockholm audit show`: prints the audit log events with a given event id or request id. */
+
 import type { Command } from 'commander';
 import { printableJson } from '../../base/text/printable.ts';
 import { toCloudTrail } from '../../server/platform/audit/cloudtrail.ts';

@@ -1,4 +1,7 @@
-/** Reads the tree from the database of a data folder, or through the running node if it is in PostgreSQL. */
+/**
+ * Opens the audit log's entries and Merkle tree for `lockholm audit verify`. The tree is read from the
+ * database in the data folder, or through the running node if the database is PostgreSQL.
+ */
 import { existsSync } from 'node:fs';
 import { storePath } from '../../base/files/data-files.ts';
 import { readTile } from '../../server/log-tree/tree/bundle.ts';
@@ -11,7 +14,7 @@ import { Failure } from '../failure.ts';
 import { callOperator } from '../operator-client.ts';
 import { findNode, firstRetained, readJournal } from './journal.ts';
 
-/** Nothing in it is verified. */
+/** The log as it is stored. Nothing in it has been verified. */
 export interface OpenedLog extends StoredLog, Disposable {
   readonly record: TreeRecord | undefined;
   /** The custodians' current rules, as JSON. */
@@ -52,7 +55,10 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
   };
 }
 
-/** Each call adds an entry to the journal, so it fetches a page of tiles. */
+/**
+ * Returns a reader of the tree's tiles. It fetches a page of tiles at a time, because each call adds a log
+ * entry.
+ */
 function tilesOfNode(data: string, Prefix = ''): StoredLog['readTile'] {
   const pages = new Map<number, Readonly<Record<string, string>>>();
   return async (Level, Index) => {

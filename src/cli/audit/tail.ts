@@ -1,3 +1,8 @@
+/**
+ * `lockholm audit tail`: prints and follows the audit log. The operator reads it from the data folder, and a
+ * tenant reads one account's log through the API.
+ */
+
 import { once } from 'node:events';
 import { fdatasyncSync, fstatSync } from 'node:fs';
 import { type Command, Option } from 'commander';
@@ -95,13 +100,13 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
       const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
       return readFromCursor({ data, path, follow, interrupt, handle, flush: () => flush(out) });
     }
-    // Each change has such an entry beside its own, so it is shown only on request, or to a cursor.
+    // Every change also logs an entry about the rows that it changed. Hide those unless `--event` is given.
     const isShown = (entry: JournalEntry) =>
       filter.matches(entry) && (options.event !== undefined || !isRowsChanged(entry));
     let from = 0;
     if (limit !== undefined) {
       const { entries, next } = await lastEntries(data, isShown, limit);
-      // Events that have no index yet are printed when following reaches them.
+      // With `--follow`, events that have no index yet are printed later, by the loop below.
       for (const entry of entries) if (!options.follow || entry.index < next) await print(entry);
       from = next;
     }

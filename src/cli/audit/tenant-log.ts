@@ -1,4 +1,4 @@
-/** Reads an account's log over the wire, with the credentials of a tenant. */
+/** Reads one account's audit log through the public API, with a tenant's credentials. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -19,13 +19,15 @@ const POLL_MS = 2000;
 
 type Search = Pick<model.ListEventsRequest, 'Filter' | 'StartTime' | 'EndTime'>;
 
-/** Methods reject with a Failure if the server refuses a call or is unreachable. */
+/**
+ * A filtered view of the log. Methods reject with a Failure if the server refuses a call or is unreachable.
+ */
 export class TenantLog {
   readonly #client: ApiClient;
   readonly #search: Search;
   readonly #accessKeyId: string;
   readonly #who: string | undefined;
-  /** Continues after the newest event that has been read. */
+  /** The token that continues after the newest event read so far. */
   #position: string | undefined;
 
   private constructor(client: ApiClient, search: Search, accessKeyId: string, who: string | undefined) {
@@ -87,7 +89,7 @@ export class TenantLog {
     } while (await sleep(POLL_MS, true, { signal: interrupt }).catch(() => false));
   }
 
-  /** Yields counts by caller. One caller can have several, which add up. */
+  /** Yields event counts by caller. A caller can have several counts, which must be added up. */
   async *countByCaller(): AsyncGenerator<model.EventCount> {
     let input: model.CountEventsRequest = { ...this.#search, ByCaller: true };
     for (;;) {
@@ -138,7 +140,7 @@ async function resourceOf(client: ApiClient, given: string): Promise<string> {
   throw new Failure(`There is no ${isAlias ? '' : 'bucket or '}alias ${name} in ${client.region}${hint}.`);
 }
 
-/** DescribeKey would add an event to those of the key. */
+/** Lists the aliases. DescribeKey is avoided, because it would add an event to the key's own log. */
 async function* listAliases(client: ApiClient): AsyncGenerator<kms.AliasListEntry> {
   let input: kms.ListAliasesRequest = { Limit: 100 };
   for (;;) {

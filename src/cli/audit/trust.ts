@@ -1,4 +1,7 @@
-/** The keys that a user trusts when verifying a log or a report. */
+/**
+ * The options `--key` and `--witness`, which name the public keys to trust when an audit log or a signed
+ * custody report is verified.
+ */
 
 import { TlogError } from '../../base/tlog/error.ts';
 import type { Trust } from '../../verify/log/trust.ts';

@@ -1,3 +1,9 @@
+/**
+ * `lockholm audit verify`: checks that the audit log matches its signed checkpoint, and extends the
+ * checkpoint that the previous run saved. This file has the operator's check of the whole log. A tenant's
+ * check is in tenant/verify.ts.
+ */
+
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -54,7 +60,10 @@ export function registerVerify(audit: Command): void {
   });
 }
 
-/** The file is not named after the log, because a changed database could then pose as a new one. */
+/**
+ * Returns the path of the saved checkpoint. It is named after the data folder and not after the log, because
+ * a modified database could otherwise pose as a new log.
+ */
 const stateOf = ({ state, data }: VerifyOptions): string =>
   state ?? statePath('checkpoints', hash('sha256', resolve(data)).slice(0, 16));
 
@@ -96,7 +105,7 @@ async function verifyLog(
   saved: SavedCheckpoint | undefined,
   witnesses: readonly VerifierKey[],
 ) {
-  // The database is read after these, so a concurrent extension cannot make it look older.
+  // Read the recorded tree heads before the database, so that a concurrent write cannot look like a rollback.
   const heads = new HistoryFile(data).content.signed;
   using log = await openStoredLog(data);
   const { first = 0, checkpoint: signed } = log.record ?? {};

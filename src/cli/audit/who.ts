@@ -1,3 +1,5 @@
+/** `lockholm audit who`: summarizes from the audit log who used a key, bucket or object. */
+
 import type { Command } from 'commander';
 import type { EventCount, PersonVia } from '../../base/aws/shapes/lockholm.ts';
 import { addressInWords } from '../../base/aws/source-address.ts';
@@ -99,7 +101,10 @@ export async function usersOf(options: WhoOptions): Promise<readonly User[]> {
     });
 }
 
-/** A name without an @ can be that of a person or of an account. The person takes precedence. */
+/**
+ * Counts the callers that `who` selects. A name without an @ is tried as a single sign-on user, then as an
+ * account.
+ */
 async function selectUsers({ who, ...options }: WhoOptions): Promise<readonly User[]> {
   if (who !== undefined && isPersonName(who)) {
     const ofPerson = await countUsers({ ...options, who });
@@ -168,7 +173,7 @@ function count(calls: EventCount, users: Map<string, User>): void {
   const operation = ErrorCode === undefined ? Name : `${Name} (${ErrorCode})`;
   user.Calls += Count;
   user.Operations[operation] = (user.Operations[operation] ?? 0) + Count;
-  // Concurrent calls are not in the journal in the order of their times.
+  // Concurrent calls can be logged out of time order.
   if (First < user.First) user.First = First;
   if (Last > user.Last) user.Last = Last;
 }

@@ -1,3 +1,8 @@
+/**
+ * `lockholm admin clock acknowledge`: confirms the server's time. If the clock contradicts the audit log, the
+ * jobs that destroy keys pause until an operator runs this command.
+ */
+
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -5,7 +10,6 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-/** The jobs that this resumes destroy keys, so a person has to confirm the time. */
 export function registerAcknowledge(clock: Command): void {
   const command = clock
     .command('acknowledge')

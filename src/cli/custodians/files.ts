@@ -1,4 +1,7 @@
-/** Reads and writes requests, findings and rules. The name `-` stands for standard input or output. */
+/**
+ * Reads and writes the files of multi-party approval: requests, findings and rules. The name `-` stands for
+ * standard input or output.
+ */
 
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -9,6 +12,7 @@ import { printJson } from '../output.ts';
 
 const MAX_LENGTH = 256 * 1024;
 
+/** Reads a file, or standard input for `-`. Rejects with a Failure above 256 Ki characters. */
 export async function readText(path: string, what = 'a request, a finding or rules'): Promise<string> {
   let text = '';
   for await (const chunk of (path === '-' ? process.stdin : createReadStream(path)).setEncoding('utf8')) {
@@ -20,7 +24,7 @@ export async function readText(path: string, what = 'a request, a finding or rul
 
 export const formatFile = (file: SignedFile): string => `${printableJson(file, 2)}\n`;
 
-/** It refuses to overwrite a file, which may hold signatures. */
+/** Writes a new request or finding. An existing file is never overwritten, because it may have signatures. */
 export async function createFile(path: string, file: SignedFile): Promise<void> {
   if (path === '-') return printJson(file);
   await writeFile(path, formatFile(file), { flag: 'wx' }).catch((error: NodeJS.ErrnoException) => {

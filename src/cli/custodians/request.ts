@@ -1,4 +1,7 @@
-/** Lets a covered command write a request for the custodians instead of acting. */
+/**
+ * The `--request` option of commands that can require multi-party approval. With it, a command changes
+ * nothing, and writes a request file for the custodians (the approvers) to sign.
+ */
 
 import { isDeepStrictEqual } from 'node:util';
 import { unpadded } from '../../base/text/printable.ts';
@@ -51,7 +54,10 @@ export async function writeRequest<Name extends OperatorName, const Given>(
   return true;
 }
 
-/** A retrieval needs the seal and a profile, so its own command runs the request. */
+/**
+ * Returns how to run a signed request. `backup retrieve` runs its own, because it needs the seal and a
+ * profile.
+ */
 export const howToRun = (operation: string, file: string): string =>
   operation === 'RetrieveObjects'
     ? `repeat lockholm backup retrieve, with --approval ${file} in place of --request, --by and --reason`
@@ -71,7 +77,8 @@ export async function draftRequest<Name extends OperatorName, const Given>(
   });
   const file: SignedFile = JSON.parse(Request);
   const drafted = file.statement;
-  // Running a request permits its change of the seal, so a hostile front must not put one into the draft.
+  // Running a request also permits the seal change that it contains, so a compromised API process must not be
+  // able to add one to the draft.
   if (!isDeepStrictEqual(sealChangeOf(drafted.operation, drafted.input), sealChangeOf(operation, input)))
     throw new Failure(
       'The server drafted a change of the seal that you did not ask for. Treat it as compromised: SECURITY.md',
@@ -80,13 +87,15 @@ export async function draftRequest<Name extends OperatorName, const Given>(
 }
 
 /**
- * Shows a request or a finding on standard error. No member can add a line, since the file may be hostile.
+ * Shows a request or a finding on standard error. The file may be hostile, so line breaks in its fields are
+ * escaped.
  */
 export function showFile({ statement, finding }: SignedFile, isDone = finding !== undefined): void {
   const { id, server, requester, reason, effects, input, notAfter } = statement;
   const lines = [
     `Request ${id} to server ${server}`,
-    // Tenants verify an approval by this member, so the signer must see it as well as the sentences.
+    // Tenants verify an approval by its `AccountId`, so the signer must see that as well as the described
+    // effects.
     ...(typeof input.AccountId === 'string' ? [`Account: ${unpadded(input.AccountId)}`] : []),
     unpadded(`${requester} gives this reason: ${JSON.stringify(reason)}`),
     isDone ? 'This was done:' : `If it is run by ${unpadded(notAfter)}, the server does this, once:`,

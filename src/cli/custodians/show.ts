@@ -1,3 +1,5 @@
+/** `lockholm custodians show`: prints the server's rules for multi-party approval. */
+
 import type { Command } from 'commander';
 import { isoTime } from '../../base/aws/operator-shapes.ts';
 import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
@@ -7,7 +9,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printFacts, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
-/** Returns null for a server without custodians. */
+/** Returns the approval rules and the approved actions, or null for a server without custodians. */
 export const fetchCustodians = async (data: string): Promise<Custodians | null> =>
   JSON.parse((await callOperator(data, 'DescribeCustodians', {})).Custodians);
 

@@ -1,3 +1,5 @@
+/** Signs the request and finding files of multi-party approval with the user's SSH key. */
+
 import { spawnSync } from 'node:child_process';
 import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
 import { dateProblem } from '../../verify/approvals/actions.ts';
@@ -9,8 +11,8 @@ import { printNotice } from '../output.ts';
 import { showFile } from './request.ts';
 
 /**
- * Shows the file, asks unless `yes` is set, and returns it with one more signature. Only `ssh-keygen` reads
- * the key.
+ * Shows the file, asks for confirmation unless `yes` is set, and returns the file with the user's signature
+ * added. Only `ssh-keygen` reads the private key.
  */
 export async function signFile(file: SignedFile, key: string, yes = false): Promise<SignedFile> {
   const [namespace, message] = signedText(file);

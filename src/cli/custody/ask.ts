@@ -1,3 +1,8 @@
+/**
+ * `lockholm custody ask`: reports whether one person or organization can read one resource, how, and what
+ * would prevent it.
+ */
+
 import { type Command, Option } from 'commander';
 import {
   type AskCustodyResponse,
@@ -62,7 +67,8 @@ export function registerAsk(custody: Command): void {
   defineCommand(custody).action(async (Who, Subject, options) => {
     const found = await callCustody(options, 'AskCustody', { Who, Subject, WhatIf: options.whatIf });
     const Question = options.question && QUESTIONS[options.question];
-    // The server lists all paths only for the present state. An answer about a change has one proof.
+    // The server can list all access paths only for the current state. A `--what-if` answer has a single
+    // proof.
     const Explanation =
       options.why && !options.whatIf
         ? await callCustody(options, 'ExplainCustody', { Subject, Actor: Who, Question })
@@ -99,7 +105,8 @@ function linesOf(
 }
 
 /**
- * The level comes first. An answer about a change that has not been made has a next step only with `--steps`.
+ * Returns the paragraphs of an answer, with the verdict first. A `--what-if` answer has a next step only with
+ * `--steps`.
  */
 function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
   const { Answer, Because, Noticed, Supposed, Caveats } = found;

@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
 import { addAwsOptions } from './aws/options.ts';
 
-/** The code of this command is loaded when it runs, so that the others start no slower. */
+/**
+ * Registers `lockholm custody aws`. The implementation is loaded only when the command runs, so that it does
+ * not slow down the start of other commands.
+ */
 export function registerAws(custody: Command): void {
   const command = custody
     .command('aws')

@@ -1,3 +1,8 @@
+/**
+ * `lockholm custody compare`: prints a table of the encryption options, and of who could read the data with
+ * each.
+ */
+
 import type { Command } from 'commander';
 import type { CompareEncryptionResponse } from '../../base/aws/shapes/lockholm.ts';
 import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../custody/levels.ts';
@@ -46,7 +51,10 @@ export function registerCompare(custody: Command): void {
   });
 }
 
-/** The step is that of `custody ask`, so that the two commands cannot disagree. */
+/**
+ * Returns the recommended next step. It comes from the call behind `custody ask`, so the two commands always
+ * agree.
+ */
 async function nextStepLines(found: CompareEncryptionResponse, options: CustodyOptions, width: number) {
   const { Actor: Who = '', Name = '' } = found.Parties[firstConcern(found)] ?? {};
   const Subject = found.Ways[0]?.Subject ?? '';

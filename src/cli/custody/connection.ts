@@ -1,4 +1,7 @@
-/** Sends custody questions as the operator or, given a profile or an endpoint, as a tenant. */
+/**
+ * Sends the API calls of the `lockholm custody` commands. They go over the operator's socket or, given a
+ * profile or an endpoint, to the public API as a tenant.
+ */
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -21,6 +24,7 @@ export const addCustodyOptions = optionGroup((command) =>
 
 export type CustodyOptions = ProfileOptions & Pick<OptionsOf<typeof addCustodyOptions>, 'json' | 'stopped'>;
 
+/** Calls a custody operation as the operator or as a tenant. Rejects with a Failure. */
 export async function callCustody<N extends keyof SharedApi, const Given extends object>(
   options: CustodyOptions,
   name: N,
@@ -36,7 +40,10 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
   return callOperator<N, unknown>(options.data, name, input);
 }
 
-/** Operators set AWS's variables too, so those count only where there is no data folder. */
+/**
+ * Whether a command acts as a tenant and not as the operator. AWS environment variables count only if there
+ * is no data folder, because operators set them too.
+ */
 export function isTenant({ profile, endpointUrl, data }: ProfileOptions): boolean {
   if (profile !== undefined || endpointUrl !== undefined) return true;
   return hasServerVariable(process.env) && isMissingDefault(data);

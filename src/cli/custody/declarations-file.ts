@@ -1,5 +1,7 @@
 /**
- * Writes declared facts into a settings file, and leaves everything else in it as it is, comments included.
+ * Edits the YAML configuration file while preserving its other content, including comments. It sets settings,
+ * and replaces declared facts: statements for the custody report that the server cannot detect, such as who
+ * hosts it.
  */
 
 import { chown, readFile, realpath, stat } from 'node:fs/promises';
@@ -25,7 +27,9 @@ export interface DeclaredBy {
   readonly at: string;
 }
 
-/** A settings file that is edited in memory until `write` is called. A missing file is treated as empty. */
+/**
+ * A configuration file that is edited in memory until `write` is called. A missing file is treated as empty.
+ */
 export class DeclarationsFile {
   readonly path: string;
   readonly #document: Document;
@@ -103,7 +107,7 @@ export class DeclarationsFile {
     return this.#document.toString({ lineWidth: 0 });
   }
 
-  /** The file keeps its owner, group and mode: the server may run as another user. */
+  /** Writes the file. It keeps its owner, group and mode, because the server may run as another user. */
   async write(): Promise<void> {
     const path = this.isNew ? this.path : await realpath(this.path);
     const before = this.isNew ? undefined : await stat(path);
@@ -114,7 +118,10 @@ export class DeclarationsFile {
   }
 }
 
-/** A party is described once. Another answer about it does not change the description. */
+/**
+ * Whether `known` already states `fact`. A party is described once, so `party` facts are compared by name
+ * only.
+ */
 const isKnown = (known: DeclaredItem, fact: DeclaredItem): boolean =>
   hasAll(known, fact.fact === 'party' ? { fact: 'party', party: fact.party ?? '' } : fact);
 

@@ -1,5 +1,6 @@
 /**
- * `lockholm custody declare` for a tenant, who can declare only its own law and whose its HSM machines are.
+ * `lockholm custody declare` for a tenant, who can declare only the account's jurisdiction and the hosting
+ * provider of its own HSM machines.
  */
 
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -17,7 +18,8 @@ type Options = Answers & TaskOptions & { readonly machine: string | undefined };
 const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw'];
 
 /**
- * Validates `--provider` and `--provider-law` of a tenant's machine. Undefined without them. Throws Failure.
+ * Parses `--provider` and `--provider-law`, or returns undefined without a provider. Throws Failure if they
+ * are invalid.
  */
 export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
   const Provider = String(provider ?? '').trim();
@@ -61,7 +63,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
     );
 }
 
-/** `name` is an address or an id. Without it, the account must have exactly one machine. */
+/** Finds one of the account's HSM machines by address or id. Without a name, there must be exactly one. */
 async function findMachine(api: ApiClient, name: string | undefined): Promise<model.HsmMachine> {
   const { Machines } = await api.call(model, 'ListHsmMachines', {});
   const [found, ...others] = Machines.filter(

@@ -1,3 +1,9 @@
+/**
+ * `lockholm custody declare`: records the facts that the custody report needs but the server cannot detect,
+ * such as who hosts and administers the machine, and in which jurisdiction. The operator's answers are
+ * written to the configuration file, and a tenant's are sent to the API.
+ */
+
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, resolve } from 'node:path';
@@ -128,7 +134,7 @@ export async function declare(
   env: Readonly<NodeJS.ProcessEnv>,
   on: Terminal = terminal,
 ): Promise<void> {
-  // A tenant's machine has installed settings, but no server reads facts from them.
+  // Ignore the configuration file of a tenant's HSM host, because no server reads facts from it.
   const kind = kindOfFile(options.config);
   const config = kind && machineKinds[kind].owner === 'tenant' ? undefined : options.config;
   const named = findSettingsFile(config, env);
@@ -137,7 +143,8 @@ export async function declare(
   const flags = { config: file?.isNew ? undefined : named, data: options.data };
   const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
   const machine = options.machine ?? options.host;
-  // A settings file that the operator names may be that of a server which has yet to start.
+  // With `--config`, act as the operator even without a data folder, because the server may not have started
+  // yet.
   const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
   if (!isForNewServer && isTenant({ ...options, data }))
     return declareAsTenant({ ...options, data, machine }, on);
@@ -147,7 +154,7 @@ export async function declare(
   await declareAsOperator({ ...options, data, machine: machine ?? hostname() }, target, on);
 }
 
-/** Writes the answers to the settings file as facts, and applies them to the server if it is running. */
+/** Writes the answers to the configuration file as facts, and applies them to the server if it is running. */
 async function declareAsOperator(
   options: Options & { readonly data: string; readonly machine: string },
   file: DeclarationsFile,
@@ -183,8 +190,8 @@ const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly strin
   facts.flatMap(({ fact, account }) => (fact === 'selfhosted' ? (account ?? []) : []));
 
 /**
- * Returns the file that the server on `data` reads, or would read if it existed. It may run in another
- * folder.
+ * Returns the configuration file that the server on `data` reads, or would read if the file existed. The
+ * server's working directory may differ from this command's.
  */
 async function settingsFileOf(data: string): Promise<string> {
   const running = await askServer(data, 'GetStatus', {});
@@ -202,7 +209,10 @@ async function settingsFileOf(data: string): Promise<string> {
   );
 }
 
-/** The front reports the path, and must not make root rewrite another program's file. */
+/**
+ * Whether a file looks like a Lockholm configuration. The path comes from the API process, which must not be
+ * able to make root rewrite another program's file.
+ */
 function isSettingsFile(config: string): boolean {
   if (!/\.ya?ml$/.test(config)) return false;
   try {

@@ -1,10 +1,10 @@
 /**
- * Converts the answers of `lockholm custody declare` into facts. `lockholm init` has the same options, and
- * declares through the same function. docs/audit/custody-report.md, "Declare your deployment".
+ * Converts the answers of `lockholm custody declare` and `lockholm init` into facts for the custody report.
+ * See docs/audit/custody-report.md, "Declare your deployment".
  *
- * The server cannot see who administers its machine, or which laws bind them, so the operator declares that.
- * If answers were only added, a corrected one would leave the wrong facts in the report. So each topic is a
- * function that returns both the new facts and the patterns of the old facts that they replace.
+ * The server cannot detect who administers its machine, or in which jurisdictions, so the operator declares
+ * that. If answers were only added, a correction would leave the wrong facts in the report. So each topic is
+ * a function that returns both the new facts and patterns for the old facts that they replace.
  */
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
@@ -44,7 +44,7 @@ interface Context extends DeclaredBy {
 /** Converts one answer. Throws Failure if it is invalid. */
 type Topic = (answer: string, context: Context) => Replacement;
 
-/** Applies the answers to a settings file in memory. Throws Failure if one is invalid. */
+/** Applies the answers to a configuration file in memory. Throws Failure if one is invalid. */
 export function declareAnswers(
   file: DeclarationsFile,
   answers: Answers,
@@ -61,7 +61,7 @@ const party = (name: string, kind: string, owner: string) => ({ fact: 'party', p
 /** Splits a list that is separated by commas. */
 export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
 
-/** Parses a list of laws. Throws Failure. */
+/** Parses a comma-separated list of jurisdictions. Throws Failure for an unknown one. */
 export const lawsIn = (text: string | undefined): readonly Law[] => [
   ...new Set(
     listOf(text).map((name) => {
@@ -106,12 +106,13 @@ function administrators(context: Pick<Context, 'facts' | 'host'>): readonly stri
 }
 
 /**
- * Returns the companies that rent the machine out. A machine of one's own is provided by its administrators.
+ * Returns the machine's hosting providers. Its administrators, who are recorded as providers of owned
+ * hardware, are omitted.
  */
 export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly string[] =>
   partiesOn('provider', context).filter((name) => !['root', ...administrators(context)].includes(name));
 
-/** Returns the laws that are declared for a party. */
+/** Returns the jurisdictions that are declared for a party. */
 export const lawsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
   facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
 
@@ -127,12 +128,15 @@ const selfHosted: Topic = (answer, { known }) => {
   };
 };
 
-/** The administrators are the operator's people, except those that name an account. */
+/**
+ * Declares who has root access. A name is a tenant if it names an account, and otherwise the operator's
+ * staff.
+ */
 const root: Topic = (answer, context) => {
   const { host, known, facts } = context;
   const names = listOf(answer);
   const tenants = names.filter((name) => known.isTenant(name, facts));
-  // A machine that was declared as the administrators' own passes to the new ones.
+  // For owned hardware, the administrators are also recorded as its providers, so replace those facts too.
   const isOwn = partiesOn('provider', context).length > 0 && companiesOn(context).length === 0;
   return {
     instead: [
@@ -150,7 +154,7 @@ const root: Topic = (answer, context) => {
 
 const provider: Topic = (name, context) => {
   const { host, facts } = context;
-  // A company that is left with nothing would make every government's answer "Not known".
+  // Remove a former provider that has no other role. It would make every government's answer "Not known".
   const isLeftOver = (company: string) =>
     company !== name &&
     facts.every(
@@ -175,7 +179,10 @@ const providerLaw: Topic = (answer, context) => {
   return underLaws(companies, lawsIn(answer));
 };
 
-/** The operator's own identity provider keeps the issuer's name, and is one of the operator's people. */
+/**
+ * Declares who runs an identity provider. If the operator runs it, it becomes a party that is named after the
+ * issuer and belongs to the operator.
+ */
 const issuer: Topic = (answer, { known, facts }) => {
   const [url, given] = pairOf(answer, 'URL=NAME');
   const name = issuerNamed(url) ?? issuerNamed(`https://${url}`) ?? url;
@@ -208,8 +215,9 @@ const underLaws = (names: readonly string[], laws: readonly Law[]): Replacement 
 });
 
 /**
- * A law without a name is the operator's. A member's own law overrides that of its group. Earlier versions
- * wrote a group's law for each member, so if all members have the same laws, those are replaced too.
+ * Declares a party's jurisdictions, or the operator's if no name is given. A member's own jurisdiction
+ * overrides its group's. Earlier versions wrote a group's jurisdiction for each member, so if all members
+ * agree, their facts are replaced too.
  */
 const law: Topic = (answer, { known, facts }) => {
   const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
@@ -222,7 +230,7 @@ const law: Topic = (answer, { known, facts }) => {
   };
 };
 
-/** The roles for which earlier versions wrote the law of each group. */
+/** The roles in each group, for which earlier versions wrote the group's jurisdiction separately. */
 const groups: ReadonlyMap<string, { readonly owner: string; readonly kinds: readonly string[] }> = new Map([
   [OPERATOR, { owner: OPERATOR, kinds: ['staff', 'service-account', 'keeper', 'root'] }],
   [OWNER, { owner: TENANT, kinds: ['tenant', 'root-credential', 'hsm-administrator', 'crypto-user'] }],
@@ -328,7 +336,9 @@ const databaseDays: Topic = (days) => {
   return { instead: [fact], facts: [{ ...fact, days }] };
 };
 
-/** They are applied in this order, so that an answer can name a party that an earlier one declares. */
+/**
+ * The topics in the order in which they are applied, so that an answer can name a party from an earlier one.
+ */
 const topics = {
   selfHosted,
   role,

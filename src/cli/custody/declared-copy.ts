@@ -1,4 +1,7 @@
-/** Converts the answers about the pulled copy into facts, for server/custody/records/pulled-copy.ts. */
+/**
+ * Converts `--pulled-copy` and `--pulled-since` of `lockholm custody declare` into facts about the off-site
+ * backup: who holds it, and how old its data is. server/custody/records/pulled-copy.ts reads those facts.
+ */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { backupName, PULLED_COPY } from '../../custody/names.ts';
@@ -7,7 +10,10 @@ import type { DeclaredItem, Replacement } from './declarations-file.ts';
 import { type DeclaredNames, OURSELVES } from './declared-names.ts';
 
 const place = backupName(PULLED_COPY);
-/** This kind of party has no further powers. A `backup-provider` would replace that of a bucket. */
+/**
+ * The holder's kind of party, which implies no other access. `backup-provider` would replace a backup
+ * bucket's provider.
+ */
 const KIND = 'copy-holder';
 const OWN_HOLDER = 'holder of the pulled copy';
 

@@ -1,4 +1,7 @@
-/** Checks the names in a declaration against the settings file and, if it is running, the server. */
+/**
+ * Resolves the names of accounts and parties in `lockholm custody declare`, using the configuration file and,
+ * if it is running, the server.
+ */
 
 import { providerName } from '../../base/aws/issuers.ts';
 import { parseAccountId } from '../../base/ids.ts';
@@ -13,7 +16,7 @@ import { askServer } from '../operator-client.ts';
 import type { DeclaredItem } from './declarations-file.ts';
 import { fetchReport } from './report.ts';
 
-/** The answer for an identity provider or a copy that the operator has on its own machines. */
+/** The answer that means the operator itself, as the owner of an identity provider or an off-site backup. */
 export const OURSELVES = 'us';
 
 interface ServerNames {
@@ -39,6 +42,7 @@ function builtInCalled(words: string): string | undefined {
   return builtInParties.find((party) => plain(partyWords(party)) === plain(words));
 }
 
+/** The names that a declaration may use. */
 export class DeclaredNames {
   /** Undefined if no server is running. */
   readonly #server: ServerNames | undefined;
@@ -61,8 +65,8 @@ export class DeclaredNames {
   }
 
   /**
-   * Adds the parties that only the report knows, such as issuers and former administrators. That is slow on a
-   * large server. Returns undefined if no server is running.
+   * Returns a copy that also has the parties from the custody report, such as issuers and former
+   * administrators. Fetching the report is slow on a large server. Returns undefined if no server is running.
    */
   async withReported(data: string): Promise<DeclaredNames | undefined> {
     if (this.#server === undefined) return undefined;
@@ -98,8 +102,8 @@ export class DeclaredNames {
   }
 
   /**
-   * Returns the party or group that a name means. An issuer means whoever runs it. Throws UnknownParty for
-   * any other name.
+   * Resolves a name to a party or group. An issuer resolves to its operator. Throws UnknownParty for an
+   * unknown name.
    */
   party(name: string, facts: readonly DeclaredItem[]): string {
     const declared = facts.flatMap(({ party }) => party ?? []);

@@ -1,6 +1,6 @@
 /**
- * The output of `--details` for a subject: each question separately, the history of its key material, and its
- * cost.
+ * Formats `lockholm custody report --details` for one subject, such as a key or bucket: the answer to each
+ * question, the history of its key material, and its cost.
  */
 import { printable } from '../../base/text/printable.ts';
 import { questions } from '../../custody/judge.ts';

@@ -1,4 +1,4 @@
-/** All subjects at a glance. */
+/** Formats the overview of a custody report that covers several subjects (keys, buckets and clusters). */
 
 import type { SubjectReport } from '../../server/custody/model/report.ts';
 import { findingsOf } from '../../server/custody/report/findings.ts';
@@ -12,7 +12,7 @@ import { shortName } from '../../server/custody/report/words.ts';
 import { namesOf } from '../../server/custody/words/party-names.ts';
 import { paragraph, section, splitTable, textTable } from '../text-layout.ts';
 
-/** Returns the findings and a table of who has access. A table that is too wide continues below itself. */
+/** Returns the findings and a table of who has access. A table that is too wide is split into several. */
 export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
   const { columns, rows } = overviewOf(subjects);
   const cells = [

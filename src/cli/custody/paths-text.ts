@@ -1,10 +1,10 @@
-/** Puts all paths behind an answer into words, for `custody ask --why`. */
+/** Formats the access paths behind an answer of `lockholm custody ask --why`. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExplainCustodyResponse, Path } from '../../base/aws/shapes/lockholm.ts';
 import { joinWords, partyWords } from '../../server/custody/words/party-names.ts';
 import { stepLines } from '../../server/custody/words/proof-steps.ts';
 
-/** Returns the answer to the question that the user has picked, which `asked` names. */
+/** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
 export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>
   `${Subject}${Stopped ? ', once it is stopped' : ''}: ${asked}: ${Answer}`;
 

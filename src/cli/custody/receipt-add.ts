@@ -1,3 +1,8 @@
+/**
+ * `lockholm custody receipt add`: records the receipt that an HSM signed when it exported a key, so that the
+ * custody report can trace the key's origin once it is imported into KMS.
+ */
+
 import type { Command } from 'commander';
 import type { AddedReceipt } from '../../server/services/cloudhsm/operator/add-export-receipt.ts';
 import { readInput } from '../hsm/files.ts';

@@ -1,6 +1,7 @@
 /**
- * Recognises well-known rented identity providers. People call such a provider their own, but declaring that
- * would hide its company, and the government that can order it, from every answer. The list is not complete.
+ * Recognizes well-known hosted identity providers. Users often call such a provider their own. Declaring it
+ * so would hide its company, and the government that can compel that company, from the custody report. The
+ * list is not complete.
  */
 
 const companies = new Map([

@@ -1,3 +1,8 @@
+/**
+ * `lockholm custody report`: fetches the report on who can read the data, and prints it or saves it as HTML
+ * or with the server's signature.
+ */
+
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
@@ -28,7 +33,7 @@ import { progressLine } from '../progress.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from './connection.ts';
 import { reportText } from './text.ts';
 
-/** A condition of --fail-if holds. */
+/** The exit code if a condition of `--fail-if` is met. */
 const EXIT_BREACH = 3;
 
 const defineCommand = (custody: Command) =>
@@ -90,7 +95,7 @@ export async function printSummary(options: CustodyOptions, subject: string, tar
   const command = commandLine(target, 'custody', 'report', found.aliases[0] ?? found.name);
   if (isHostingAssumed(unknown, host)) return print(printable(`To see who can access it: ${command}`));
   print(printable(`${summaryWords(found)} More: ${command}`));
-  // The line leaves out who gets a "No", so only an answer of "Only through" needs the caveats.
+  // The summary omits the parties without access, so only an "Only through" answer needs the caveats.
   if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
     for (const caveat of assumptionNotes([found])) print(printable(caveat));
 }
@@ -129,7 +134,10 @@ export async function fetchReport(
   return mergePages(pages);
 }
 
-/** The page of everything begins with the ways to encrypt. That of one subject has the next step. */
+/**
+ * Fetches the extra content of the HTML page: the comparison of encryption options for a full report, or the
+ * recommended next step for a single subject.
+ */
 async function fetchExtras(
   options: Options,
   subject: string | undefined,

@@ -1,4 +1,6 @@
-/** One subject on one screen: the answer for each of the main parties. */
+/**
+ * Formats the custody report for one subject, such as a key or bucket: whether each main party can read it.
+ */
 import { parseInstruction } from '../../base/text/next-step.ts';
 import { printable } from '../../base/text/printable.ts';
 import type { RatedParty, SubjectReport } from '../../server/custody/model/report.ts';
@@ -32,8 +34,8 @@ export const subjectText = (
 ];
 
 /**
- * A command at the end of a note is not wrapped like prose. A line that began inside a quoted name would run
- * as code.
+ * Formats a note. A command at its end is not wrapped like prose, because a line break inside a quoted name
+ * could make the rest run as code when pasted.
  */
 function noteText(note: string, width: number, target: Target): readonly string[] {
   const step = parseInstruction(note);

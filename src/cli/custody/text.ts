@@ -42,7 +42,7 @@ export function reportText(
   ].join('\n');
 }
 
-/** Returns the first part of a report: its warnings, its answers, and what could not be judged. */
+/** Returns the first part of a report: its warnings, its answers, and what could not be evaluated. */
 function answerLines(report: Report, columns: number, target: Target): readonly string[] {
   const width = Math.max(MIN_WIDTH, columns);
   const { subjects, omitted } = report;

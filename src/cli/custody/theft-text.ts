@@ -1,4 +1,4 @@
-/** Formats the list of what remains to be done after a theft. */
+/** Formats the custody report's list of steps that remain after the seal and the data were stolen. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,10 @@ export function theftText({ reported, forEver, remaining }: TheftReport, width: 
   ];
 }
 
-/** The operator sees the steps of every account, but its own flags and credentials reach only the first. */
+/**
+ * Formats the steps of one account. The operator sees every account's steps, but has credentials only for the
+ * first account, so commands for the others get a placeholder profile.
+ */
 function groupLines(
   account: string,
   items: readonly Item[],

@@ -1,3 +1,5 @@
+/** `lockholm custody verify`: checks the signature and the checkpoint of a saved custody report, offline. */
+
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { parseVerifierKey } from '../../base/tlog/note.ts';

@@ -1,3 +1,5 @@
+/** Formats the progress of a domain key rotation. The domain key encrypts all stored key material. */
+
 import type { DomainDescription } from '../../server/rotation/operations/describe-domain.ts';
 
 type Rotation = DomainDescription['Rotation'] & object;

@@ -4,6 +4,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
+/** Registers `lockholm admin domain revoke-sessions`. */
 export function registerRevokeSessions(domain: Command): void {
   const command = domain
     .command('revoke-sessions')

@@ -1,3 +1,8 @@
+/**
+ * `lockholm admin domain rotate`: starts a rotation of the domain key, which encrypts all stored key
+ * material, and optionally waits for it to finish.
+ */
+
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { DomainDescription } from '../../server/rotation/operations/describe-domain.ts';

@@ -1,4 +1,4 @@
-/** Ends the help of each command with its examples. main.ts loads this only if help is asked for. */
+/** Appends examples to the help of each command. main.ts loads this only if help is requested. */
 import type { CommandUnknownOpts } from 'commander';
 import { EXAMPLES } from './examples.ts';
 
@@ -15,7 +15,10 @@ export const examples: readonly Example[] = EXAMPLES.split('\n').flatMap((line, 
   return { line, comment: before.slice(before.findLastIndex((each) => !each.startsWith('#')) + 1) };
 });
 
-/** Adds the examples to all commands below `parent`. `path` has its words after `lockholm`. */
+/**
+ * Adds the examples to all commands below `parent`. `path` is the parent's name, as the words after
+ * `lockholm`.
+ */
 export function addExamples(parent: CommandUnknownOpts, path: readonly string[] = []): void {
   for (const command of parent.commands) {
     const words = [...path, command.name()];

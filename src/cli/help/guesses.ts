@@ -1,4 +1,7 @@
-/** Points from a command that an AWS user would guess to the command or guide that does the job. */
+/**
+ * Adds hints to the error for an unknown command. If an AWS user guesses a command such as `lockholm
+ * encrypt`, the hint names the command or guide that does the job.
+ */
 import type { CommandUnknownOpts as Command } from 'commander';
 
 /**

@@ -1,8 +1,8 @@
-/** The order of the help, and the form of its lists. */
+/** Defines the headings, order and list format of the command-line help. */
 import { Help, type HelpConfiguration } from 'commander';
 import { INIT_HEADINGS } from '../init/help-groups.ts';
 
-/** The heading of the commands and options that a company with one operator does not need. It comes last. */
+/** The last heading, for commands and options that a company with a single operator does not need. */
 export const FOR_PROVIDERS = 'Service providers and multi-party approval:';
 
 /** The names that some commands had in 0.5.0. They still work as aliases, but the help leaves them out. */
@@ -11,7 +11,7 @@ const FORMER_NAME = /\|(?:give-up|rehearse)\b/;
 /** Headings that are not named here come first, in the order in which they were added. */
 const rankOf = (heading: string): number => [...INIT_HEADINGS, FOR_PROVIDERS].indexOf(heading);
 
-/** Commands inherit this, so it MUST be given to the program before they are added. */
+/** The help configuration. Commands inherit it, so it MUST be set on the program before they are added. */
 export const helpLayout: HelpConfiguration = {
   // `help` works everywhere, and need not be listed.
   visibleCommands: (command) => new Help().visibleCommands(command).filter((each) => each.name() !== 'help'),

@@ -1,5 +1,6 @@
 /**
- * The state of one connected application: its login and sessions (PKCS #11 usage guide v2.40, section 2.6).
+ * The PKCS #11 bridge's state for one connected application: its login and its sessions. See the PKCS #11
+ * usage guide v2.40, section 2.6.
  */
 import type { BridgedCluster, Credentials } from './cluster.ts';
 import { CallError } from './errors.ts';
@@ -26,10 +27,11 @@ export interface Session {
 /** The memory that a found handle takes, in bytes. */
 export const HANDLE_BYTES = 48;
 
+/** One client of the bridge. All of its sessions share one login to the HSM cluster. */
 export class Application {
   readonly cluster: BridgedCluster;
   readonly sessions = new Map<number, Session>();
-  /** The session that created each session object. The HSM only knows the login that they belong to. */
+  /** The session that created each session object. The HSM only tracks the login that owns an object. */
   readonly sessionObjects = new Map<string, Session>();
   #login: Login | undefined;
   #lastSession = 0;
@@ -42,13 +44,13 @@ export class Application {
     return this.#login?.isOpen ?? false;
   }
 
-  /** Throws CKR_USER_NOT_LOGGED_IN. */
+  /** The current login. Throws CKR_USER_NOT_LOGGED_IN if there is none. */
   get hsm(): Login {
     if (!this.#login?.isOpen) throw new CallError('CKR_USER_NOT_LOGGED_IN');
     return this.#login;
   }
 
-  /** It MUST NOT overlap with another login or with a call that closes sessions. */
+  /** Logs in. The call MUST NOT overlap with another login, or with a call that closes sessions. */
   async login(credentials: Credentials): Promise<void> {
     this.#login = await Login.open(this.cluster, credentials);
   }
@@ -95,9 +97,7 @@ export class Application {
     this.logout();
   }
 
-  /**
-   * Throws CKR_DEVICE_MEMORY unless the application's operations are within their limit with `bytes` more.
-   */
+  /** Throws CKR_DEVICE_MEMORY if `bytes` more would exceed the application's memory limit. */
   checkMemory(bytes = 0): void {
     let held = bytes;
     for (const { operations, search } of this.sessions.values()) {

@@ -1,6 +1,7 @@
 /**
- * Serves an HSM cluster to p11-kit's PKCS #11 module, p11-kit-client.so (docs/kms/pkcs11.md). The bridge
- * holds sessions and passwords, but no keys. Every rule about keys is enforced by the HSMs.
+ * The PKCS #11 bridge, which lets applications use an HSM cluster through p11-kit's module p11-kit-client.so
+ * (docs/kms/pkcs11.md). This file decodes an application's calls and dispatches them. The bridge holds
+ * sessions and passwords, but no keys: the HSMs enforce every rule about keys.
  */
 import type { Readable, Writable } from 'node:stream';
 import { messageOf } from '../../base/errors.ts';
@@ -30,7 +31,7 @@ export const functions = {
 const byId = new Map(Object.entries(functions).map(([name, each]) => [each.id, { name, ...each }]));
 const ERROR_ID = 0;
 const LOGIN_QUEUE = 'login';
-/** Replies are encoded synchronously, so all of them can share this. */
+/** One buffer for all replies, which is safe because they are encoded synchronously. */
 const writer = new Writer();
 
 /** Serves one application, which has its own login. Resolves when it has disconnected and is logged out. */
@@ -58,7 +59,7 @@ export async function serveApplication(
       return encodeFailure(result);
     }
   });
-  // A login that is still under way would otherwise stay open.
+  // Queue the logout behind any login in progress, which would otherwise stay open.
   await queues.run(() => application.closeAllSessions(), LOGIN_QUEUE);
 }
 
@@ -68,7 +69,10 @@ const operationsByFunction = new Map<string, OperationKind>(
   ),
 );
 
-/** Always rejects. Like any other error, it ends the operation, so that the session can begin another one. */
+/**
+ * Rejects an oversized call. Like any other error, this ends the session's operation, so that another can
+ * begin.
+ */
 async function refuseTooLarge(
   application: Application,
   queues: TaskQueue,

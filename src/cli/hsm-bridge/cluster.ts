@@ -1,4 +1,4 @@
-/** The HSMs behind the bridge, and the order in which it tries them. */
+/** Chooses the HSM of a cluster to which the PKCS #11 bridge logs in, with load balancing and failover. */
 import { messageOf } from '../../base/errors.ts';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
@@ -7,7 +7,10 @@ import { CallError } from './errors.ts';
 
 export interface Member {
   readonly address: string;
-  /** MUST reject unless the HSM authenticates as an unlocked member of the cluster: it gets passwords. */
+  /**
+   * Connects to the HSM. MUST reject unless it authenticates as an unlocked member, because it receives
+   * passwords.
+   */
   connect(): Promise<HsmConnection>;
 }
 
@@ -47,7 +50,10 @@ export class BridgedCluster {
     this.#members = members;
   }
 
-  /** Rejects with HsmError `wrong-credential` or `too-many-tries`, or with a CallError. */
+  /**
+   * Logs in to the first member that works. Rejects with HsmError `wrong-credential` or `too-many-tries`, or
+   * CallError.
+   */
   async login(credentials: Credentials): Promise<Route> {
     for (const member of await this.#inOrder()) {
       try {
@@ -63,7 +69,7 @@ export class BridgedCluster {
     throw new CallError('CKR_DEVICE_ERROR', `no HSM of ${this.id} can be used`);
   }
 
-  /** Reports that an HSM has failed. */
+  /** Logs an HSM's failure, and tries that HSM last for a while. */
   avoid(address: string, cause: unknown): void {
     this.#avoidedUntil.set(address, performance.now() + AVOID_MS);
     this.report(`The HSM at ${address} has failed: ${messageOf(cause)}`);

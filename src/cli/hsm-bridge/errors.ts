@@ -3,8 +3,8 @@ import type { results } from '../../keys/pkcs11/constants.ts';
 export type ResultName = keyof typeof results;
 
 /**
- * Ends a call with a return value of PKCS #11. The message is for the log, and is empty if the value says it
- * all.
+ * Ends a PKCS #11 call with an error code (`CKR_…`). The message is for the log, and is empty if the code
+ * suffices.
  */
 export class CallError extends Error {
   override readonly name = 'CallError';

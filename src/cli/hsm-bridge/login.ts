@@ -1,4 +1,4 @@
-/** The login of one application. It keeps the password, to log in to another HSM if the current one fails. */
+/** The connection through which one PKCS #11 application calls the HSM cluster. */
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/protocol/messages.ts';
 import { CKA } from '../../keys/pkcs11/constants.ts';
@@ -20,7 +20,7 @@ const repeatable: ReadonlySet<MessageName> = new Set([
 const MAX_ATTEMPTS = 3;
 /** How long the result of a check is reused. */
 const CHECK_MS = 1000;
-/** How long a key's value waits for the call that follows the query of its size. */
+/** How long a key's value is kept for the call that follows a query of its size. */
 const UNDELIVERED_MS = 10_000;
 const secretTypes: readonly number[] = [
   CKA.VALUE,
@@ -36,10 +36,11 @@ interface Reading {
   readonly handle: string;
   readonly types: readonly number[];
   readonly reply: ReplyOf<'getAttributes'>;
-  /** In the time of `performance.now`. */
+  /** The expiry time, on the clock of `performance.now`. */
   readonly until: number;
 }
 
+/** A logged-in connection to an HSM. It keeps the password, so that it can fail over to another HSM. */
 export class Login {
   readonly #cluster: BridgedCluster;
   /** Undefined once the login has ended. */
@@ -55,7 +56,7 @@ export class Login {
     this.#route = route;
   }
 
-  /** Rejects as `Cluster.login` does. */
+  /** Logs in. Rejects as `BridgedCluster.login` does. */
   static async open(cluster: BridgedCluster, credentials: Credentials): Promise<Login> {
     return new Login(cluster, credentials, await cluster.login(credentials));
   }
@@ -86,8 +87,9 @@ export class Login {
   }
 
   /**
-   * Returns the size of an operation's output, if the HSM allows it. A series of signatures is checked once a
-   * second, which halves the calls. The HSM repeats the check for each signature.
+   * Checks that the HSM allows an operation, and returns the size of its output. For repeated signatures the
+   * result is cached for a second, which halves the number of calls. The HSM still checks each signature
+   * request.
    */
   async check(request: RequestOf<'checkOperation'>): Promise<number> {
     if (request.function !== CKA.SIGN) return (await this.call('checkOperation', request)).size;
@@ -129,14 +131,14 @@ export class Login {
     return isCurrent && types.every((type) => kept.types.includes(type)) ? kept : undefined;
   }
 
-  /** The HSM deletes the session objects when the connection closes. */
+  /** Ends the login. The HSM deletes the session objects when the connection closes. */
   close(): void {
     this.#credentials = undefined;
     this.#undelivered = undefined;
     this.#route.connection.close();
   }
 
-  /** Concurrent calls share one attempt. */
+  /** Logs in again. Concurrent calls share one attempt. */
   #reconnect(): Promise<Route> {
     this.#reconnecting ??= this.#loginAgain().finally(() => {
       this.#reconnecting = undefined;
@@ -152,7 +154,7 @@ export class Login {
       this.#route = await this.#cluster.login(this.#credentials);
     } catch (error) {
       if (!(error instanceof HsmError && error.code === 'wrong-credential')) throw error;
-      // Further attempts would use up the logins that the HSM allows this machine.
+      // Do not retry, because further failures would exhaust this machine's allowance of login attempts.
       this.close();
       throw new CallError('CKR_USER_NOT_LOGGED_IN', `the password of ${user} is no longer valid`);
     }

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm cluster activate`: creates the first administrator of a new HSM cluster, and the code that
+ * unlocks its HSMs.
+ */
+
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
@@ -101,7 +106,10 @@ interface Activation {
   readonly clusterKey: string;
 }
 
-/** An unknown mode counts as unattended, which protects less. */
+/**
+ * Returns the HSM's unlock mode. An unknown mode counts as automatic unlock (`unattended`), which protects
+ * less.
+ */
 async function modeOf(connection: HsmConnection): Promise<Mode> {
   return modes[(await connection.call('info', {})).mode] ?? 'unattended';
 }

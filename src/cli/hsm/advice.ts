@@ -1,4 +1,4 @@
-/** Converts errors of an HSM to messages that say what to do next. */
+/** Converts an HSM's errors to messages with advice for the user. */
 
 import { RENEW_COMMAND } from '../../keys/hsm/client/address.ts';
 import type { HsmErrorDetail } from '../../keys/hsm/protocol/error-details.ts';
@@ -47,7 +47,7 @@ const byState: Partial<Record<HsmState, string>> = {
     'It has been erased. Before you create another, delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id HSM_ID',
 };
 
-/** This advice replaces that for the error's code. */
+/** Advice for specific error details. It takes precedence over the advice for the error's code. */
 const byDetail: Readonly<Record<HsmErrorDetail['kind'], string | undefined>> = {
   'not-pinned':
     'Nothing was sent to it. It is an impostor, or it has a former key, as after a restore from an earlier backup. ' +

@@ -1,5 +1,6 @@
 /**
- * The output of `lockholm hsm` commands: text, or with --json the form of cloudhsm-cli, `{error_code, data}`.
+ * Prints the results of `lockholm hsm` commands, as text or, with `--json`, in cloudhsm-cli's format
+ * `{error_code, data}`.
  */
 import type { Command, OptionValues } from 'commander';
 import { EXIT_FAILURE, EXIT_INCOMPLETE, Failure } from '../failure.ts';
@@ -46,8 +47,8 @@ export function setAnswerAction<
 }
 
 /**
- * Like `setAnswerAction`, for a change that members can miss. If any did, the command names them, in JSON as
- * `not-reached`, and exits with 3.
+ * Like `setAnswerAction`, for a change that may not reach every HSM of the cluster. If it does not, the
+ * command lists those HSMs (`not-reached` in JSON) and exits with 3.
  */
 export function setChangeAction<
   Args extends unknown[],

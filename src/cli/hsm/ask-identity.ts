@@ -3,7 +3,10 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 import { fingerprint } from './fingerprint.ts';
 import { ask } from './prompt.ts';
 
-/** It is entered, not confirmed, because it must come from the HSM's machine and not through the server. */
+/**
+ * Prompts for the fingerprint of an HSM's identity key. The user must type it instead of confirming a
+ * displayed value, because it must come from the HSM's machine and not through the server.
+ */
 export async function askForIdentity(): Promise<string> {
   const question = 'The identity that `lockholm hsm info` shows on the HSM’s machine: ';
   const answer = await ask(

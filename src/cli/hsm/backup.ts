@@ -1,3 +1,5 @@
+/** `lockholm hsm backup`: has the server back up its unlocked HSM clusters now. */
+
 import { type Command, Option } from 'commander';
 import type { ShownSavedCluster } from '../../server/services/cloudhsm/operator/saved-clusters.ts';
 import { HSM_CLUSTER_ID } from '../../server/settings/hsm-variables.ts';
@@ -23,8 +25,8 @@ const defineCommand = (hsm: Command) =>
 type Options = OptionsOf<typeof defineCommand>;
 
 /**
- * This command calls the server instead of an HSM. The server stores the backups, but cannot decrypt those of
- * attended clusters.
+ * Registers the command, which calls the server instead of an HSM. The server stores the backups, but cannot
+ * decrypt those of clusters in manual unlock mode.
  */
 export function registerBackup(hsm: Command): void {
   setAnswerAction(defineCommand(hsm), backUp);

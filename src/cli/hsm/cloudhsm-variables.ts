@@ -1,13 +1,13 @@
 /**
- * The login of scripts for cloudhsm-cli: CLOUDHSM_PIN is `user:password`, and CLOUDHSM_ROLE the role of that
- * user.
+ * Supports the login variables of cloudhsm-cli scripts. CLOUDHSM_PIN is `user:password`, and CLOUDHSM_ROLE is
+ * that user's role.
  */
 import type { CommandUnknownOpts } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /**
- * Fills in the login unless a user is named in another way. Such scripts parse JSON, so it becomes the
- * default.
+ * Sets the command's login options from the variables, unless a user is already named. Output then defaults
+ * to JSON, which such scripts expect.
  */
 export function applyCloudHsmVariables(command: CommandUnknownOpts): void {
   const { CLOUDHSM_PIN: pin, CLOUDHSM_ROLE: role } = process.env;

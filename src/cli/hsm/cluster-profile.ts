@@ -1,6 +1,7 @@
 /**
- * A user's saved settings for a cluster (docs/kms/cloudhsm-clusters.md, "Saved profiles"). A profile contains
- * no secret.
+ * Cluster profiles: a user's saved addresses, trust anchor and file paths for an HSM cluster, so that
+ * `lockholm hsm` commands need fewer options. A profile contains no secret. See
+ * docs/kms/cloudhsm-clusters.md, "Saved profiles".
  */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
@@ -18,9 +19,9 @@ export interface ClusterProfile {
   /** The name of its key store, and the URL of that store's server. */
   readonly keyStore?: string;
   readonly server?: string;
-  /** The machine of the HSMs as the user named it. It replaces the one that the server reports. */
+  /** The HSMs' host name as the user gave it. It overrides the one that the server reports. */
   readonly host?: string | undefined;
-  /** Absolute paths. The files are missing while the user keeps them elsewhere. */
+  /** Absolute paths. The files may be missing, because the user can store them offline. */
   readonly passwordFile?: string | undefined;
   readonly unlockCodeFile?: string | undefined;
   /** The address of the HSM that holds the user's latest request for approval. It is tried first. */
@@ -32,7 +33,7 @@ export interface ClusterProfile {
 export const ADMIN = 'admin';
 const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
 
-/** Ids come from servers and become file names. Throws a Failure unless the id is well-formed. */
+/** Returns the id, or throws a Failure if it is malformed. Ids come from servers and become file names. */
 export function requireClusterId(id: string | undefined): string {
   if (id === undefined || !CLUSTER_ID.test(id)) throw new Failure(`${id} is not the id of a cluster.`);
   return id;
@@ -83,7 +84,7 @@ export async function rememberHsm(clusterId: string, anchor: string, address: st
 }
 
 /**
- * After a renewal, replaces the saved anchor if that has authenticated the HSM. The former one is kept beside
+ * Replaces the saved trust anchor after a renewal, if it equals `former`. The former anchor is kept beside
  * it.
  */
 export async function replaceSavedAnchor(clusterId: string, former: string, next: string): Promise<void> {

@@ -1,4 +1,4 @@
-/** Connects a command to all selected HSMs, or to the first one that is unlocked. */
+/** Connects a `lockholm hsm` command to all selected HSMs, or to the first one that is unlocked. */
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import type { Trust } from '../../keys/hsm/client/trust.ts';
@@ -41,7 +41,10 @@ export async function connectToHsm(
   }
 }
 
-/** If the server named the key of the cluster's certificate, no other cluster of the CA is accepted. */
+/**
+ * Returns how to authenticate an HSM. If the server reported the key of the cluster's certificate (`family`),
+ * other clusters of the same CA are refused.
+ */
 async function trustOf(
   { family }: Target,
   { trustAnchor, clusterId, identity, allowExpired }: Selection,
@@ -83,7 +86,10 @@ async function connectToAny(selection: Selection): Promise<ConnectedHsm> {
   );
 }
 
-/** An approval exists only in the HSM that refused the request, so a repeated command must reach it. */
+/**
+ * Returns the HSMs, starting with the one that last required a quorum approval. The approval exists only in
+ * that HSM, so a repeated command must reach it.
+ */
 async function preferredFirst(selection: Selection): Promise<readonly Target[]> {
   const targets = await targetsOf(selection);
   if (selection.clusterId === undefined) return targets;
@@ -108,7 +114,10 @@ export const isTemporary = ({ cause }: Failure): boolean =>
 export const withEachHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>
   forEachTarget(selection, async (target) => withHsm(await connectToHsm(target, selection, true), work));
 
-/** Like `withEachHsm`, for work that sends a password. A locked HSM fails, as it proves no identity. */
+/**
+ * Like `withEachHsm`, for work that sends a password. A locked HSM is refused, because it cannot prove its
+ * identity.
+ */
 export const withEachUnlockedHsm = <T>(selection: Selection, work: (hsm: ConnectedHsm) => Promise<T>) =>
   forEachTarget(selection, (target) => withHsmAt(target, selection, work));
 
@@ -141,7 +150,10 @@ async function withHsm<T>(hsm: ConnectedHsm, work: (hsm: ConnectedHsm) => Promis
   }
 }
 
-/** Without a writable profile, the order of the HSMs decides, which changes only if one comes or goes. */
+/**
+ * Records that this HSM is to be tried first. If that fails, the default order applies, which changes only
+ * when an HSM is added or removed.
+ */
 const preferHsm = ({ connection, target }: ConnectedHsm): Promise<void> =>
   updateClusterProfile(connection.peer.clusterId, { preferredHsm: addressText(target.address) }).catch(
     () => undefined,

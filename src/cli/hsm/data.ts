@@ -1,4 +1,7 @@
-/** Input that cloudhsm-cli takes either in base64 or from a file. */
+/**
+ * Options for binary input to `lockholm hsm` commands. As in cloudhsm-cli, the input is given in base64 or as
+ * a file.
+ */
 
 import type { EventEmitter } from 'node:events';
 import { EXIT_USAGE, Failure } from '../failure.ts';
@@ -7,8 +10,10 @@ import { parsePath } from '../path-argument.ts';
 import { readInput } from './files.ts';
 
 /**
- * Adds `--data-path` and `--data`, whose value is `inlineData`. It MUST follow `addLoginOptions`, whose
- * `--data` it replaces: in these commands, only LOCKHOLM_DATA or the settings file names the data folder.
+ * Adds `--data-path` and `--data`, whose value is stored as `inlineData`.
+ *
+ * This MUST be applied after `addLoginOptions`, because it takes over that group's `--data`. In these
+ * commands, only LOCKHOLM_DATA or the configuration file names the data folder.
  */
 export const addDataOptions = optionGroup((command, what: string) => {
   const folder = command.options.find(({ long }) => long === '--data');

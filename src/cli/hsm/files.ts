@@ -1,4 +1,4 @@
-/** Reads and writes files of commands. Only the owner can open new files. */
+/** Reads and writes the files of `lockholm hsm` commands. Only the owner can open new files. */
 import { open, readFile, unlink, writeFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { EXIT_USAGE, Failure } from '../failure.ts';

@@ -1,6 +1,7 @@
 /**
- * Stores which generation of each HSM's store this user saw at the last login. If the store is older at the
- * next unlock, an attacker or a restore put old files back, and deleted users and keys may exist again.
+ * Detects the rollback of an HSM's files. An HSM's store has a generation number, which only increases, and
+ * this module saves the one that the user saw at the last login. A lower number at the next unlock means that
+ * an attacker or a restore has brought back old files, in which deleted users and keys may still exist.
  */
 
 import { readFileIfExists } from '../../base/files/durable-file.ts';
@@ -26,6 +27,6 @@ export async function rememberGeneration(connection: HsmConnection): Promise<voi
   try {
     await writePrivateFile(pathOf(hsmId), `${generation}\n`);
   } catch {
-    // Without a writable home folder, only the other checks protect the user.
+    // Without a writable home folder, this check is unavailable. The other rollback checks still apply.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * `lockholm hsm mark-lost`, and the steps that give up all HSMs of a tenant's machine:
- * docs/internals/decisions/lost-hsms.md.
+ * `lockholm hsm mark-lost`: removes an HSM from its cluster without a final backup. This file also has the
+ * steps that mark all HSMs of a tenant's machine as lost. See docs/internals/decisions/lost-hsms.md.
  */
 
 import type { Command } from 'commander';
@@ -56,7 +56,7 @@ async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
     );
 }
 
-/** Says what a cluster loses with these HSMs. */
+/** Describes what a cluster loses if the HSMs in `lost` are removed. */
 export async function lossText(api: ApiClient, ClusterId: string, lost: readonly string[]): Promise<string> {
   const { Hsms = [], State } = await describeCluster(api, ClusterId);
   const left = Hsms.filter(
@@ -81,7 +81,7 @@ export const clientFor = (
 export const machineText = ({ MachineId, Address }: model.HsmMachine): string =>
   `This marks the machine ${MachineId} at ${Address} as lost. If it returns it is refused, and its files are not erased.\n${UNKNOWN}`;
 
-/** Gives up a machine and its HSMs. It can be repeated. */
+/** Marks a machine and its HSMs as lost. It is safe to repeat. */
 export async function giveUpConfirmed(
   api: ApiClient,
   machine: model.HsmMachine,

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm info`: shows the state, unlock mode and identity of each selected HSM, including HSMs that
+ * cannot be authenticated.
+ */
+
 import type { Command } from 'commander';
 import { addressText } from '../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../keys/hsm/client/connection.ts';
@@ -30,7 +35,7 @@ interface Found {
   readonly mode: string;
   /** SHA-256 of its public key, hexadecimal. */
   readonly identity: string;
-  /** The fingerprint of the key that issued its certificate; absent unless it is proven. */
+  /** The fingerprint of the key that issued the HSM's certificate. Absent unless that was verified. */
   readonly clusterKey?: string | undefined;
   /**
    * When the certificate of the cluster or of its CA expires, in ms since the epoch; absent if it showed
@@ -109,7 +114,8 @@ const unreachable = (address: string, { message: reason }: HsmError): Found => (
 async function unproven({ address }: Target, selection: Selection, why: HsmError): Promise<Found> {
   const where = addressText(address);
   try {
-    // The chain of an expired HSM has the cluster key, which its renewal needs. Only `info` is sent.
+    // Verify an expired HSM's chain anyway, because a renewal needs the cluster key from it. Only `info` is
+    // sent.
     const trust =
       why.detail?.kind === 'expired'
         ? { anchor: await readAnchor(selection.trustAnchor), allowLocked: true, allowExpired: true }

@@ -1,4 +1,7 @@
-/** Every command logs in on its own. Sessions end with the command, and are never stored. */
+/**
+ * Reads an HSM user's credentials, and logs a `lockholm hsm` command in. Every command logs in separately.
+ * Sessions end with the command, and are never stored.
+ */
 
 import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
@@ -15,7 +18,7 @@ import { addHsmOptions, type Selection } from './selection.ts';
 
 export type LoginOptions = Selection & OptionsOf<typeof addLoginOptions>;
 
-/** The variables of cloudhsm-cli supply `pin`. */
+/** Adds the type of `pin`, which `applyCloudHsmVariables` sets from CLOUDHSM_PIN. */
 const withPin = setElsewhere<{ pin?: Pick<Credentials, 'password' | 'role'> }>();
 
 export interface HsmSession extends ConnectedHsm {

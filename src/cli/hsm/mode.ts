@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm mode`: chooses whether a cluster's HSMs need manual unlock (`attended`) or unlock
+ * automatically (`unattended`) after a restart.
+ */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { type Mode, modes } from '../../keys/hsm/protocol/values.ts';
 import { setChangeAction } from './answer.ts';

@@ -1,4 +1,4 @@
-/** Reads the new password of a user. */
+/** Reads the new password of an HSM user. */
 
 import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';

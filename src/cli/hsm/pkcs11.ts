@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm pkcs11`: runs the PKCS#11 bridge (../hsm-bridge/), through which applications use an HSM
+ * cluster as a token. The bridge listens on a Unix socket, on a socket from systemd, or on standard input.
+ */
+
 import { once } from 'node:events';
 import { globSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -15,7 +20,7 @@ import { print, printJson, printNotice, quoteForShell } from '../output.ts';
 import { connectToHsm, isTemporary, withAnyHsm } from './connect.ts';
 import { addHsmOptions, type Selection, targetsOf } from './selection.ts';
 
-/** An HSM has 900 logins. */
+/** The most concurrent applications. Each needs a login, and an HSM allows 900. */
 const MAX_APPLICATIONS = 900;
 const LOG_RATE = { burst: 100, perSecond: 1 };
 const RETRY_MS = 1000;
@@ -84,7 +89,10 @@ const isServerDown = async ({ hsm, clusterId, data }: Selection): Promise<boolea
   clusterId !== undefined &&
   (await askServer(data, 'ListHsmClusters', {})) === undefined;
 
-/** Rejects with a Failure unless an HSM can be used now. All others must then belong to the same cluster. */
+/**
+ * Connects to the cluster, and rejects with a Failure unless an HSM is usable now. That HSM's cluster id is
+ * then required of all others.
+ */
 async function openCluster(given: Selection): Promise<BridgedCluster> {
   const id = await withAnyHsm(given, async ({ connection }) => connection.peer.clusterId);
   const selection = { ...given, clusterId: id };
@@ -93,7 +101,8 @@ async function openCluster(given: Selection): Promise<BridgedCluster> {
   return new BridgedCluster({
     id,
     async members() {
-      // The server knows of replaced HSMs, but the others must stay usable while it is down.
+      // Refresh the addresses, because HSMs may have been replaced. While the server is down, keep the last
+      // list.
       targets = await targetsOf(selection).catch(() => targets);
       return targets.map((target) => ({
         address: addressText(target.address),
@@ -132,7 +141,7 @@ async function createSocket(
 ): Promise<void> {
   const path = await chooseSocketPath(id, options.socket);
   await listenPrivately(server, path, { owner: options.socketOwner, group: options.socketGroup });
-  // Until now, the socket had the group of this process.
+  // Drop early clients. Until now, the socket was accessible to this process's group.
   if (options.socketGroup !== undefined) for (const client of clients) client.destroy();
   const address = `unix:path=${path.split('/').map(encodeURIComponent).join('/')}`;
   const [module] = globSync(MODULE_FOLDERS.map((folder) => `${folder}/${MODULE}`));

@@ -26,13 +26,14 @@ type Given = Partial<LoginOptions> & {
 type Clusters = HsmClusters['Clusters'];
 
 /**
- * A trust anchor that the user supplies turns the profile off, so saved secrets go only to HSMs of the saved
- * CA.
+ * Sets the missing options from the saved profile. The profile is ignored if the user supplies a trust
+ * anchor, so that saved secrets go only to HSMs of the saved CA.
  */
 export async function applyClusterProfile(command: CommandUnknownOpts): Promise<void> {
   if (!command.options.some(({ long }) => long === '--hsm')) return;
   const given = command.opts() as Given;
-  // The saved CA does not authenticate such an HSM, so the user must supply the code.
+  // The saved CA does not authenticate an HSM that is trusted by `--identity`, so the saved unlock code is
+  // not used.
   if (command.name() === 'unlock' && given.identity !== undefined) return;
   const defaults = {
     user: isForAdmin(command) ? ADMIN : undefined,
@@ -44,8 +45,8 @@ export async function applyClusterProfile(command: CommandUnknownOpts): Promise<
 }
 
 /**
- * Keys belong to crypto users. Erasing never uses saved credentials, so that it cannot hit a cluster by
- * default.
+ * Whether a command defaults to the administrator's saved credentials. Key commands need a crypto user, and
+ * `zeroize` is excluded so that it never erases a cluster by default.
  */
 function isForAdmin(command: CommandUnknownOpts | null): boolean {
   if (command === null) return true;

@@ -1,6 +1,6 @@
 /**
- * The recovery keys of a tenant's machines, as files in the folder of its secrets:
- * docs/internals/formats/hsm-image.md.
+ * Creates and reads recovery keys: the age keys that decrypt the HSM backups from a tenant's own machines.
+ * They are files in the tenant's secrets folder. See docs/internals/formats/hsm-image.md.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Roles in the words of cloudhsm-cli. */
+/** The roles of HSM users, named as in cloudhsm-cli. */
 import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';

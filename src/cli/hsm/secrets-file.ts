@@ -1,9 +1,15 @@
-/** The one file with the secrets of a key store: docs/internals/formats/key-store-secrets.md. */
+/**
+ * Formats and parses a custom key store's secrets file, which has the administrator's password, the unlock
+ * code, the recovery key and the CA certificate. See docs/internals/formats/key-store-secrets.md.
+ */
 import { readFileSync, statSync } from 'node:fs';
 
 export const SECRETS_HEADER = 'lockholm key store secrets v1';
 
-/** A member is undefined if its line is missing, as that of the unlock code is once a keeper has it. */
+/**
+ * A field is undefined if its line is missing. For example, the unlock code is removed once a separate holder
+ * has it.
+ */
 export interface StoreSecrets {
   readonly clusterId: string | undefined;
   /** The password of `admin`. */
@@ -30,7 +36,10 @@ export const formatSecrets = (secrets: StoreSecrets): string =>
     .flatMap((line) => (line ? `${line.trimEnd()}\n` : []))
     .join('');
 
-/** Returns undefined for another kind of file. An editor or a password manager may have changed line ends. */
+/**
+ * Parses a secrets file, or returns undefined for any other text. CRLF is accepted, because an editor or a
+ * password manager may have changed the line endings.
+ */
 export function parseSecrets(text: string): StoreSecrets | undefined {
   const lines = text.trimStart().split(/\r?\n/);
   if (lines[0]?.trimEnd() !== SECRETS_HEADER) return undefined;

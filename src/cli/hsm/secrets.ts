@@ -1,6 +1,6 @@
 /**
- * Reads passwords and unlock codes from a file, standard input, the environment or the terminal. Only scripts
- * for cloudhsm-cli give them as arguments, which every user of the machine can read.
+ * Reads HSM passwords and unlock codes from a file, standard input, the environment or the terminal. An
+ * argument, which every user of the machine can read, is accepted only for cloudhsm-cli's scripts.
  */
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
@@ -12,9 +12,9 @@ import { askHidden } from './prompt.ts';
 import { parseSecrets } from './secrets-file.ts';
 
 export interface Secret {
-  /** For messages: `password`. */
+  /** The secret's name in messages, such as `password`. */
   readonly name: string;
-  /** `--password-file`. */
+  /** The option that names its file, such as `--password-file`. */
   readonly option: string;
   readonly file: string | undefined;
   /** The value of `passwordOption`. */
@@ -50,8 +50,8 @@ export async function readSecret(secret: Secret): Promise<string> {
 }
 
 /**
- * Reads the first line of a file, or the next line of standard input, which can have several secrets. Of a
- * key store's file it reads the line with this secret, and returns undefined if there is none.
+ * Reads the first line of a file, or the next line of standard input, which can have several secrets. From a
+ * key store's secrets file, it reads the matching field, and returns undefined if that is missing.
  */
 async function fromFile(file: string, { name, option, variable }: Secret): Promise<string | undefined> {
   const text =

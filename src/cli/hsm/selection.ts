@@ -25,12 +25,16 @@ export interface Selection extends OptionsOf<typeof addHsmOptions> {
    * hexadecimal.
    */
   readonly identity?: string;
-  /** Set by the commands that end an expiry, and by no option. The cluster's key must then be pinned. */
+  /**
+   * Accepts expired certificates if the cluster key is pinned. Only the commands needed for a renewal set
+   * this.
+   */
   readonly allowExpired?: true;
 }
 
 const withTrustAnchor = setElsewhere<{ trustAnchor: string }>();
 
+/** An HSM to connect to. */
 export interface Target {
   readonly address: HsmAddress;
   /** This and the following members are set only if the HSM was looked up through the server. */
@@ -139,7 +143,8 @@ async function findClusterHsms(data: string, clusterId: string): Promise<readonl
 export async function readAnchor(file: string): Promise<string> {
   try {
     const text = await readFile(file, 'utf8');
-    // Callers save the anchor and send it to HSMs, so the secrets beside it in a key store's file stay out.
+    // From a key store's secrets file, return only the certificate, because callers save it and send it to
+    // HSMs.
     const store = parseSecrets(text);
     return store === undefined ? text : (store.trustAnchor ?? '');
   } catch (error) {

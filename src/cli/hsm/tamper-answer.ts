@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm tamper-answer`: sets whether an HSM erases its files or halts when it detects that they were
+ * altered.
+ */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { type TamperAnswer, tamperAnswers } from '../../keys/hsm/protocol/values.ts';
 import { setChangeAction } from './answer.ts';

@@ -1,3 +1,5 @@
+/** `lockholm hsm unlock`: unlocks a cluster's HSMs with the unlock code after a restart or a restore. */
+
 import type { Command } from 'commander';
 import { unlock } from '../../keys/hsm/client/unlock.ts';
 import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';

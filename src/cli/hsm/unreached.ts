@@ -1,17 +1,17 @@
-/** Finds and reports the members of a cluster that have not confirmed a change. */
+/** Finds and reports the HSMs of a cluster that have not confirmed a change. */
 import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
 
 /** The members that have not confirmed a command's change. If there are any, the command exits with 3. */
 export interface Unreached {
   readonly members: readonly string[];
-  /** A sentence that says what remains possible on those members. */
+  /** A sentence about what remains possible on those members. */
   readonly effect: string;
 }
 
 export const UNREACHED_HELP = '\nExit code 3: the change is stored, but some HSMs have not confirmed it.';
 
 /**
- * Returns the members that may lack a change which the HSM has just acknowledged without a receipt. An HSM
+ * Returns the members that may have missed the last change, for calls that return no receipt. An HSM
  * disconnects a member that does not confirm a change, and lists it as online again only after it has caught
  * up.
  */
@@ -20,11 +20,11 @@ export async function offlineMembers(connection: HsmConnection): Promise<readonl
   return members.filter(({ online }) => !online).map(({ hsmId }) => hsmId);
 }
 
-/** Returns the words that limit a statement of success. They are empty if every member has confirmed it. */
+/** Returns a qualifier for a success message, or an empty string if every member has confirmed the change. */
 export const whereConfirmed = (unreached: readonly string[]): string =>
   unreached.length === 0 ? '' : ' only on the HSMs that confirmed the change';
 
-/** Returns the lines that name the members, and say what to do. */
+/** Returns the lines that list the members, with advice. */
 export const describeUnreached = ({ members, effect }: Unreached): string =>
   [
     `Not confirmed by: ${members.join(', ')}. ${effect}`,

@@ -1,6 +1,6 @@
 /**
- * Reads the public key of an HSM that has no certificate of a cluster yet. It proves nothing until a person
- * compares it.
+ * Reads the public key of an HSM that has no cluster certificate yet. The key is unauthenticated until a
+ * person compares its fingerprint.
  */
 import { once } from 'node:events';
 import { connect } from 'node:tls';

@@ -1,3 +1,5 @@
+/** `lockholm hsm zeroize`: erases the keys and users of one HSM. */
+
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 import type { OptionsOf } from '../options.ts';

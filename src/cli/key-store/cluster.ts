@@ -1,6 +1,6 @@
 /**
- * Reaches the cluster of a key store: its description through CloudHSM's API, and its HSMs as their
- * administrator.
+ * Helpers for the HSM cluster behind a custom key store. They describe the cluster through the CloudHSM API,
+ * and log in to its HSMs as their administrator.
  */
 
 import { DEVICE_TAG } from '../../base/aws/device-tag.ts';
@@ -32,7 +32,7 @@ export async function describeCluster(api: ApiClient, id: string): Promise<cloud
   return cluster;
 }
 
-/** Returns the name of the device that has the cluster's keys, if any. */
+/** Returns the name of the hardware HSM that stores the cluster's keys, if any. */
 export const deviceOf = ({ TagList }: cloudhsm.Cluster): string | undefined =>
   TagList?.find(({ Key }) => Key === DEVICE_TAG)?.Value;
 
@@ -56,7 +56,7 @@ export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): stri
 
 /**
  * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM
- * of its own, so the machine is either this one or `host`, which the user named.
+ * that it controls, so the address must be on this machine, or on `host`, which the user named.
  */
 export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
   const reported = parseAddress(EniIp);
@@ -69,7 +69,9 @@ export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | unde
   );
 }
 
-/** `named` is one machine, which replaces the reported one, or a list with commas, which must contain it. */
+/**
+ * Applies `--hsms-on`. A single host replaces the reported one, and a comma-separated list must contain it.
+ */
 function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
   const hosts = named.split(',');
   if (hosts.length === 1) return { ...reported, host: named };
@@ -78,8 +80,8 @@ function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
 }
 
 /**
- * The trust anchor that the server shows is never used, because the administrator's password would go to its
- * HSMs.
+ * Returns the cluster's saved profile, or throws a Failure. The trust anchor that the server reports is never
+ * used instead, because a hostile server could then receive the administrator's password.
  */
 export async function requireProfile(clusterId: string): Promise<ClusterProfile> {
   const profile = await readClusterProfile(clusterId);
@@ -109,7 +111,9 @@ export async function selectHsms(
 /** Runs `work` in a session of the cluster's administrator. */
 export type AsAdmin = <T>(work: (hsm: HsmSession) => Promise<T>) => Promise<T>;
 
-/** The password is read when it is first needed, and only once. */
+/**
+ * Returns a function that opens administrator sessions. The password is read once, when it is first needed.
+ */
 export function adminSessions(
   api: ApiClient,
   name: string,
@@ -129,7 +133,8 @@ export function adminSessions(
 }
 
 /**
- * The server says which cluster a store has. A hostile one could name another, to have that one connected.
+ * Returns the saved password file, if it was saved for this key store and server. The server reports which
+ * cluster a store uses, and a hostile one could name another cluster to get it connected.
  */
 function savedPassword(
   { clusterId, keyStore, server, passwordFile }: ClusterProfile,
@@ -145,8 +150,8 @@ function savedPassword(
 }
 
 /**
- * Creates `kmsuser` or resets its password, and returns that. It is not saved: KMS replaces it when it
- * connects.
+ * Creates `kmsuser` or resets its password, and returns the password. It is not saved, because KMS replaces
+ * it.
  */
 export async function resetKmsUser({ connection }: HsmSession): Promise<string> {
   showStep('Setting the password with which KMS logs in to the HSMs');

@@ -1,3 +1,5 @@
+/** `lockholm key-store connect`: connects a custom key store, so that KMS can use its keys. */
+
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -48,7 +50,8 @@ export async function reconnectStore(
   asAdmin: AsAdmin,
 ): Promise<DescribedKeyStore> {
   const { CustomKeyStoreId, CustomKeyStoreName: name } = before;
-  // KMS takes a password only while it is disconnected. The login comes first, in case that is refused.
+  // KMS accepts a new password only while the store is disconnected. Log in first, in case the login is
+  // refused.
   const KeyStorePassword = await asAdmin(async (session) => {
     // A quorum may take hours to approve the new password, and a working store must not be down meanwhile.
     const approved = (await hasQuorum(session.connection)) ? await resetKmsUser(session) : undefined;

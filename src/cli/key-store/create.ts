@@ -1,3 +1,9 @@
+/**
+ * `lockholm key-store create`: creates and connects a custom key store, either on a new cluster of two HSMs
+ * or behind an external key store (XKS) proxy. An interrupted cluster setup resumes when the command is run
+ * again.
+ */
+
 import { existsSync } from 'node:fs';
 import { access, constants, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
@@ -54,8 +60,8 @@ export function registerCreate(keyStore: Command): void {
 }
 
 /**
- * The file `unfinished` exists until the store was first connected. A store that was disconnected later stays
- * so.
+ * Creates the store, or resumes its creation. The marker file `unfinished` exists until the first connection,
+ * so a rerun does not reconnect a store that was disconnected later.
  */
 async function createStore(
   api: ApiClient,
@@ -69,7 +75,7 @@ async function createStore(
   if (found !== undefined && !existsSync(unfinished)) return found;
   if (found === undefined) await requireReachableHsms(api, options);
   if (found === undefined && options.secrets !== undefined) await requireWritableFolder(options.secrets);
-  // A missing PIN is noticed before anything is created.
+  // Read the PIN now, so that a missing one fails before anything is created.
   const pin =
     found === undefined && options.device !== undefined ? await readPin(options.pinFile) : undefined;
   const clusterId = found?.CloudHsmClusterId ?? (await findOrCreateCluster(api, name, options.device));
@@ -83,8 +89,8 @@ async function createStore(
     await writeState(unfinished, {});
     await setUpCluster({ api, name, clusterId, options, asAdmin }, pin);
     showStep('Creating the key store');
-    // Connecting sets the real password. Setting it before KMS accepts the cluster could lock out another
-    // store.
+    // Use a dummy password, because connecting sets the real one. Resetting `kmsuser` before KMS accepts the
+    // cluster could lock out another store.
     await api.call(kms, 'CreateCustomKeyStore', {
       CustomKeyStoreName: name,
       CloudHsmClusterId: clusterId,

@@ -1,3 +1,5 @@
+/** `lockholm key-store disconnect`: disconnects a custom key store, so that KMS cannot use its keys. */
+
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
 import { commandLine } from '../command-line.ts';
@@ -8,7 +10,7 @@ import { disconnectStore, requireStore, storeResult } from './store.ts';
 const KEEPS_CREDENTIAL =
   'KMS refuses to use its keys, but keeps the credential. To lock out the operator too, disable the keys or the credential at the proxy.';
 
-/** It takes no lock and needs no secret, so that nothing delays it in an emergency. */
+/** Registers the command. It takes no lock and needs no secret, so that nothing delays it in an emergency. */
 export function registerDisconnect(keyStore: Command): void {
   const command = keyStore
     .command('disconnect')
@@ -22,7 +24,7 @@ export function registerDisconnect(keyStore: Command): void {
     const external = await findExternalStore(api, name);
     if (external !== undefined)
       return printStore(options, await disconnectExternal(api, external), KEEPS_CREDENTIAL);
-    // An interrupted `create` would connect the store when it is repeated. An unusable home folder must not
+    // Abandon an interrupted `create`, whose rerun would connect the store. An unusable home folder must not
     // stop this.
     await abandonTask(api, `the key store ${name}`).catch(() => undefined);
     const store = await disconnectStore(api, await requireStore(api, name));

@@ -1,4 +1,7 @@
-/** External key stores: docs/kms/external-key-stores.md. */
+/**
+ * Creates, connects and disconnects external key stores, whose keys are behind an XKS proxy. See
+ * docs/kms/external-key-stores.md.
+ */
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -15,7 +18,7 @@ import { ignoreError, type TaskOptions } from '../task.ts';
 
 type ExternalStore = kms.CustomKeyStoresListEntry & { readonly CustomKeyStoreId: string };
 
-/** Adds the options of an external key store. They exclude those that the command has so far. */
+/** Adds the options of an external key store. They conflict with all options that the command already has. */
 export const addProxyOptions = optionGroup((command) => {
   const ofHsms = command.options.map((option) => option.attributeName());
   return command
@@ -105,7 +108,7 @@ export async function findExternalStore(api: ApiClient, name: string): Promise<E
 const describe = async (api: ApiClient, name = ''): Promise<ExternalStore> =>
   assertDefined(await findExternalStore(api, name), 'key store');
 
-/** A failed store is disconnected first, as KMS requires. */
+/** Connects an external key store. A failed store is disconnected first, as KMS requires. */
 export async function connectExternal(api: ApiClient, before: ExternalStore): Promise<ExternalStore> {
   if (before.ConnectionState === 'FAILED') await disconnectExternal(api, before);
   await api.call(kms, 'ConnectCustomKeyStore', { CustomKeyStoreId: before.CustomKeyStoreId });
@@ -122,7 +125,10 @@ export async function disconnectExternal(api: ApiClient, store: ExternalStore): 
   return describe(api, store.CustomKeyStoreName);
 }
 
-/** No custody answer follows, because the report judges the keys of such a store, and not the store. */
+/**
+ * Prints an external key store. No custody summary follows, because the report evaluates only the store's
+ * keys.
+ */
 export function printStore({ json }: TaskOptions, store: ExternalStore, next: string): void {
   if (json) printJson(store);
   else

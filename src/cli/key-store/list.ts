@@ -1,3 +1,8 @@
+/**
+ * `lockholm key-store list`: lists the custom key stores, with their states, locked HSMs and expiring
+ * certificates.
+ */
+
 import type { Command } from 'commander';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { CustomKeyStoresListEntry as Store } from '../../base/aws/shapes/kms.ts';
@@ -49,8 +54,7 @@ export function registerList(keyStore: Command): void {
 }
 
 /**
- * KMS reports a store as CONNECTED while its HSMs are locked, and has no code for an expiry. The cluster
- * shows both.
+ * Returns the account's clusters. They show locked HSMs and expired certificates, which KMS does not report.
  */
 async function clustersOf(api: ApiClient, stores: readonly Store[]): Promise<readonly cloudhsm.Cluster[]> {
   if (stores.every(({ CloudHsmClusterId }) => CloudHsmClusterId === undefined)) return [];

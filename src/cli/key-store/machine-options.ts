@@ -1,4 +1,4 @@
-/** The options that say on which machines a store's secrets and HSMs are. */
+/** The options that name the machines which hold a custom key store's secrets and HSMs. */
 
 import { Option } from 'commander';
 import { secretsLocations } from '../../base/aws/secrets-tag.ts';
@@ -10,7 +10,9 @@ import { type OptionsOf, type OrUndefined, optionGroup } from '../options.ts';
 import { ignoreError } from '../task.ts';
 import { isLocal } from './secrets-location.ts';
 
-/** The command MUST have just been given `--secrets`, to which the first description refers. */
+/**
+ * Adds `--secrets-on` and `--hsms-on`. They MUST directly follow `--secrets`, to which the help text refers.
+ */
 export const addMachineOptions = optionGroup((command) =>
   command
     .addOption(
@@ -28,8 +30,8 @@ export const addMachineOptions = optionGroup((command) =>
 export type MachineOptions = OrUndefined<OptionsOf<typeof addMachineOptions>>;
 
 /**
- * The server's own HSMs listen on loopback addresses. Rejects with a Failure if a new cluster would be out of
- * reach.
+ * Rejects with a Failure if this machine could not reach a new cluster's HSMs. The server's own HSMs listen
+ * only on loopback addresses.
  */
 export async function requireReachableHsms(
   api: Pick<ApiClient, 'call' | 'endpoint' | 'target'>,

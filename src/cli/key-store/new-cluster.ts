@@ -1,6 +1,6 @@
 /**
- * Sets up an attended cluster of two HSMs. Each step reads the current state first, so an interrupted run
- * continues.
+ * Sets up the cluster for `lockholm key-store create`: two HSMs with manual unlock, a new CA and an
+ * administrator. Each step reads the current state first, so an interrupted run can be resumed.
  */
 
 import { existsSync } from 'node:fs';
@@ -51,7 +51,7 @@ export interface Setup {
   readonly asAdmin: AsAdmin;
 }
 
-/** Its value is the name of the key store that the cluster was created for. */
+/** The cluster tag whose value is the name of the key store that the cluster was created for. */
 const TAG = 'key-store';
 
 /** Returns the id of the cluster that an earlier run created for the key store, or of a new one. */
@@ -80,8 +80,8 @@ export async function findOrCreateCluster(api: ApiClient, name: string, device?:
 }
 
 /**
- * Throws a Failure unless an existing cluster has the wanted device, so that no software store is mistaken
- * for one.
+ * Throws a Failure unless an existing cluster uses the requested hardware HSM, so that a software key store
+ * is never mistaken for a hardware one.
  */
 export function requireDevice(cluster: cloudhsm.Cluster, wanted: string | undefined): void {
   const { ClusterId } = cluster;
@@ -94,7 +94,10 @@ export function requireDevice(cluster: cloudhsm.Cluster, wanted: string | undefi
   );
 }
 
-/** `pin` is for a cluster with a device. */
+/**
+ * Initializes and activates the cluster, and adds its second HSM. `pin` is the PIN of its hardware HSM, if
+ * any.
+ */
 export async function setUpCluster(setup: Setup, pin: string | undefined): Promise<void> {
   const { api, clusterId } = setup;
   const cluster = await awaitCluster(api, clusterId, ({ State }) => State !== 'CREATE_IN_PROGRESS');
@@ -105,8 +108,8 @@ export async function setUpCluster(setup: Setup, pin: string | undefined): Promi
 }
 
 /**
- * The HSM's answer shows that it has the device, whatever the server says. From then on it makes no key in
- * software.
+ * Gives the HSM the hardware HSM's PIN. The response proves that the hardware HSM is in use, regardless of
+ * what the server reports. From then on, the HSM creates no keys in software.
  */
 async function enterPin({ api, clusterId, options, asAdmin }: Setup, pin: string): Promise<void> {
   showStep(`Logging in to the hardware HSM ${options.device}`);
@@ -160,7 +163,7 @@ async function createProfile(
     clusterId,
     assertDefined(Certificates?.ClusterCsr, 'signing request'),
   );
-  // The tag comes first, so that no interruption leaves secrets that the custody report omits.
+  // Set the tag first, so that an interruption cannot leave secrets that the custody report omits.
   const Value =
     options.secretsOn ?? (await locateThisMachine(api.endpoint.hostname, parseAddress(hsms[0] ?? '').host));
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
@@ -185,7 +188,9 @@ async function createProfile(
   });
 }
 
-/** With the recovery key of this machine, the store's file has everything that a restore needs. */
+/**
+ * Returns this machine's recovery key, if any. With it, the secrets file has everything that a restore needs.
+ */
 async function findRecoveryKey(secrets: string): Promise<string | undefined> {
   const text =
     (await readFileIfExists(join(secrets, RECOVERY_KEY_FILE))) ??
@@ -193,7 +198,7 @@ async function findRecoveryKey(secrets: string): Promise<string | undefined> {
   return identitiesIn(text ?? '')[0];
 }
 
-/** A creation that version 0.4.0 has begun keeps the code in a file of its own. */
+/** Whether the file has an unlock code. A setup begun by version 0.4.0 keeps the code in a separate file. */
 function hasUnlockCode(file: string): boolean {
   const store = readSecretsFile(file);
   return store === undefined ? existsSync(file) : store.unlockCode !== undefined;
@@ -209,8 +214,8 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
   showStep('Activating the cluster');
   await awaitCluster(api, clusterId, ({ State }) => State !== 'INITIALIZE_IN_PROGRESS');
   const { hsms, passwordFile = '', unlockCodeFile = '' } = await requireProfile(clusterId);
-  // The server supplied the signing request. Only the HSM at the trusted address can prove that it was its
-  // own.
+  // Use the saved, trusted address. The server supplied the signing request, and only a connection to that
+  // address proves that the request came from the right HSM.
   const selection = { hsm: hsms.map(parseAddress), clusterId, data, trustAnchor: anchorPath(clusterId) };
   const admin = await credentials({ ...selection, user: ADMIN, passwordFile });
   await withAnyHsm(selection, async (hsm) => {

@@ -1,6 +1,6 @@
 /**
- * Finds the newest backup of a cluster, and opens it with the secrets at hand. It changes nothing, and calls
- * no HSM.
+ * Finds the newest backup of an HSM cluster, and checks that the user's secrets can decrypt it. This changes
+ * nothing, and calls no HSM.
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -18,16 +18,15 @@ import type { ClusterSecrets } from './secrets.ts';
 
 export interface OpenedBackup {
   readonly id: string;
-  /** For messages. */
+  /** Where the backup was found, for messages. */
   readonly source: string;
   /**
-   * Undefined for HSMs on the operator's machines, whose backups tenants do not get. Only its header was
-   * opened.
+   * The backup. It is undefined for HSMs on the operator's machines, where tenants can check only its header.
    */
   readonly blob: Buffer | undefined;
   /** The file of the recovery key that opened it. */
   readonly recoveryKeyFile?: string;
-  /** The cluster's CA in PEM, which the secrets vouch for. */
+  /** The cluster's CA in PEM, checked against the secrets. */
   readonly trustAnchor: string;
   /** The ids of the key store's KMS keys, and of those that the backup lacks. */
   readonly keys: readonly string[];
@@ -37,8 +36,8 @@ export interface OpenedBackup {
 type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonly blob: Buffer };
 
 /**
- * `from` is a folder with backups, which is then used instead of the server's. Rejects with a Failure of one
- * sentence.
+ * Finds and checks the newest backup. `from` is a folder of backups to use instead of the server's. Rejects
+ * with a Failure if there is none, or the secrets do not fit.
  */
 export async function openNewestBackup(
   api: ApiClient,
@@ -69,7 +68,9 @@ export async function openNewestBackup(
   return { id: image.BackupId, source, blob: undefined, trustAnchor, keys, missingKeys: NewerKeyIds };
 }
 
-/** An image has at most 65 MiB. A hostile server could send parts without end. */
+/**
+ * The most parts to download. A backup has at most 65 MiB, but a hostile server could send parts endlessly.
+ */
 const MAX_PARTS = 32;
 
 async function decryptImage(
@@ -97,7 +98,10 @@ async function decryptImage(
   return { id: first.BackupId, source, blob: Buffer.from(blob), recoveryKeyFile: key.file };
 }
 
-/** A backup folder has one file for each cluster, and a copy of `hsm-backups` one for each backup. */
+/**
+ * Reads the newest backup from a folder. A `--backup-folder` has a file per cluster, and a copy of
+ * `hsm-backups` has a file per backup.
+ */
 async function findFile(
   api: ApiClient,
   clusterId: string,
@@ -109,7 +113,7 @@ async function findFile(
     const page = await api.call(cloudhsm, 'DescribeBackups', { Filters, ...(NextToken && { NextToken }) });
     return [page.Backups, page.NextToken];
   });
-  // The ids become file names.
+  // Validate the ids, because they become file names.
   const ids = backups.flatMap(({ BackupId = '' }) => (isBackupId(BackupId) ? BackupId : []));
   const latest = image?.Target === 'folder' ? image.BackupId : ids[0];
   const name = [clusterId, ...ids].find((each) => existsSync(join(folder, each)));
@@ -175,8 +179,8 @@ function explainingErrors<T>(source: string, clusterId: string, open: () => T): 
 const NAMED = 10;
 
 /**
- * Says which KMS keys the backup has. Of a key in a device it has only the record, without which the HSMs
- * cannot use that key.
+ * Describes which KMS keys the backup has. For a key in a hardware HSM, the backup has only a record, which
+ * the HSMs need in order to use the key.
  */
 export function keysText({ keys, missingKeys: missing }: OpenedBackup, device?: string): string {
   const more = missing.length > NAMED ? ` and ${missing.length - NAMED} more` : '';

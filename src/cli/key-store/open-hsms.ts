@@ -70,8 +70,8 @@ async function connectUnverified(address: HsmAddress): Promise<HsmConnection> {
 }
 
 /**
- * Returns undefined if no HSM answers yet. The answer only selects the next step, which authenticates the
- * HSM.
+ * Returns the state of the HSM at an address, or undefined if none responds. The state is unauthenticated,
+ * and only selects the next step, which authenticates the HSM.
  */
 async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
   try {
@@ -84,9 +84,9 @@ async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
 }
 
 /**
- * An HSM that restores a backup has no certificate until it is unlocked, and gets the key of that backup. So
- * it must be on this machine, or on one that the user has named. Such a connection is never given the key of
- * an HSM's store.
+ * Unlocks an HSM. One that is restoring a backup has no certificate yet, and receives the key of that backup,
+ * so it must be on this machine or on one that the user named. Such an unauthenticated connection never
+ * receives the key of an existing HSM's store.
  */
 async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: Opening): Promise<void> {
   const unlockCode = await code();

@@ -9,7 +9,7 @@ import { addMachineOptions } from './machine-options.ts';
 
 const PASSWORD_HELP = `a file with the administrator’s password, or - to read a line from standard input (default: the saved file, ${HSM_PASSWORD}, or a prompt)`;
 
-/** For commands that take the other secrets from a folder. */
+/** The help of `--user`, for commands that take the other secrets from a folder. */
 export const USER_HELP = `the name of an HSM administrator (default: ${ADMIN})`;
 
 export const addAdminOptions = optionGroup((command) =>

@@ -1,3 +1,8 @@
+/**
+ * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the newest backup of
+ * a key store's cluster, and that the backup has every key. It changes nothing.
+ */
+
 import type { Command } from 'commander';
 import { ApiClient } from '../api-client.ts';
 import { Failure } from '../failure.ts';

@@ -1,7 +1,10 @@
 /**
- * Brings a cluster and its key store back with nothing but the folder of its secrets. Planning checks the
- * secrets and changes nothing. Each later step reads the current state first, so an interrupted run
- * continues.
+ * `lockholm key-store unlock` and `restore`: bring an HSM cluster and its custom key store back into service,
+ * using only the store's secrets. Locked HSMs are unlocked, and lost ones are replaced, from a backup if
+ * necessary.
+ *
+ * Planning checks the secrets and changes nothing. Each later step reads the current state first, so an
+ * interrupted run can be resumed.
  */
 
 import { rm } from 'node:fs/promises';
@@ -47,16 +50,16 @@ import { listStores, requireStore } from './store.ts';
 export interface RestorePlan {
   readonly api: ApiClient;
   readonly clusterId: string;
-  /** As it was before anything was given up. */
+  /** The cluster before any HSM was marked as lost. */
   readonly cluster: cloudhsm.Cluster;
   readonly secrets: ClusterSecrets;
-  /** The ids of the HSMs to give up first. */
+  /** The ids of the HSMs to mark as lost first. */
   readonly lost: readonly string[];
   /** Undefined if an HSM with the keys is left. */
   readonly backup: OpenedBackup | undefined;
 }
 
-/** What an interrupted run had set out to do. */
+/** The goal of a run, saved so that an interrupted run can be resumed. */
 interface Progress {
   readonly hsms: number;
   readonly reconnects: boolean;
@@ -69,7 +72,7 @@ export const addBackupOptions = optionGroup((command) =>
     .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
 );
 
-/** Both names run the same steps. Each has the help for the situation in which users look for it. */
+/** The help texts of the two command names, which run the same steps. */
 const NAMES = {
   unlock: [
     'Unlock a key store’s HSMs after a restart, and reconnect it',
@@ -129,12 +132,13 @@ async function unlockOrRestore(name: string, options: OptionsOf<typeof defineCom
 
 const folderOf = (secrets: string): string => (readSecretsFile(secrets) ? dirname(secrets) : secrets);
 
-/** Returns the id of the cluster that `name` is, or that the key store of this name has. */
+/** Returns the cluster id for a key store's name. A cluster id is returned unchanged. */
 export const clusterNamed = async (api: ApiClient, name: string): Promise<string> =>
   /^cluster-[2-7a-zA-Z]{11,16}$/.test(name) ? name : (await requireStore(api, name)).CloudHsmClusterId;
 
 /**
- * Reads the secrets, and opens the newest backup if no HSM is left without `lost`. Rejects with a Failure.
+ * Reads and checks the secrets. If no HSM remains besides those in `lost`, also opens the newest backup.
+ * Rejects with a Failure.
  */
 export async function planRestore(
   api: ApiClient,
@@ -154,7 +158,7 @@ export async function planRestore(
   return { api, clusterId, cluster, secrets, lost, backup };
 }
 
-/** `key-store create` may have been given another folder than the default. */
+/** Returns where `key-store create` wrote the secrets, which may not be the default folder. */
 async function usualSecrets(clusterId: string): Promise<string> {
   const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
   if (saved === undefined) return defaultSecretsFolder();
@@ -164,13 +168,16 @@ async function usualSecrets(clusterId: string): Promise<string> {
 export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
   State === 'ACTIVE' || State === 'DEGRADED';
 
-/** Says where the cluster's keys come from, and which are lost. */
+/** Describes where the cluster's keys will come from, and which are lost. */
 export const planText = ({ clusterId, cluster, backup }: RestorePlan): string =>
   backup === undefined
     ? `${clusterId} gets its keys from the HSMs that are left.`
     : `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`;
 
-/** The lost HSMs MUST have been given up, and a `blob` stored on the machine. Returns what to print. */
+/**
+ * Carries out a plan, and returns the text to print. The HSMs in `plan.lost` MUST already be marked as lost,
+ * and the backup's `blob`, if any, MUST be stored on the HSMs' machine.
+ */
 export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>
   withTaskLock(plan.api, `the cluster ${plan.clusterId}`, async (progressFile) => {
     const { api, clusterId, cluster, secrets, backup } = plan;
@@ -227,8 +234,8 @@ async function runTogether(steps: readonly (() => Promise<void>)[]): Promise<voi
 }
 
 /**
- * A backup may have an earlier password of KMS, and a lost HSM still has the present one. A store that its
- * tenant has disconnected stays so.
+ * Whether the store must be reconnected with a new `kmsuser` password. A backup may have an earlier password,
+ * and a lost HSM still has the current one. A store that its tenant disconnected stays disconnected.
  */
 function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string | undefined): boolean {
   const isReplaced =
@@ -238,7 +245,7 @@ function needsNewPassword({ cluster, lost, backup }: RestorePlan, state: string 
   return state === 'FAILED' || (isReplaced === true && (state === 'CONNECTED' || state === 'CONNECTING'));
 }
 
-/** Later commands, such as `hsm unlock` after a restart, then need no options. */
+/** Saves the cluster's profile, so that later commands, such as `hsm unlock`, need no options. */
 async function saveProfile(
   { api, clusterId, secrets, backup }: RestorePlan,
   keyStore: string | undefined,
@@ -286,7 +293,7 @@ async function restoreFirstHsm(
 }
 
 /**
- * Tells the custody report if the secrets are now on the machine of the server or of the HSMs. Returns
+ * Tags the cluster for the custody report if the secrets are on the server's or the HSMs' machine. Returns
  * whether they are.
  */
 async function recordSecrets(
@@ -301,13 +308,16 @@ async function recordSecrets(
     ),
   );
   const Value = options.secretsOn ?? locations.find((each) => each !== undefined);
-  // A copy elsewhere says nothing about the copies that the report already counts.
+  // Keep the tag. A copy elsewhere does not show that the copies which the report already counts are gone.
   if (Value === undefined || Value === 'elsewhere') return false;
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList: [{ Key: SECRETS_TAG, Value }] });
   return true;
 }
 
-/** The keys work with one HSM, so a zone without a machine is only reported. */
+/**
+ * Adds HSMs until there are `wanted`. The keys work with one HSM, so a zone without a machine is only
+ * reported.
+ */
 async function addHsms(opening: Opening, wanted: number): Promise<void> {
   const { api, clusterId } = opening;
   const { SubnetMapping = {}, Hsms = [] } = await describeCluster(api, clusterId);

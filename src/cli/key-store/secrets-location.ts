@@ -1,11 +1,16 @@
+/**
+ * Detects whether a key store's secrets are written on the server's or the HSMs' machine, for the custody
+ * report.
+ */
+
 import { lookup } from 'node:dns/promises';
 import type { SecretsLocation } from '../../base/aws/secrets-tag.ts';
 import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
 import { EXIT_USAGE, Failure } from '../failure.ts';
 
 /**
- * Returns whose machine this is, given the hosts of the server and of an HSM. Rejects with a Failure if
- * neither is local, because a proxy or a container could hide that one is.
+ * Returns which machine this is, given the host names of the server and of an HSM. Rejects with a Failure if
+ * neither is local, because a proxy or a container could make a local host look remote.
  */
 export async function locateThisMachine(server: string, hsm: string): Promise<SecretsLocation> {
   if (await isLocal(server)) return 'server';

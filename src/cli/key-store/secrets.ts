@@ -12,13 +12,16 @@ import { readSecretsFile, secretsFileName } from '../hsm/secrets-file.ts';
 export interface ClusterSecrets {
   /** The administrator whose password this is. */
   readonly user: string;
-  /** Each asks for its secret if no file has it, and only once. Different people may keep the two. */
+  /**
+   * `unlockCode` and `password` each prompt once if no file has the secret. Different people may hold the
+   * two.
+   */
   unlockCode(): Promise<string>;
   password(): Promise<string>;
   /** Undefined if the secret was entered, or came from the environment. */
   readonly unlockCodeFile: string | undefined;
   readonly passwordFile: string | undefined;
-  /** The cluster's CA in PEM. That of the saved profile comes first, because it follows a renewal. */
+  /** The cluster's CA in PEM. The saved profile's CA takes precedence, because it is updated by a renewal. */
   readonly trustAnchor: string;
   readonly recoveryKeys: readonly RecoveryKey[];
 }
@@ -48,7 +51,9 @@ function findFormerFolder(given: string, clusterId: string): string | undefined 
 export const hasSecretsOf = (given: string, clusterId: string): boolean =>
   (findFile(given, clusterId) ?? findFormerFolder(given, clusterId)) !== undefined;
 
-/** The cluster may have moved to a machine with another recovery key, whose file is then beside this. */
+/**
+ * Reads a secrets file, and the recovery keys beside it, since the cluster may have moved to another machine.
+ */
 async function readFromFile(file: string): Promise<Kept> {
   const { unlockCode, password, trustAnchor, recoveryKey } = readSecretsFile(file) ?? {};
   const own = recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
@@ -71,7 +76,10 @@ async function readFromFormerFolder(given: string, clusterId: string): Promise<K
   };
 }
 
-/** The file has only the password of `admin`. Rejects with a Failure. */
+/**
+ * Reads a cluster's secrets from the file or folder `given`. The stored password is used only for `admin`.
+ * Rejects with a Failure if the secrets are not found.
+ */
 export async function readClusterSecrets(
   given: string,
   clusterId: string,

@@ -15,6 +15,7 @@ export type DescribedKeyStore = kms.CustomKeyStoresListEntry & {
   readonly CloudHsmClusterId: string;
 };
 
+/** Returns the CloudHSM key store of this name, if any. Throws a Failure if it is an external key store. */
 export async function findStore(api: ApiClient, name: string): Promise<DescribedKeyStore | undefined> {
   const answer = await api
     .call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreName: name })
@@ -50,7 +51,7 @@ export const settledStore = (api: ApiClient, name: string): Promise<DescribedKey
         : undefined,
   );
 
-/** Resolves when the HSMs have discarded the password that KMS had. */
+/** Disconnects a store, and resolves once the HSMs have discarded the password that KMS used. */
 export async function disconnectStore(api: ApiClient, store: DescribedKeyStore): Promise<DescribedKeyStore> {
   const { CustomKeyStoreId, CustomKeyStoreName: name, ConnectionState: state } = store;
   if (state === 'DISCONNECTED') return store;

@@ -1,5 +1,6 @@
 /**
- * `--admin` and `--user`, which add to the default key policy (KMS developer guide, "Default key policy").
+ * The options `--admin` and `--user` of `lockholm key create` and `key import`. They add key administrators
+ * and key users to the default key policy (KMS developer guide, "Default key policy").
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -70,8 +71,8 @@ export async function createWithAccess(
 }
 
 /**
- * KMS, like AWS's, does not say which principal of a policy is invalid, so this asks IAM. If the caller may
- * not ask, the Failure lists all principals.
+ * Converts a refused key policy to a Failure that names the invalid principals. KMS does not name them, as on
+ * AWS, so they are looked up in IAM. If the caller lacks that permission, the Failure lists all principals.
  */
 async function explainRefusal(
   api: ApiClient,
@@ -109,7 +110,7 @@ interface Statement {
   readonly Principal?: { readonly AWS?: string | readonly string[] };
 }
 
-/** KMS returns a list of one principal as a string. */
+/** Normalizes a statement for comparison, because KMS returns a list of one principal as a string. */
 const normalized = (statement: Statement) => ({
   ...statement,
   Principal: new Set([statement.Principal?.AWS].flat()),

@@ -1,3 +1,5 @@
+/** Parses the command-line arguments that name a KMS key or a new alias. */
+
 import { InvalidArgumentError } from 'commander';
 import { parseKeyId } from '../../base/ids.ts';
 

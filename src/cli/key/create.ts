@@ -1,3 +1,5 @@
+/** `lockholm key create`: creates a symmetric KMS key with an alias, optionally in a custom key store. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as model from '../../base/aws/shapes/lockholm.ts';
@@ -45,7 +47,7 @@ export function registerCreate(key: Command): void {
   });
 }
 
-/** The key exists by now, so a caller who may not ask gets no failure. */
+/** Warns if the new key is in no backup. The key already exists, so a denied query is not a failure. */
 async function warnIfNotBackedUp(api: ApiClient, { keyStore, externalKey }: Options): Promise<void> {
   const store =
     keyStore === undefined || externalKey !== undefined ? undefined : await requireStore(api, keyStore);

@@ -1,3 +1,5 @@
+/** `lockholm key import`: imports the user's own key material into a KMS key with an alias (BYOK). */
+
 import type { Command } from 'commander';
 import { wrapMaterial } from '../../base/crypto/import-wrapping.ts';
 import { ApiClient } from '../api-client.ts';

@@ -1,6 +1,6 @@
 /**
- * `key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is looked up
- * first.
+ * `lockholm key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is
+ * looked up first.
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
@@ -37,7 +37,7 @@ export function registerLifeCycle(group: Command): void {
       .action(async (given, options) => {
         const api = await ApiClient.open(options);
         const key = await describe(api, given);
-        // The key may be another account's, where its bare id would not reach it.
+        // Use the ARN, because a bare id cannot name another account's key.
         const KeyId = key.Arn ?? key.KeyId;
         const text = await change(api, { ...key, KeyId }, given, options);
         if (options.json) printJson({ KeyMetadata: await describe(api, KeyId) });
@@ -56,7 +56,7 @@ const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>
 
 const rotate: Change = async (api, { KeyId, Origin, CustomKeyStoreId }, name, options) => {
   if (Origin === 'AWS_CLOUDHSM') {
-    // The advice also helps a caller who may not describe the store.
+    // Ignore a denial, because the advice is useful even without the store's name.
     const found = await api.call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreId }).catch(() => undefined);
     const store = found?.CustomKeyStores?.[0]?.CustomKeyStoreName ?? 'STORE';
     throw new Failure(`${name} is in HSMs, so it cannot be rotated. Create a new key, and move your objects to it:
@@ -83,7 +83,10 @@ const enable: Change = async (api, { KeyId, KeyState }, name) => {
   return `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
 };
 
-/** Names the data under a key. A caller who may delete the key need not be allowed to list that data. */
+/**
+ * Lists the data that depends on a key. A denial only adds a warning, because the caller may still delete the
+ * key.
+ */
 async function dependentLines(
   api: ApiClient,
   KeyArn: string,

@@ -1,3 +1,7 @@
+/**
+ * `lockholm key list`: lists the account's KMS keys, with their aliases and where their material is stored.
+ */
+
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../api-client.ts';
@@ -43,7 +47,7 @@ function placeOf(
   return `key store ${stores.find((store) => store.CustomKeyStoreId === id)?.CustomKeyStoreName ?? id}`;
 }
 
-/** A key that the caller may not describe has only its id and aliases. */
+/** Returns all keys with their aliases. A key that the caller may not describe has no other fields. */
 async function listKeys(api: ApiClient): Promise<readonly ListedKey[]> {
   const entries = await allPages(async (Marker) => {
     const page = await api.call(kms, 'ListKeys', Marker ? { Marker } : {});

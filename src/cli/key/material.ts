@@ -20,7 +20,10 @@ export function requireAuthenticServer({ endpoint }: ApiClient): void {
   );
 }
 
-/** `publicKey` is SPKI in DER, and `validTo` is in ms since the epoch. */
+/**
+ * Requests a wrapping key and an import token. `publicKey` is SPKI in DER, and `validTo` is in ms since the
+ * epoch.
+ */
 export async function importParameters(api: ApiClient, { KeyId }: Key) {
   showStep('Requesting a wrapping key');
   const found = await api.call(kms, 'GetParametersForImport', {
@@ -35,7 +38,10 @@ export async function importParameters(api: ApiClient, { KeyId }: Key) {
   };
 }
 
-/** If the key had material before, KMS accepts only the same. An expiry that is still ahead is kept. */
+/**
+ * Imports wrapped material, and keeps a future expiry date. If the key had material, KMS accepts only the
+ * same again.
+ */
 export async function importMaterial(
   api: ApiClient,
   { KeyId, ValidTo = 0 }: Key,

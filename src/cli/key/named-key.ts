@@ -1,6 +1,6 @@
 /**
- * Creates a KMS key with an alias. The alias comes last, so applications never find a key that is half set
- * up.
+ * Creates a KMS key with an alias, and resumes an interrupted creation. The alias is created last, so
+ * applications never find a key that is half set up.
  */
 import { rm } from 'node:fs/promises';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -23,8 +23,8 @@ export interface KeyPlan {
   /** Replaces the plain call of CreateKey, such as to add a key policy. */
   create?(request: kms.CreateKeyRequest): Promise<kms.CreateKeyResponse>;
   /**
-   * Completes the key, and MUST be repeatable. Unless `isNew`, the key had the alias before and may be in
-   * use.
+   * Finishes the key's setup, and MUST be safe to repeat. Unless `isNew`, the key already had the alias and
+   * may be in use.
    */
   complete(key: Key, isNew: boolean): Promise<void>;
 }
@@ -59,15 +59,17 @@ function differenceOf(
   return key.KeyState === 'PendingDeletion' ? 'it is pending deletion' : undefined;
 }
 
-/** Rejects with a Failure if the alias names a key of another kind. */
+/**
+ * Creates the key unless its alias exists. Rejects with a Failure if the alias names a key of another kind.
+ */
 export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResult> =>
   withTaskLock(api, plan.alias, async (progressFile) => {
     const { alias, request } = plan;
     const named = await findKey(api, alias);
     const difference = named && differenceOf(named, request);
     if (difference !== undefined) throw aliasTaken(alias, difference);
-    // Such a key is not from an earlier run. Its policy could let its creator use the material that is
-    // imported now.
+    // This command never leaves an alias on an empty key. Its creator's policy could give access to the
+    // imported material.
     if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined)
       throw aliasTaken(alias, 'it is an empty key that was created in another way');
     if (named !== undefined) await plan.complete(named, false);

@@ -1,4 +1,7 @@
-/** Shows what `lockholm key rekey --key` would take away, and asks before it does. */
+/**
+ * Previews `lockholm key rekey --key`, which re-encrypts a bucket under another key. It shows who would lose
+ * access and which custody answers would get worse, and asks for confirmation.
+ */
 
 import { needsConsent, previewLines, previewRequest } from '../../base/aws/rekey.ts';
 import * as lockholm from '../../base/aws/shapes/lockholm.ts';
@@ -30,7 +33,10 @@ export async function confirmRekey(name: string, KeyId: string, options: Options
   return preview;
 }
 
-/** A caller may be allowed to rekey, but not to read the account's policies. */
+/**
+ * Returns a preview that reports a refused check. A caller may be allowed to re-encrypt, but not to read
+ * policies.
+ */
 function unchecked(KeyArn: string, error: unknown): Preview {
   if (!(error instanceof ApiFailure)) throw error;
   const Unchecked = [`Who would lose or gain access could not be checked. ${error.message}`];
@@ -39,7 +45,7 @@ function unchecked(KeyArn: string, error: unknown): Preview {
 
 function stepLines(preview: Preview, name: string, key: string, options: Options): readonly string[] {
   if (preview.Steps.length === 0) return [];
-  // The losses that the steps cannot prevent have been shown, and would only be asked about again.
+  // Add `--yes` if there are losses that the steps cannot prevent. The user has already seen them.
   const rest = { ...preview, Losses: preview.Losses.filter(({ Note }) => Note !== undefined) };
   const again = commandLine(
     options,
@@ -58,7 +64,7 @@ function stepLines(preview: Preview, name: string, key: string, options: Options
   ];
 }
 
-/** Returns what is left to do after the rekey. */
+/** Returns the steps that remain after the re-encryption. */
 export const laterLines = ({ LaterSteps }: Preview, options: Options): readonly string[] =>
   LaterSteps.length === 0
     ? []

@@ -1,4 +1,6 @@
-/** Signs in with the authorization code flow, and a redirect to this machine (RFC 8252). */
+/**
+ * Signs in at an identity provider with the OAuth authorization code flow and a loopback redirect (RFC 8252).
+ */
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -53,10 +55,11 @@ const FOR_ANOTHER_SERVER =
   'The provider has answered for another server, so this one may be an impostor: check its address with your operator.';
 
 /**
- * `query` resolves with the query of the first redirect that has `state`. Any web page can send others.
+ * Listens for the provider's redirect. `query` resolves with the query of the first request that has the
+ * right `state`. Others are ignored, because any web page can send them.
  *
- * Other users can see the browser's arguments, and with `state` they could finish the login as themselves. So
- * the browser gets a link from `linkTo`, which reveals the provider's page only once.
+ * Other users of the machine can see the browser's arguments, and with `state` they could finish the login as
+ * themselves. So the browser gets a link from `linkTo`, which reveals the provider's page only once.
  */
 async function awaitRedirect(origin: string, port: number, state: string) {
   const { promise: query, resolve, reject } = Promise.withResolvers<string>();
@@ -101,7 +104,10 @@ async function awaitRedirect(origin: string, port: number, state: string) {
 
 const portOf = (server: Server): number => (server.address() as AddressInfo).port;
 
-/** A browser may take `localhost` for either address, and another user's program must not be at the other. */
+/**
+ * Listens on both 127.0.0.1 and ::1. A browser may resolve `localhost` to either, and must not reach another
+ * user's program.
+ */
 async function listenOnLoopback(
   port: number,
   answer: RequestListener,

@@ -1,4 +1,7 @@
-/** Signs in with a code that the person enters in a browser on another machine (RFC 8628). */
+/**
+ * Signs in at an identity provider with the OAuth device flow (RFC 8628), in which the user enters a code in
+ * a browser on another machine.
+ */
 import * as client from 'openid-client';
 import { printable } from '../../base/text/printable.ts';
 import { Failure } from '../failure.ts';
@@ -6,7 +9,7 @@ import { printNotice } from '../output.ts';
 import { type Connection, createProof, runFlow } from './provider.ts';
 import type { Tokens } from './state.ts';
 
-/** Rejects with a Failure. */
+/** Runs the device flow, and returns the tokens. Rejects with a Failure. */
 export const signInWithCode = (connection: Connection): Promise<Tokens> =>
   runFlow(connection, async (scope) => {
     const { issuer, device_authorization_endpoint: endpoint } = connection.serverMetadata();

@@ -1,6 +1,6 @@
 /**
- * Asks a server where its people sign in, and which roles a person may assume:
- * docs/internals/formats/sign-in.md. Every value is checked before it reaches a file or the terminal.
+ * Fetches a server's single sign-on settings, and the roles that a user may assume, for `lockholm login`.
+ * Every value is validated before it reaches a file or the terminal. See docs/internals/formats/sign-in.md.
  */
 import { hash, type X509Certificate } from 'node:crypto';
 import type { Static, TSchema } from 'typebox';
@@ -23,13 +23,16 @@ import {
 import { Failure } from '../failure.ts';
 import { type Provider, type Server, trustedCa } from './state.ts';
 
-/** Signatures and tokens tolerate more, so a clock within this limit causes no other error. */
+/**
+ * The largest accepted clock skew. Signatures and tokens tolerate more, so a smaller skew causes no other
+ * error.
+ */
 const MAX_SKEW_MS = 240_000;
 
 export interface Discovered {
   readonly server: Server;
   readonly provider: Provider;
-  /** The company's account. */
+  /** The default account, in which the user's roles are looked up. */
   readonly account: string;
 }
 
@@ -56,7 +59,8 @@ export async function discover(
 export const fingerprintOf = ({ raw }: X509Certificate): string => hash('sha256', raw);
 
 /**
- * Anybody on the network can write this response. So only the one certificate that matches is taken from it.
+ * Fetches the server's CA over unverified TLS. An attacker on the network could forge the response, so only
+ * the certificate that matches the fingerprint is taken from it.
  */
 async function fetchAuthority(origin: string, fingerprint: string): Promise<string> {
   const insecureFetch = createFetch(
@@ -64,7 +68,7 @@ async function fetchAuthority(origin: string, fingerprint: string): Promise<stri
     { rejectUnauthorized: false },
   );
   const response = await insecureFetch(origin + DISCOVERY_PATH).catch(failed(origin));
-  // The text of a refusal is not shown, because it could tell the user to trust another fingerprint.
+  // Do not show an error's text, because it could urge the user to trust another fingerprint.
   if (!response.ok) throw unexpectedStatus(origin, response);
   const { ca } = await readDocument(origin, response, discoverySchema);
   const found = authoritiesIn(ca).find((each) => fingerprintOf(each) === fingerprint);
@@ -85,14 +89,14 @@ async function readDiscovery(origin: string, pinned: string | undefined): Promis
   return { server: { origin, ca, region, logKey }, provider: providerOf(origin, document), account };
 }
 
-/** Before its CA expires, a server issues a new certificate for the same key. */
+/** Returns the offered CA certificate if it renews the pinned one, that is, if it has the same key. */
 function findRenewed(pinned: string, offered: string | undefined): string | undefined {
   return authoritiesIn(offered)
     .find((each) => hasSameKeys(each.toString(), pinned))
     ?.toString();
 }
 
-/** Whether two CAs in PEM, either of which may be absent, vouch for the same servers. */
+/** Whether two CA bundles in PEM have the same public keys. Either may be absent. */
 export function hasSameKeys(a: string | undefined, b: string | undefined): boolean {
   const [first, second] = [authoritiesIn(a), authoritiesIn(b)];
   return (

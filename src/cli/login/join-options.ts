@@ -1,4 +1,7 @@
-/** The options of `lockholm login FILE`. They are apart from join.ts, which a sign-in does not load. */
+/**
+ * The options of `lockholm login FILE`. They are separate from join.ts, so that single sign-on does not load
+ * that file.
+ */
 import { Option } from 'commander';
 import { parseEndpoint } from '../account/key-options.ts';
 import { type OptionsOf, optionGroup } from '../options.ts';

@@ -1,10 +1,12 @@
 /**
- * Turns a join file into profiles.
+ * `lockholm login FILE`: creates AWS profiles from a join file, in which the operator delivers a new
+ * account's access keys and the server's address.
  *
- * Anyone can encrypt a file to the tenant's recipient. An operator could thus deliver the keys of her own
- * account, or of her own server, and read what the tenant uploads. A signature of the server would not help,
- * because the tenant does not know the server yet. So the tenant gets a join code from a custodian, and no
- * profile is saved unless the file matches it: docs/internals/formats/join-file.md#the-join-code.
+ * Anyone can encrypt a file to the tenant's public age key (its recipient). An operator could thus deliver
+ * the keys of another account or server, and read what the tenant uploads. A server signature would not help,
+ * because the tenant does not know the server yet. So the tenant gets a join code from a custodian (an
+ * approver of operator actions), and no profile is saved unless the file matches it. See
+ * docs/internals/formats/join-file.md#the-join-code.
  */
 
 import { writeFile } from 'node:fs/promises';
@@ -30,7 +32,10 @@ import { personalKeyPath } from '../personal-key.ts';
 import { createPrivateFolder, statePath } from '../user-state.ts';
 import type { JoinOptions } from './join-options.ts';
 
-/** Prints the recipient of the user's age key. An existing key is kept, because a request may name it. */
+/**
+ * Prints the user's public age key, and creates the key if needed. An existing key is kept: a request may
+ * name it.
+ */
 export async function showRecipient(): Promise<void> {
   let identity = await readFileIfExists(personalKeyPath());
   if (identity === undefined) {
@@ -102,7 +107,7 @@ async function readJoinFile(path: string, ageKeys: string, identity: string): Pr
   );
 }
 
-/** Throws a Failure that repeats nothing of the text, which is both secret and untrusted. */
+/** Parses a join file. A Failure quotes nothing from the text, which is both secret and untrusted. */
 export function parseJoinFile(text: string): JoinFile {
   try {
     const file: JoinFile = JSON.parse(text);
@@ -126,7 +131,9 @@ async function withOverrides(
   return { ...file, endpoint, ca };
 }
 
-/** The failure does not show the file's own code, which a user would be tempted to copy. */
+/**
+ * Checks the join code. The Failure does not show the file's own code, which a user would be tempted to copy.
+ */
 async function checkCode(file: JoinFile, given: string, ageKeys: string, identity: string): Promise<void> {
   const digitsOf = (code: string) => code.toLowerCase().replace(/[ -]/g, '');
   const recipients = await Promise.all(identitiesIn(ageKeys).map(recipientOf));
@@ -143,7 +150,7 @@ async function checkCode(file: JoinFile, given: string, ageKeys: string, identit
 const clientOf = ({ endpoint, region, ca, root, administrator }: JoinFile): ApiClient =>
   new ApiClient({ endpoint: new URL(endpoint), region, ca, credentials: administrator ?? root });
 
-/** Makes one call with nothing but the file's values, so that no profile is saved unless it works. */
+/** Tests the file's endpoint, credentials and log key with one call, so that no broken profile is saved. */
 async function checkServer(api: ApiClient, { account, endpoint, logKey }: JoinFile): Promise<void> {
   const { Account, Note } = await api.call(model, 'GetCheckpoint', {}).catch((error: Error) => {
     if (error instanceof ApiFailure || !(error.cause instanceof Error)) throw error;

@@ -71,8 +71,9 @@ async function findLinksInPath(launcher: string): Promise<readonly string[]> {
 }
 
 /**
- * `is_trusted` checks each folder before its content, so that another user cannot swap a part that has been
- * checked. It checks both a link and the path of its target. `command -p` ignores the caller's PATH.
+ * Returns the POSIX script. Its `is_trusted` checks each folder before its content, so that another user
+ * cannot swap a part that has been checked. It checks both a link and its target. `command -p` ignores the
+ * caller's PATH.
  */
 const shellScript = (programs: readonly string[], owners: ReadonlySet<number>): string => `#!/bin/sh
 # Written by lockholm login. AWS profiles run this script to get credentials.
@@ -108,7 +109,10 @@ const batchScript = (programs: readonly string[]): string =>
     'exit /b 1\r\n',
   ].join('\r\n');
 
-/** cmd does not read batch files as UTF-8, so the home folder, which has the user's name, is a variable. */
+/**
+ * Escapes a path for a batch file. The home folder becomes a variable, because the user's name may not be
+ * ASCII, and cmd does not read batch files as UTF-8.
+ */
 function inBatchFile(path: string): string {
   const home = `${homedir()}\\`;
   const isInHome = path.startsWith(home);

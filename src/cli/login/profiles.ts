@@ -1,6 +1,7 @@
 /**
- * Writes a profile for each role into the user's AWS config file. A profile belongs to a server if its
- * `credential_process` names that server. No other section is ever changed.
+ * Writes a profile for each single sign-on role into the user's AWS config file, for `lockholm login`. A
+ * profile belongs to a server if its `credential_process` names that server. No other section is ever
+ * changed.
  */
 import { hash } from 'node:crypto';
 import { realpath, stat } from 'node:fs/promises';
@@ -24,7 +25,8 @@ export function hostLabel(origin: string): string {
 }
 
 /**
- * A name always has a hyphen, so a server cannot choose `default`, and get the calls that are meant for AWS.
+ * Returns the profile name for a role. It always has a hyphen, so a server cannot choose `default` and
+ * receive the calls that are meant for AWS.
  */
 function profileName(prefix: string, role: string): string {
   const plain = [...role].filter((character) => !'+=,'.includes(character)).join('');
@@ -48,7 +50,7 @@ export const saveProfiles = (offer: Offer): Promise<readonly string[]> =>
 
 async function rewriteConfig({ server, account, roles, prefix }: Offer): Promise<readonly string[]> {
   const [named, credentials] = awsFiles(process.env);
-  // The file may be a link into a repository of settings.
+  // Follow symbolic links, because the file may be linked from a dotfiles repository.
   const config = await realpath(named).catch(() => resolve(named));
   const sections = sectionsOf(withCurrentProgram((await readFileIfExists(config)) ?? '', server.origin));
   const offered = new Map(roles.map((role) => [profileName(prefix, role), `${account}/${role}`]));
@@ -113,7 +115,7 @@ function ownProfiles(sections: readonly string[], origin: string): ReadonlyMap<s
   return found;
 }
 
-/** These settings say which program runs, and which server it trusts. */
+/** The settings that determine which program runs, and which server is trusted. */
 const DECIDING = ['endpoint_url', 'credential_process', 'ca_bundle', 'lockholm_log_key'];
 
 function isUpToDate(sections: readonly string[], name: string, wanted: string | undefined): boolean {
@@ -123,7 +125,10 @@ function isUpToDate(sections: readonly string[], name: string, wanted: string | 
   return wanted !== undefined && deciding(present).toSorted().join() === deciding(wanted).toSorted().join();
 }
 
-/** A comment at the end of a section is usually about the next one. */
+/**
+ * Returns a section's comments. They survive its removal, because a trailing comment is usually about the
+ * next one.
+ */
 const commentsIn = (section: string): string =>
   linesOf(section)
     .filter((line) => line.startsWith('#') || line.startsWith(';'))

@@ -1,6 +1,6 @@
 /**
- * Talks to the identity provider, through openid-client. That library's errors carry the provider's response,
- * with its tokens. So they never leave this folder, not even as the cause of a Failure.
+ * The OpenID Connect client of `lockholm login`, built on openid-client. That library's errors carry the
+ * provider's response, including tokens, so they never leave this folder, not even as the cause of a Failure.
  */
 import * as client from 'openid-client';
 import { messageOf } from '../../base/errors.ts';
@@ -39,7 +39,7 @@ export async function connect({ issuer, clientId, clientSecret, ca }: Provider):
     .discovery(new URL(issuer), clientId, metadata, undefined, {
       [client.customFetch]: send,
       timeout: TIMEOUT_SECONDS,
-      // Only an issuer on this machine gets here without TLS.
+      // `send` refuses plain HTTP unless the issuer is on this machine.
       execute: issuer.startsWith('http:') ? [client.allowInsecureRequests] : [],
     })
     .catch((error: unknown) => {
@@ -58,7 +58,7 @@ const wrongIssuer = (issuer: string): Failure =>
     `The provider at ${issuer} calls itself otherwise: the server's operator must correct sign-in.`,
   );
 
-/** Returns the scopes to ask for. Providers refuse those that they do not know. */
+/** Returns the scopes to request. Providers refuse scopes that they do not support. */
 export function scopeFor(connection: Connection): string {
   const { scopes_supported: supported = ['email', 'profile'] } = connection.serverMetadata();
   const optional = ['email', 'profile', 'groups', 'offline_access'];
@@ -114,7 +114,8 @@ export async function refresh(provider: Provider, refreshToken: string, old: Tok
       if (!isRefusal(error)) throw explain(issuer, error);
       // The description may repeat the token.
       const code = printable(error.error.slice(0, 40));
-      // Only this code is about the token (RFC 6749, section 5.2). After any other, it may work again.
+      // Only `invalid_grant` invalidates the token (RFC 6749, section 5.2). After any other error, it may
+      // work again.
       if (code === 'invalid_grant') throw new LoginEnded(`${issuer} has ended your login (${code})`);
       throw new Unavailable(
         `${issuer} does not renew your login (${code}): ask its administrator to check the client, or run lockholm login.`,
@@ -145,7 +146,7 @@ const isRefusal = (error: unknown): error is client.ResponseBodyError =>
   error.status < 500 &&
   !['temporarily_unavailable', 'server_error'].includes(error.error);
 
-/** Returns one sentence that says who must do what. */
+/** Converts an error of the library to a Failure that has advice and no tokens. */
 function explain(issuer: string, error: unknown): Failure {
   if (error instanceof Failure) return error;
   if (isRefusal(error) || error instanceof client.AuthorizationResponseError) {

@@ -1,10 +1,11 @@
 /**
- * The address to which the provider returns the browser: docs/internals/formats/sign-in.md#the-redirect.
+ * The URI to which the identity provider redirects the browser after `lockholm login`. See
+ * docs/internals/formats/sign-in.md#the-redirect.
  *
- * A server says where its people sign in. A hostile one could name another server's provider and client, or
- * a provider of its own that passes the browser on to that one. So the path names the server that the user
- * has typed. The real provider accepts only the path of the real server, and a code that arrives there during
- * a login to another server is not redeemed.
+ * Each server names its own identity provider. A hostile server could name another server's provider and
+ * client, or a provider that forwards the browser there, and so obtain a token for that other server. To
+ * prevent this, the URI's path names the server that the user typed. The real provider accepts only the real
+ * server's path, and a code that arrives on that path during a login to another server is not redeemed.
  */
 
 /** Providers need the exact redirect, so the port is fixed. */

@@ -1,10 +1,10 @@
 /**
  * The `credential_process` of the profiles that `lockholm login` writes (AWS SDKs and Tools reference guide,
- * "Process credential provider"). It never opens a browser, and uses only the server and provider that the
- * user has confirmed.
+ * "Process credential provider"). It never opens a browser, and uses only the server and identity provider
+ * that the user has confirmed.
  *
- * A person's session ends an hour after her ID token was issued. So each renewal asks the provider for a new
- * token, which it refuses once she is disabled there.
+ * A session ends an hour after the user's ID token was issued. So each renewal requests a new token, which
+ * the provider refuses once the user is disabled there.
  */
 import type { Session } from '../../base/aws/profiles/session.ts';
 import { Failure } from '../failure.ts';
@@ -23,7 +23,10 @@ import {
 } from './state.ts';
 
 const MINUTE_MS = 60_000;
-/** With 15 minutes or less, boto3 would run this process before every call. */
+/**
+ * How long before its expiry a session is renewed. At 15 minutes or less, boto3 would run this before every
+ * call.
+ */
 const RENEW_BEFORE_MS = 20 * MINUTE_MS;
 
 /** Prints the credentials of `role`, which is `ACCOUNT/NAME`. Rejects with a Failure. */
@@ -48,7 +51,8 @@ async function requireLogin(origin: string): Promise<Login> {
 }
 
 /**
- * After a failed renewal, the rest of a session is used for a minute, so that calls do not each wait for one.
+ * Returns the saved session unless it needs renewal. For a minute after a failed renewal, any unexpired
+ * session is returned, so that not every call waits for another attempt.
  */
 function findUsable({ sessions, unavailable = 0 }: Login, role: string): Required<Session> | undefined {
   const isPausing = Math.abs(Date.now() - unavailable) < MINUTE_MS;
@@ -84,7 +88,7 @@ async function renew(origin: string, role: string): Promise<Required<Session>> {
   }
 }
 
-/** Returns undefined if the ID token has expired, and the provider gave no refresh token. */
+/** Returns fresh tokens, or undefined if the ID token has expired and there is no refresh token. */
 async function currentTokens(login: Login, tokens: Tokens): Promise<Tokens | undefined> {
   const { refreshToken, issued, expires } = tokens;
   const now = Date.now();
@@ -98,7 +102,10 @@ async function currentTokens(login: Login, tokens: Tokens): Promise<Tokens | und
   });
 }
 
-/** The server replaces the session's name by the person's. Rejects with StsRefusal or Unavailable. */
+/**
+ * Assumes a role. The server replaces the session name with the user's. Rejects with StsRefusal or
+ * Unavailable.
+ */
 export const openSession = async (server: Server, RoleArn: string, { idToken }: Tokens) =>
   assumeRoleWithWebIdentity(await stsServerOf(server), {
     RoleArn,

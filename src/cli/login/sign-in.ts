@@ -1,4 +1,7 @@
-/** The steps of `lockholm login`. Nothing is saved unless the person can assume a role. */
+/**
+ * The steps of single sign-on in `lockholm login URL`: find and confirm the identity provider, get tokens,
+ * and write a profile for each role. Nothing is saved unless the user can assume a role.
+ */
 
 import { noRoleMessage } from '../../base/aws/no-role-message.ts';
 import { awsFiles } from '../../base/aws/profiles/files.ts';
@@ -36,7 +39,7 @@ export interface SignInRequest {
   readonly yes: boolean | undefined;
 }
 
-/** Rejects with a Failure that says who must do what. */
+/** Signs in, and saves the login and its profiles. Rejects with a Failure that has advice. */
 export async function signIn({ origin, fingerprint, choices, yes }: SignInRequest): Promise<void> {
   const earlier = await readLogin(origin);
   const found = await discover(origin, fingerprint, earlier?.server.ca);
@@ -96,9 +99,11 @@ const revokeEarlier = (origin: string): Promise<void> =>
   });
 
 /**
- * The redirect keeps a hostile server from using another server's client, but not with `--device`, nor at a
- * provider that accepts any redirect. So the person confirms the client at the first login. A change, or a
- * client that is known as another server's, is what an attack looks like, and `--yes` does not accept it.
+ * Asks the user to confirm the identity provider and client, unless they are the same as at the last login.
+ *
+ * The redirect URI keeps a hostile server from using another server's client, but not with `--device`, or at
+ * a provider that accepts any redirect. A changed client, or one that is already used for another server, may
+ * be such an attack, so `--yes` does not accept it.
  */
 async function confirmProvider(found: Discovered, earlier: Login | undefined, yes: boolean | undefined) {
   if (earlier !== undefined && isSame(found, earlier)) return;
@@ -123,7 +128,10 @@ type Parties = Pick<Login, 'server' | 'provider'>;
 const hasSameClient = ({ provider: a }: Parties, { provider: b }: Parties): boolean =>
   a.issuer === b.issuer && a.clientId === b.clientId;
 
-/** A new server has no log key yet, so the first one that it names is no change. */
+/**
+ * Whether the server and provider are unchanged. A new server has no audit log key yet, so its first one is
+ * accepted.
+ */
 const isSame = (now: Parties, earlier: Parties): boolean =>
   (earlier.server.logKey === undefined || now.server.logKey === earlier.server.logKey) &&
   hasSameClient(now, earlier) &&

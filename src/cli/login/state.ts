@@ -1,5 +1,5 @@
 /**
- * The file that `lockholm login` keeps for each server:
+ * The file in which `lockholm login` saves the tokens, roles and sessions for each server. See
  * docs/internals/formats/sign-in.md#the-file-of-a-login.
  */
 import { hash } from 'node:crypto';
@@ -48,6 +48,7 @@ export interface Tokens {
   readonly scope: string;
 }
 
+/** The saved single sign-on state for one server. */
 export interface Login {
   readonly version: 1;
   readonly server: Server;
@@ -57,7 +58,7 @@ export interface Login {
   readonly signedIn: number;
   /** The ARNs of the roles, by `ACCOUNT/NAME`. */
   readonly roles: Readonly<Record<string, string>>;
-  /** They are absent after `logout`, and once the provider has refused them. */
+  /** The tokens. They are absent after `logout`, and once the provider has refused them. */
   readonly tokens?: Tokens | undefined;
   /** The last session of each role, by `ACCOUNT/NAME`. */
   readonly sessions: Readonly<Record<string, Required<Session>>>;
@@ -92,12 +93,13 @@ export async function listLogins(): Promise<readonly Login[]> {
   return logins.filter((login) => login !== undefined).toSorted((a, b) => b.signedIn - a.signedIn);
 }
 
-/** The caller MUST hold the server's lock. */
+/** Saves a login. The caller MUST hold the lock for its server (see `withLock`). */
 export const saveLogin = (login: Login): Promise<void> =>
   writeState(pathOf(login.server.origin, 'json'), login);
 
 export const signedOut = (login: Login): Login => ({ ...login, tokens: undefined, sessions: {} });
 
+/** Another command holds the lock. */
 class Busy extends Failure {}
 
 /**

@@ -1,4 +1,8 @@
-/** Takes the steps of a plan, and keeps their records. */
+/**
+ * Applies the steps of a migration plan to the destination. A step writes one item, such as a user, a key or
+ * a bucket policy. The item's migration record is stored before and after the write, so that a later run can
+ * resume an interrupted step.
+ */
 import type { Report } from './contract.ts';
 import { acceptanceOf, type Decision } from './decisions.ts';
 import { describeError, statusOf, throwIfFatal } from './errors.ts';
@@ -18,7 +22,7 @@ import { MaterialMissing, type WriteContext, type Writers } from './write/writer
 const writers: Writers<Kind> = { ...iamWriters, ...keyWriters, ...bucketWriters };
 
 const write = <K extends Kind>(item: ItemOf<K>, present: ItemOf<Kind> | undefined, context: WriteContext) =>
-  // Items with the same name have the same kind.
+  // The cast is safe, because items with the same name have the same kind.
   writers[item.kind](item, (present as ItemOf<K> | undefined)?.value, context);
 
 export interface ApplyContext {
@@ -30,11 +34,12 @@ export interface ApplyContext {
   isAccepted(decision: Decision): boolean;
 }
 
+/** Applies steps one at a time, and holds back those that depend on an item that could not be written. */
 export class Applier {
   readonly #sides: Sides;
   readonly #plan: Plan;
   readonly #options: ApplyContext;
-  /** The names of the items that are not in place. Those that need one of them wait. */
+  /** The names of the items that are not in place at the destination. Steps that need one are skipped. */
   readonly #missing: Set<string>;
 
   constructor(sides: Sides, plan: Plan, options: ApplyContext) {
@@ -49,8 +54,9 @@ export class Applier {
   }
 
   /**
-   * Returns whether a key or bucket should be closed, but may be open after the early steps: closing it again
-   * has failed, or was not tried because a policy cannot be read. Such a resource must receive no data.
+   * Returns whether a key or bucket that should be closed to applications may still be open after the early
+   * steps. Either closing it failed, or it was not tried because a policy could not be read. Such a resource
+   * must receive no data.
    */
   mayBeOpen(arn: string): boolean {
     const { steps, here, records, phases } = this.#plan;
@@ -68,7 +74,7 @@ export class Applier {
     this.#missing.add(name);
   }
 
-  /** A step that fails is reported. Rejects only with an error that ends the run. */
+  /** Applies one step, and reports a failure as a problem. Rejects only with an error that ends the run. */
   async take(step: Step): Promise<void> {
     const { name } = step.item;
     const isInPlace = await this.#attempt(step).catch(async (error: unknown) => {
@@ -107,7 +113,8 @@ export class Applier {
     if (this.#missing.has(ownerOf(item) ?? '')) return false;
     const before = digestOf(present?.value);
     const record = records.get(item.name);
-    // A block that the account already had must not pass for a copy, which a later run could remove.
+    // A Block Public Access setting that the account already had must not be recorded as a copy, because a
+    // later run could remove a copy.
     const isOwnBlock = item.kind === 'account-block' && item.value !== undefined && record?.state !== 'begun';
     const isKept = verdict === 'taken' || record?.state === 'kept' || isOwnBlock;
     if (verdict === 'record' || verdict === 'taken')

@@ -1,14 +1,14 @@
 import { quoteForShell } from '../../base/text/printable.ts';
 
-/** The destination, as a command of the AWS CLI must name it. */
+/** The profile and URL with which an AWS CLI command reaches the destination. */
 export interface CommandTarget {
   readonly profile: string | undefined;
   readonly url: URL | undefined;
 }
 
 /**
- * Returns a command of the AWS CLI, quoted for a shell. It names the server, because the user's default
- * profile may be that of the source. Options without a value are left out.
+ * Returns an AWS CLI command for the user to run, quoted for a shell. The command names the destination
+ * explicitly, because the user's default profile may be the source's. Options without a value are omitted.
  */
 export function awsCommand(
   operation: string,

@@ -1,4 +1,8 @@
-/** The last part of `lockholm migrate --cutover`, which opens the mirrored keys and buckets. */
+/**
+ * The last stage of `lockholm migrate --cutover`. Until the cutover, the migrated keys and buckets are
+ * mirrors that only the migrating user can access. The cutover opens them to applications by setting their
+ * real policies, and ends their mirroring.
+ */
 import type { Applier } from './apply.ts';
 import { comparisonOf, keyUsesOf } from './data.ts';
 import { kinds } from './kinds.ts';
@@ -15,15 +19,18 @@ export const findMirrored = ({ steps, phases }: Plan) =>
     kinds[item.kind].isContainer && item.value !== undefined && !phases.cutOver.has(item.arn) ? item : [],
   );
 
-/** Lists when each bucket's details were last compared, and the buckets whose keys would stay closed. */
+/**
+ * Reports when each bucket's tags, ACLs and locks were last compared, and the buckets whose KMS keys would
+ * stay closed after the cutover.
+ */
 export function checkCutover(plan: Plan, isComparing: boolean, note: Note): void {
   const { records, phases } = plan;
   const mirrored = findMirrored(plan);
   const opening = new Set(mirrored.map(({ arn }) => arn));
   for (const { arn } of mirrored.filter(({ kind }) => kind === 'bucket')) {
     if (!isComparing) note('details-compared', `${arn}: ${records.getText(comparisonOf(arn)) ?? 'never'}`);
-    // The keys of other accounts have no record here. A key that the source has deleted can never be
-    // selected, and stays closed: its objects are unreadable on both sides.
+    // Keys of other accounts have no record, and are skipped. So is a key that the source has deleted: it can
+    // never be selected, and its objects are unreadable on both sides.
     for (const key of records.namesAfter(keyUsesOf(arn)))
       if (records.has(key) && !opening.has(key) && !phases.cutOver.has(key) && !plan.isKeyDeleted(key))
         note('key-not-selected', `${arn}: ${key}`);
@@ -31,8 +38,8 @@ export function checkCutover(plan: Plan, isComparing: boolean, note: Note): void
 }
 
 /**
- * Brings the server's cutover records up to date, before anything is mirrored. It completes the records of
- * the resources that are open, and returns those that an interrupted cutover has left closed to mirroring.
+ * Updates the server's cutover records before anything is mirrored. Resources that are open are recorded as
+ * open. Resources that an interrupted cutover left closed become mirrors again.
  */
 export async function settleCutovers({ records, phases }: Plan, note: Note): Promise<void> {
   for (const arn of phases.cutOver)
@@ -68,7 +75,7 @@ export async function openResources(
     const steps = stepsOf.get(arn) ?? [];
     for (const step of steps) await applier.take(step);
     if (!steps.some(({ item }) => applier.isMissing(item.name))) return record(arn, 'open');
-    // The resource is mirrored again by the next run, so its lifecycle rules must not expire anything.
+    // The next run mirrors the bucket again, so remove its lifecycle rules before they expire any objects.
     for (const step of steps)
       if (step.item.kind === 'lifecycle' && step.item.value) await applier.take(closingOf(step, migrator));
     return false;
@@ -84,7 +91,8 @@ export async function openResources(
     if (hasFailed) note('waiting', `${arn}#policy, for the buckets`);
     else if (await open(arn)) opened.push(arn);
   }
-  // An open key or bucket implies this record, but the selection may have none.
+  // An open key or bucket implies that the identities are cut over. If none is selected, record that
+  // explicitly.
   if (mirrored.length === 0) await record(IDENTITIES_CUTOVER, 'open');
   return opened;
 }

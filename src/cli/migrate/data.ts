@@ -1,4 +1,7 @@
-/** Runs the parts that handle data: the survey, copy and comparison of buckets, and the adoption of blobs. */
+/**
+ * Runs the data stages of a migration: it counts, copies and compares the objects of the selected buckets,
+ * and adopts the source's KMS ciphertexts so that they decrypt at the destination.
+ */
 
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { announcePause } from '../backup-pause.ts';
@@ -23,7 +26,10 @@ function addTotals(sum: Totals, more: Totals): void {
   for (const name of ['versions', 'markers', 'bytes', 'archived'] as const) sum[name] += more[name];
 }
 
-/** The id depends only on the bucket, because lifecycle rules archive more versions between two runs. */
+/**
+ * Returns the decision whether to skip a bucket's archived noncurrent versions. Its id depends only on the
+ * bucket, because lifecycle rules archive more versions between two runs.
+ */
 const skipDecisionOf = ({ arn }: Item): Decision =>
   newDecision(
     `${arn}#archived`,
@@ -34,7 +40,10 @@ const skipDecisionOf = ({ arn }: Item): Decision =>
     false,
   );
 
-/** The id depends on the number of deletions, so an answer does not cover a later, larger loss. */
+/**
+ * Returns the decision whether to mirror a large deletion. Its id depends on the number of deletions, so an
+ * answer does not cover a later, larger loss.
+ */
 const deletionDecisionOf = ({ arn }: Item, { copies, toDelete }: Survey): Decision =>
   newDecision(
     `${arn}#deletions`,
@@ -44,12 +53,13 @@ const deletionDecisionOf = ({ arn }: Item, { copies, toDelete }: Survey): Decisi
     false,
   );
 
-/** The names of the records of the keys that a bucket's copies use begin with this text. */
+/** Returns the name prefix of the records that list the KMS keys used by a bucket's copied objects. */
 export const keyUsesOf = (bucketArn: string): string => `uses ${bucketArn} `;
 
-/** The record with this name has the time at which the last complete comparison of details began. */
+/** Returns the name of the record that stores when the last full comparison of a bucket's details began. */
 export const comparisonOf = (bucketArn: string): string => `${bucketArn}#compared`;
 
+/** Moves the objects and ciphertexts of one run, and keeps the run's totals. Call `survey` before `copy`. */
 export class DataMover {
   /** The buckets that are mirrored. */
   readonly buckets: readonly Item[];
@@ -71,7 +81,7 @@ export class DataMover {
   readonly #report: Report;
   readonly #options: MigrateOptions;
   readonly #surveys = new Map<Item, Survey>();
-  /** This server's ARNs of the keys that come, by those of the source. */
+  /** The destination ARNs of the migrated keys, by source ARN. */
   readonly #keys: Map<string, string>;
   readonly #adopter: Adopter;
 
@@ -139,7 +149,9 @@ export class DataMover {
     return this.#plan.records.get(arn)?.isMirror === false ? 0 : Math.floor(copies / 2);
   }
 
-  /** The limit also covers what the source deletes between the survey and the copy. */
+  /**
+   * Returns how many copies this run may delete. The limit also applies to deletions made after the survey.
+   */
   #maxDeletions(bucket: Item): number {
     const survey = this.#surveys.get(bucket);
     if (survey === undefined) return 0;
@@ -148,7 +160,10 @@ export class DataMover {
     return this.#accepted.has(deletionDecisionOf(bucket, survey).id) ? survey.toDelete : 0;
   }
 
-  /** A cutover always compares locks, and tags if a lifecycle rule or a policy depends on them. */
+  /**
+   * Returns which details of earlier copies to compare. `--compare-details` selects all. A cutover always
+   * compares locks, and also tags if a lifecycle rule or a policy depends on them.
+   */
   #detailsOf({ arn }: Item): NonNullable<CopyJob['details']> {
     const { cutover = false, compareDetails = false } = this.#options;
     if (compareDetails || !cutover)
@@ -166,7 +181,7 @@ export class DataMover {
   /** Mirrors a bucket. `planned` is the result of the survey. */
   async copy(bucket: Item, planned: Totals): Promise<void> {
     const began = new Date().toISOString();
-    // Without this record, a later run would take the skipped versions for missing ones.
+    // Record the decision, or a later run would treat the skipped versions as missing.
     const skip = skipDecisionOf(bucket);
     if (this.#accepted.has(skip.id)) await this.#plan.records.put(acceptanceOf(skip), true);
     const progress = progressLine();
@@ -217,7 +232,7 @@ export class DataMover {
     };
     try {
       addRow('bucket', 'key', 'old', 'new');
-      // The mirrored buckets come last, so that their comparison is as recent as possible at the cutover.
+      // Compare the mirrored buckets last, so that their comparison is as recent as possible at the cutover.
       for (const bucket of [...this.cutOver, ...buckets]) {
         const name = lastPartOf(bucket.arn);
         progress.show(`Comparing ${name}`);
@@ -258,12 +273,12 @@ export class DataMover {
       source: from.name,
       isSourceLockholm: from.isLockholm,
       keyFor: (name) => {
-        // A store such as MinIO has keys, but no API of KMS through which they could come.
+        // A store such as MinIO has encryption keys, but no KMS API through which to migrate them.
         if (from.identity === undefined) {
           this.#report(problemOf('store-key', name));
           return 'aws/s3';
         }
-        // The key of another account has come with that account's own migration, and has kept its ARN.
+        // A key of another account was migrated with that account, and has kept its ARN.
         const [, , service, keyRegion, account = '', resource] = name.split(':');
         if (service === 'kms' && this.#keptAccounts.includes(account))
           return `arn:aws:kms:${keyRegion}:${account}:${resource}`;

@@ -1,19 +1,29 @@
+/**
+ * Decisions are the questions in a migration plan that the user must accept one by one, at the prompt or with
+ * `--accept ID`.
+ */
+
 import { digestOf } from './items.ts';
 
 /** A question that only the user may answer. `--yes` does not answer it. */
 export interface Decision {
-  /** It depends on what the decision is about, so an answer does not hold for another policy. */
+  /** A digest of the question and its subject, so that an answer no longer applies if the subject changes. */
   readonly id: string;
   readonly subject: string;
-  /** Says what was found, and what happens if the user accepts. */
+  /** What was found, and what happens if the user accepts. */
   readonly text: string;
-  /** Whether nothing is copied until it is accepted. Otherwise only its subject stays as it is. */
+  /**
+   * Whether the whole run stops until the decision is accepted. Otherwise only its subject is left unchanged.
+   */
   readonly isStop: boolean;
 }
 
 const ID_LENGTH = 16;
 
-/** The id covers `text`, and the server stores accepted ids. Rewording a text discards the stored answers. */
+/**
+ * Creates a decision. The id covers `subject`, `text` and `about`, and the server stores accepted ids, so
+ * rewording a text discards the stored answers.
+ */
 export const newDecision = (subject: string, text: string, about: unknown, isStop = true): Decision => ({
   id: digestOf({ subject, text, about }).slice(0, ID_LENGTH),
   subject,
@@ -21,5 +31,5 @@ export const newDecision = (subject: string, text: string, about: unknown, isSto
   isStop,
 });
 
-/** Returns the name of the record which says that a decision was accepted. */
+/** Returns the name of the migration record that marks a decision as accepted. */
 export const acceptanceOf = ({ id }: Decision): string => `accepted ${id}`;

@@ -1,4 +1,7 @@
-/** Sorts the errors of calls: most concern one item, but some would fail every later call too. */
+/**
+ * Classifies the errors of a migration's API calls. Most errors affect one item, and the run continues.
+ * Others, such as expired credentials, would fail every later call too, and end the run.
+ */
 import { ProfileError } from '../../base/aws/profiles/errors.ts';
 import { messageOf } from '../../base/errors.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';

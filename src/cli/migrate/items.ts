@@ -1,7 +1,7 @@
 /**
- * An account's settings, as a flat set of items. An item is something that is copied whole or not at all: a
- * user with its policies, a key's policy, one grant. One reader lists the items of either side, so that they
- * can be compared.
+ * Models an account's configuration as a flat set of items, for `lockholm migrate`. An item is the unit that
+ * is copied whole or not at all, such as a user with its policies, a key policy or one grant. The same code
+ * reads the items of the source and of the destination, so that the two sets can be compared.
  */
 import { hash } from 'node:crypto';
 import type { CreateGrantRequest, KeyMetadata } from '@aws-sdk/client-kms';
@@ -52,11 +52,11 @@ export interface Values {
   key: Pick<KeyMetadata, 'KeySpec' | 'KeyUsage' | 'MultiRegion'>;
   description: string;
   'key-tags': Tags;
-  /** The ARN of its key. */
+  /** The ARN of the alias's target key. */
   alias: string;
   /** The key has the same material on both sides. */
   material: true;
-  /** The period in days. */
+  /** The rotation period in days. */
   rotation: number;
   grant: Grant;
   disabled: true;
@@ -75,20 +75,23 @@ export interface Values {
   lifecycle: s3.LifecycleRule[];
 }
 
+/** The kind of an item, such as `user` or `bucket-policy`. */
 export type Kind = keyof Values;
 
 export interface ItemOf<K extends Kind> {
   readonly kind: K;
-  /** The ARN of the resource. The items of a key, bucket or role have the ARN of that. */
+  /** The ARN of the resource. An item that is part of a key, bucket or role has that resource's ARN. */
   readonly arn: string;
   /** The ARN, followed by `#` and a word if the item is a part of the resource. */
   readonly name: string;
   readonly region?: string | undefined;
-  /** It is undefined if the resource has no such setting. */
+  /** The value, or undefined if the resource has no such setting. */
   readonly value: Values[K] | undefined;
-  /** The name of the listing that found it. The item is gone if that listing is complete without it. */
+  /**
+   * The name of the listing that found the item. If a complete listing lacks the item, the item was deleted.
+   */
   readonly listing?: string;
-  /** The names of the items that must be in place first, beside its resource. */
+  /** The names of the items that must be in place first, in addition to the item's own resource. */
   readonly needs?: readonly string[];
 }
 
@@ -97,7 +100,7 @@ export type Item = { [K in Kind]: ItemOf<K> }[Kind];
 export const ofKind = <K extends Kind>(items: Iterable<Item>, kind: K) =>
   [...items].filter((item): item is Extract<Item, { kind: K }> => item.kind === kind);
 
-/** Returns the name of the resource that an item is a part of, or undefined if it is none's. */
+/** Returns the name of the resource that an item is part of, or undefined for a top-level item. */
 export const ownerOf = ({ arn, name, kind }: Item): string | undefined =>
   name === arn || kind === 'account-block' ? undefined : arn;
 
@@ -106,8 +109,8 @@ export const lastPartOf = (arn: string): string =>
   arn.slice(Math.max(arn.lastIndexOf('/'), arn.lastIndexOf(':')) + 1);
 
 /**
- * Returns a short hash that is equal for values that mean the same. Servers return a policy in other forms
- * than they got it: in another order, with a list of one as a string, or with `"*"` as `{"AWS": "*"}`.
+ * Returns a short hash that is equal for equivalent values. A server may return a policy in a different form
+ * than it was given: in another order, with a list of one as a string, or with `"*"` as `{"AWS": "*"}`.
  */
 export const digestOf = (value: unknown): string => hash('sha256', normalForm(value), 'hex').slice(0, 32);
 

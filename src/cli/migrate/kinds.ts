@@ -1,27 +1,31 @@
-/** The order in which items are written, and what a run must know about each kind. */
+/**
+ * The kinds of item that a migration copies (users, keys, bucket settings and so on), their properties, and
+ * the order in which they are written.
+ */
 import type { Item, Kind, PolicyJson } from './items.ts';
 import { holderOf } from './rights/identities.ts';
 import { INTERIM_BOUNDARY, isInterim } from './rights/interim.ts';
 
 export interface Traits {
-  /** The word for it in the plan, if it is counted there. */
+  /** The word under which the plan counts items of this kind. Other kinds are counted as settings. */
   readonly plural?: string;
-  /** It is written after the objects. */
+  /** The item is written after the objects are copied. */
   readonly isLate?: true;
-  /** It takes several writes, and nothing in its value shows that they were interrupted. */
+  /** The item takes several writes, and its value does not show whether they were interrupted. */
   readonly isStepwise?: true;
-  /** It is written only by the cutover. */
+  /** The item is written only by the cutover, which opens its resource to applications. */
   readonly opens?: true;
-  /** It holds data, and is empty and closed when it is new. */
+  /** The item is a key or bucket. It is created empty and closed to applications. */
   readonly isContainer?: true;
-  /** A new bucket has it, even if that of the source does not. */
+  /** A new bucket has this setting by default, even if the source's bucket does not. */
   readonly isPreset?: true;
 }
 
 /**
- * The items are written in this order. Blocks of public access come first. A resource's own policy opens it,
- * and may shut the migrating user out, so it follows everything else of that resource. Keys open after all
- * buckets, because a bucket that stays closed needs its keys for the next run.
+ * The kinds, in the order in which items are written. The account's Block Public Access setting comes first.
+ * A resource's own policy opens the resource and may lock out the migrating user, so it is written after the
+ * resource's other items. Keys open after all buckets, because the next run needs the keys of any bucket that
+ * stays closed.
  */
 export const kinds: Readonly<Record<Kind, Traits>> = {
   'account-block': {},
@@ -54,6 +58,7 @@ export const kinds: Readonly<Record<Kind, Traits>> = {
   'key-policy': { opens: true },
 };
 
+/** Whether an item is an interim policy, which keeps its resource closed during the migration. */
 export const hasInterimPolicy = (item: Item | undefined): boolean =>
   (item?.kind === 'trust' || item?.kind === 'key-policy' || item?.kind === 'bucket-policy') &&
   isInterim(item.value);

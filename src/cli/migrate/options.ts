@@ -1,3 +1,5 @@
+/** The command-line options of `lockholm migrate`. */
+
 import { InvalidArgumentError, Option } from 'commander';
 import { type OptionsOf, optionGroup } from '../options.ts';
 import { parsePath } from '../path-argument.ts';

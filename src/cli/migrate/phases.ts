@@ -1,4 +1,7 @@
-/** Determines which keys and buckets are still mirrored, and which are cut over. */
+/**
+ * Determines the phase of each key and bucket in a migration. A resource is first a mirror, which follows the
+ * source and is closed to applications. After its cutover, it is open and no longer follows the source.
+ */
 import type { Item } from './items.ts';
 import { hasInterimPolicy, kinds } from './kinds.ts';
 import type { Inventory } from './read/inventory.ts';
@@ -9,10 +12,12 @@ import type { Identity } from './sides.ts';
 /** The name of the cutover record that covers users, groups, roles, policies and providers. */
 export const IDENTITIES_CUTOVER = 'identities';
 
-/** 0.5.0 wrote a record of this name at the end of a run. Its identities may be in use since then. */
+/**
+ * The record that version 0.5.0 wrote at the end of a run. If it exists, the copied identities may be in use.
+ */
 const FIRST_RUN_ENDED = 'first run';
 
-/** The record with this name identifies the user or role that began the cutover of a resource. */
+/** Returns the name of the record that identifies the user or role that began a resource's cutover. */
 export const openerOf = (arn: string): string => `${arn}#opener`;
 
 export interface Phases {
@@ -25,8 +30,8 @@ export interface Phases {
 }
 
 /**
- * The policy is the last thing that a cutover sets. So it shows whether an interrupted cutover, or a run of
- * 0.5.0, has opened a resource.
+ * Returns the phases of the selected resources. A cutover sets a resource's policy last, so the policy shows
+ * whether an interrupted cutover, or a run of version 0.5.0, has opened the resource.
  */
 export function findPhases(
   selected: readonly Item[],
@@ -45,7 +50,8 @@ export function findPhases(
     const policy = `${arn}#policy`;
     if (record.state === 'kept') cutOver.add(arn);
     else if ([arn, policy, listing].some((name) => here.unread.has(name))) {
-      // The resource's own policy may deny the read. The interim policy would have allowed it to the opener.
+      // The read may be denied by the resource's real policy. The interim policy would have allowed the user
+      // who began the cutover, so a denial for that user shows that the real policy is set.
       const isOpener = isOpening && records.getText(openerOf(arn)) === migratorIdOf(migrator);
       const isDenied = isOpener && (here.denied.has(arn) || here.denied.has(policy));
       const state = records.get(policy)?.state;

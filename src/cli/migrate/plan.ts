@@ -1,4 +1,8 @@
-/** Reads both sides, and works out what a run would do. It changes nothing. */
+/**
+ * Builds the plan of a `lockholm migrate` run. It reads the configuration of the source and of the
+ * destination (`here`) as items, translates the source's items, and decides what to do with each. Neither
+ * account is changed.
+ */
 
 import { Failure } from '../failure.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
@@ -33,22 +37,29 @@ import { findWanted, renameItem, type WantedScope } from './wanted.ts';
 
 export interface Plan {
   readonly steps: readonly Step[];
-  /** The questions that no earlier run has had an answer to. */
+  /** The questions for the user that were not accepted in an earlier run. */
   readonly decisions: readonly Decision[];
   readonly source: Inventory;
   readonly here: Inventory;
   readonly records: Records;
   readonly phases: Phases;
-  /** This server's names of the items that cannot be read at the source. */
+  /** The destination names of the items that cannot be read at the source. */
   readonly unread: ReadonlySet<string>;
-  /** The ARNs of the resources and identities that existed here, and may lack a restriction of the source. */
+  /**
+   * The ARNs of the resources and identities that already existed here, and may lack one of the source's
+   * restrictions.
+   */
   readonly lacksRestriction: ReadonlySet<string>;
-  /** Returns whether a complete listing of the source lacks the key that has this ARN here. */
+  /**
+   * Returns whether the source has deleted the key with this destination ARN, according to a complete
+   * listing.
+   */
   isKeyDeleted(arn: string): boolean;
-  /** Reads the source again, and returns its names of the items that have changed since the plan. */
+  /** Reads the source again, and returns the source names of the items that have changed since the plan. */
   findChanges(): Promise<ReadonlySet<string>>;
 }
 
+/** Reads both sides and returns the plan. Problems that do not stop the run are reported through `note`. */
 export async function makePlan(
   sides: Sides,
   selection: Selection,
@@ -99,7 +110,7 @@ export async function makePlan(
     isSelected: ({ arn }) => !unselected.has(arn) && (atSource.has(arn) || records.has(arn)),
   };
   const { inventory: here } = await readAccount(to, hereScope);
-  // A resource may be missing on either side, and is still in use if only the source has deleted it.
+  // Pass the resources of both sides, because one that was deleted only at the source is still in use here.
   const renamed = [...source.items.values()].map((item) => ({ ...item, arn: renameItem(item.arn, scope) }));
   const phases = findPhases([...renamed, ...here.items.values()], here, records, to.identity);
   const principals = findPrincipals(scope, here, records, phases);
@@ -125,14 +136,15 @@ export async function makePlan(
       isInScope(item, selection, options),
   });
   requireOwnBuckets(steps, records);
-  // The source may have revoked these, and only their records show that they are still here.
+  // Report copied items that can no longer be read here. The source may have revoked them, and only their
+  // records show that they still exist here.
   const planned = new Set(steps.map(({ item }) => item.name));
   for (const name of records.findCopied().filter((each) => !planned.has(each) && !atSource.has(each))) {
     const failed = readsOf(name).find((read) => here.unread.has(read));
     if (failed !== undefined) note('unreadable-here', `${name} (${here.unread.get(failed)})`);
   }
   const existing = findExisting(steps, records);
-  // The migrating user administers the account here, so no restriction of the source's could bind it.
+  // The migrating user is exempt: as an administrator of this account, it could remove any restriction.
   const lacking = new Set(
     [...existing].filter((arn) => !isMigrator(arn, to.identity) && lacksRestriction(arn, bothSides)),
   );
@@ -159,7 +171,8 @@ export async function makePlan(
     decision === undefined || (verdict === 'differs' && records.has(acceptanceOf(decision))) ? [] : decision,
   );
   const decisions = [...open, ...asked];
-  // The missing Deny of an identity could be one that keeps it from assuming a new role.
+  // New roles stay closed while an existing identity lacks a Deny, which might have kept it from assuming
+  // them.
   const needs = [...lacking].filter((arn) => arn.includes(':iam:'));
   const opensRole = ({ item, present, proposals }: Step) =>
     item.kind === 'trust' && proposals.length === 0 && (present === undefined || hasInterimPolicy(present));
@@ -181,7 +194,7 @@ export async function makePlan(
       const differs = (name: string) =>
         digestOf(source.items.get(name)?.value) !== digestOf(now.items.get(name)?.value);
       ignoreExcepted(now, selection, keyRegions);
-      // A setting that was absent may have been set so that it can no longer be read.
+      // An item that has become unreadable counts as changed, even if it was absent before.
       const hidden = [...now.unread.keys()].filter((name) => !source.unread.has(name));
       return new Set([...all.map(({ name }) => name).filter(differs), ...hidden]);
     },
@@ -189,8 +202,8 @@ export async function makePlan(
 }
 
 /**
- * Throws Failure if a bucket has the copies of another account of the same source. Copy marks name no
- * account, so those copies would be deleted as versions that this account lacks.
+ * Throws Failure if a bucket contains copies from another account of the same source. The server's copy marks
+ * do not record the account, so this run would delete those copies as versions that the source lacks.
  */
 function requireOwnBuckets(steps: readonly Step[], records: Records): void {
   for (const { item, verdict } of steps) {
@@ -220,7 +233,7 @@ function isInScope(item: Item, selection: Selection, { region }: MigrateOptions)
   return (item.kind !== 'key' && item.kind !== 'bucket') || selection.includes({ ...item, tags: undefined });
 }
 
-/** Returns the source's ARNs of the identities that will exist here: those that come or came, and remain. */
+/** Returns the source ARNs of the identities that will exist at the destination after this run. */
 function findPrincipals(
   scope: WantedScope,
   here: Inventory,
@@ -256,7 +269,7 @@ function findAccountStops({ from: { identity }, to }: Sides): readonly Decision[
   return [newDecision(`account ${identity.account}`, text, undefined)];
 }
 
-/** A listing that was refused does not matter if `--except` leaves out all that it would find. */
+/** Ignores each failed listing whose items `--except` would exclude anyway. */
 function ignoreExcepted({ unread }: Inventory, selection: Selection, regions: readonly string[]): void {
   if (selection.excludesAll('user', 'group', 'role', 'policy')) unread.delete(IDENTITIES);
   if (selection.excludesAll('provider')) unread.delete(PROVIDERS);

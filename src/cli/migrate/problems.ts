@@ -1,7 +1,12 @@
-/** Collects what did not come over, by cause. */
+/**
+ * Collects the problems and notes of a `lockholm migrate` run, and groups them by cause for the final report.
+ */
 import type { Problem, Report } from './contract.ts';
 
-/** The causes that this part of the command reports, each with whether it makes the selection incomplete. */
+/**
+ * The advice for each cause, and whether the cause leaves the migration incomplete. `objects/` and
+ * `ciphertexts/` define further causes.
+ */
 const causes = {
   unreadable: [true, 'These cannot be read at the source. Allow the call, or leave them out with --except.'],
   'region-unreadable': [
@@ -148,7 +153,7 @@ export function problemOf(cause: Cause, subject: string): Problem {
 
 export interface ProblemGroup extends Omit<Problem, 'subject' | 'command'> {
   count: number;
-  /** The first few, since a bucket can have millions. */
+  /** The first MAX_SUBJECTS subjects. A bucket can have millions. */
   readonly subjects: string[];
   /** The command for each of `subjects`, if the cause has commands. */
   commands?: string[];
@@ -156,6 +161,7 @@ export interface ProblemGroup extends Omit<Problem, 'subject' | 'command'> {
 
 const MAX_SUBJECTS = 1000;
 
+/** The problems that were reported so far, grouped by cause. */
 export class Problems {
   readonly #groups = new Map<string, ProblemGroup>();
 
@@ -180,7 +186,9 @@ export class Problems {
     }
   }
 
-  /** Those that make the selection incomplete come last, where a reader of a terminal sees them. */
+  /**
+   * The groups. Those that leave the migration incomplete come last, where they stay visible in a terminal.
+   */
   get groups(): readonly ProblemGroup[] {
     return [...this.#groups.values()].sort((a, b) => Number(a.isIncomplete) - Number(b.isIncomplete));
   }

@@ -1,4 +1,6 @@
-/** Explains why this server refused the policy of a public bucket. */
+/**
+ * Detects that Block Public Access refused a migrated bucket policy, and builds the commands that allow it.
+ */
 import { parsePolicy } from '../../policy/document.ts';
 import { isPublicStatement } from '../../policy/public.ts';
 import { awsCommand } from './aws-command.ts';
@@ -21,8 +23,9 @@ interface Refusal {
 }
 
 /**
- * Returns the commands that relax Block Public Access for a refused bucket policy. Returns undefined if that
- * is not the cause, or if the source restricts the bucket, which the commands would then make public.
+ * Returns the commands that relax Block Public Access for a refused bucket policy. Returns undefined if the
+ * refusal has another cause, or if the source has RestrictPublicBuckets on: the commands would then expose a
+ * bucket that is not public at the source.
  */
 export async function findUnblockCommand(refusal: Refusal): Promise<string | undefined> {
   const { item, sourceName, source, to, profile } = refusal;

@@ -1,19 +1,20 @@
 /**
- * Decides what a run does with one item. A mirrored item follows the source, even if it was changed here. An
- * item that is in use here is never changed, and a change at the source is only reported.
+ * Decides what a migration run does with one item, such as a user or a bucket setting. Before the cutover, an
+ * item is mirrored: it follows the source, even if it was changed at the destination. Once an item is in use
+ * at the destination, it is never changed, and a change at the source is only reported.
  */
 import { ABSENT } from './items.ts';
 import type { ItemRecord } from './records.ts';
 
-/** The texts are digests. */
+/** The state of one item. `wanted` and `here` are the digests of its desired and current values. */
 export interface Facts {
   readonly record: ItemRecord | undefined;
   readonly wanted: string;
-  /** It is undefined if the item cannot be read here. */
+  /** Undefined if the item cannot be read at the destination. */
   readonly here: string | undefined;
   /** Whether the item is a resource, and not a part of one. */
   readonly isResource: boolean;
-  /** Whether the item takes several writes, so that a kill can leave it with any value. */
+  /** Whether the item takes several writes, so that an interrupted run can leave it with any value. */
   readonly isStepwise: boolean;
 }
 
@@ -23,7 +24,7 @@ export type Verdict =
   /** Both sides agree, and only the record is missing or old. */
   | 'record'
   | 'write'
-  /** The item is new, and could give access to what is cut over. It is written if the user agrees. */
+  /** The item is new, and could give access to resources that are cut over. The user must accept it. */
   | 'ask-write'
   /** The source has another value, but the item is in use here and stays as it is. */
   | 'differs'
@@ -32,6 +33,7 @@ export type Verdict =
   | 'removed-here'
   | 'unreadable';
 
+/** Decides about an item that still follows the source. */
 export function reconcileMirrored({ record, wanted, here, isResource, isStepwise }: Facts): Verdict {
   if (here === undefined) return 'unreadable';
   if (isResource && record === undefined && here !== ABSENT) return 'taken';
@@ -39,6 +41,7 @@ export function reconcileMirrored({ record, wanted, here, isResource, isStepwise
   return here === wanted && !(isStepwise && record?.state === 'begun') ? 'record' : 'write';
 }
 
+/** Decides about an item that is in use at the destination. */
 export function reconcileInUse({ record, wanted, here, isResource }: Facts): Verdict {
   if (isResource && record === undefined) {
     if (here === undefined) return 'unreadable';

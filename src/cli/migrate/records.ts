@@ -1,6 +1,7 @@
 /**
- * The server's memory of what earlier runs have copied. The command keeps nothing on its own disk, so a run
- * can continue on another machine. Format: docs/internals/decisions/migration.md.
+ * Migration records, which store what earlier runs of `lockholm migrate` have copied. They are kept on the
+ * destination server and not on the local disk, so a migration can continue on another machine. The format is
+ * described in docs/internals/decisions/migration.md.
  */
 
 import { CUTOVER_PREFIX, type CutoverState } from '../../base/aws/migration.ts';
@@ -11,7 +12,7 @@ import { Failure } from '../failure.ts';
 import type { CallLockholm } from './contract.ts';
 import { ABSENT } from './items.ts';
 
-/** The three texts are digests of an item's value. */
+/** The record of one item. `source`, `wanted` and `here` are digests of the item's value. */
 export interface ItemRecord {
   /**
    * An item is `begun` before its first write, and `done` after its last. A resource is `kept` if it existed
@@ -20,21 +21,28 @@ export interface ItemRecord {
   readonly state: 'begun' | 'done' | 'kept';
   /** The value at the source. */
   readonly source: string;
-  /** The same after translation. */
+  /** The source's value after translation for the destination. */
   readonly wanted: string;
-  /** The value here: before the write if it has `begun`, and otherwise after it. */
+  /** The value at the destination: before the write if the state is `begun`, and otherwise after it. */
   readonly here: string;
-  /** It is false in the records of 0.5.0, which had no cutover. */
+  /** False in records from version 0.5.0, which had no cutover. */
   readonly isMirror: boolean;
 }
 
+/** The migration records of one source account. They are loaded once, and written with compare-and-swap. */
 export class Records {
   readonly #lockholm: CallLockholm;
   readonly #source: string;
-  /** All accounts of AWS are one source, so each name begins with the account. */
+  /**
+   * The prefix of record names, which is the account id. It is needed because all AWS accounts count as one
+   * source.
+   */
   readonly #prefix: string;
   readonly #values = new Map<string, string>();
-  /** The cutover records, by the ARN of their resource. The server reads them, so they have no account. */
+  /**
+   * The cutover records, by resource ARN. Their names have no account prefix, because the server reads them
+   * too.
+   */
   readonly #cutovers = new Map<string, string>();
   /** The other accounts of the same source that have a record of a bucket, by the bucket's ARN. */
   readonly #otherAccounts = new Map<string, string>();
@@ -65,7 +73,10 @@ export class Records {
     return this.#values.has(name);
   }
 
-  /** Returns the names of the resources and grants that were copied, and that the source still had then. */
+  /**
+   * Returns the names of the copied resources and grants that the source still had when they were last
+   * recorded.
+   */
   findCopied(): readonly string[] {
     return [...this.#values.keys()].filter((name) => {
       const record = /^arn:[^#]*(?:$|#grant-)/.test(name) ? this.get(name) : undefined;
@@ -115,12 +126,18 @@ export class Records {
     return this.#cutovers;
   }
 
-  /** Resolves to false if another run has changed the record since this one read it, or has cut over. */
+  /**
+   * Stores a record. Resolves to false if another run has changed the record since it was loaded, or has cut
+   * over.
+   */
   put(name: string, record: ItemRecord | string | true): Promise<boolean> {
     return this.#put(this.#values, this.#prefix, name, JSON.stringify(record));
   }
 
-  /** Resolves to false if another run has changed the state since this one read it. */
+  /**
+   * Stores a resource's cutover state. Resolves to false if another run has changed the state since it was
+   * loaded.
+   */
   async setCutover(arn: string, state: CutoverState): Promise<boolean> {
     return this.#cutovers.get(arn) === state || this.#put(this.#cutovers, CUTOVER_PREFIX, arn, state);
   }

@@ -1,4 +1,7 @@
-/** Lists what a run leaves out, and what gives access here that the source does not. */
+/**
+ * Adds notes to a migration plan: what the run leaves out, which policies need editing, and which access
+ * exists at the destination but not at the source.
+ */
 import { isObject } from '../../base/text/json.ts';
 import { type Item, lastPartOf, ofKind, type PolicyJson } from './items.ts';
 import { policiesOf } from './kinds.ts';
@@ -27,8 +30,8 @@ export async function noteLeftOut({ from }: Sides, { source, copies, note }: Wan
 }
 
 /**
- * Writes a proposal for each policy that cannot be translated, and lists it. `existing` has the items that
- * are not copied, because their resource existed here.
+ * Writes a proposal file for each policy that cannot be translated, and reports it. `existing` has the items
+ * that are not copied because their resource already existed at the destination.
  */
 export function noteProposals(
   steps: readonly Step[],
@@ -53,7 +56,10 @@ export function noteProposals(
   for (const wanted of existing) noteAll('needs-policy-in-use', wanted);
 }
 
-/** Lists the roles that trust a service of AWS, such as ECS, Lambda or EC2. No service assumes roles here. */
+/**
+ * Reports the roles that trust an AWS service, such as ECS, Lambda or EC2. No service assumes roles in
+ * Lockholm.
+ */
 export function noteServiceRoles(steps: readonly Step[], note: Note): void {
   for (const { item, proposals } of steps) {
     if (item.kind !== 'trust') continue;
@@ -65,7 +71,7 @@ export function noteServiceRoles(steps: readonly Step[], note: Note): void {
 }
 
 /**
- * Lists the key policies that will prevent later runs from using their keys. `outside` has the ARNs of the
+ * Reports the key policies that will prevent later runs from using their keys. `outside` has the ARNs of the
  * source's buckets that are neither selected nor cut over.
  */
 export function noteKeyPolicies(
@@ -88,7 +94,10 @@ interface NewAccess extends Pick<WantedScope, 'migrator' | 'note'> {
   readonly steps: readonly Step[];
 }
 
-/** Lists the principals and providers that can reach what comes, and that its policies do not show. */
+/**
+ * Reports access to the migrated resources that their policies do not show: through copied identity
+ * providers, and through users and roles that exist only at the destination.
+ */
 export function noteNewAccess({ here, steps, migrator, note }: NewAccess): void {
   const written = steps.flatMap(({ verdict, item }) => (verdict === 'write' ? item : []));
   for (const { arn } of ofKind(written, 'provider')) note('provider', arn);

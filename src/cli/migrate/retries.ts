@@ -1,6 +1,6 @@
 /**
- * Retries the requests of a run, which takes hours, and so must survive a restart or an overload of either
- * side.
+ * Retry policies for `lockholm migrate`. A run can take hours, so it must survive a restart or an overload of
+ * the source or the destination.
  *
  * An outage affects every request, and is retried for five minutes. Other transient errors, such as a status
  * of 500 or a truncated body, can recur forever for one damaged object, and are retried for about six
@@ -54,14 +54,15 @@ const isTransientCall = (error: unknown): boolean =>
   error instanceof ApiFailure ? error.status >= 500 || isOutage(error) : error instanceof Failure;
 
 /**
- * Repeats calls that got no reply or a transient error. A write whose reply was lost then meets its own row.
+ * Retries calls that got no response or a transient error. If the response to a write was lost, the retry
+ * conflicts with the row that the first attempt wrote.
  */
 export const withRetries =
   (call: CallLockholm): CallLockholm =>
   (name, input) =>
     retry(() => call(name, input), retryPolicy(isTransientCall));
 
-/** Middleware for a client of the SDK, whose own retries end after a few seconds. */
+/** AWS SDK middleware that retries during an outage. The SDK's own retries end after a few seconds. */
 export const retryOutages =
   <Arguments, Result>(next: (args: Arguments) => Promise<Result>) =>
   (args: Arguments): Promise<Result> =>

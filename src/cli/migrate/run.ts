@@ -1,4 +1,8 @@
-/** Runs `lockholm migrate`: docs/deployment/migrating-an-account.md. */
+/**
+ * The main flow of `lockholm migrate`. It builds a plan, shows it, asks for the user's decisions, and then
+ * mirrors the source account into keys and buckets that stay closed to applications. With `--cutover`, it
+ * opens them if nothing differs. See docs/deployment/migrating-an-account.md.
+ */
 
 import { appendFile, stat } from 'node:fs/promises';
 import { AWS_SOURCE } from '../../base/aws/migration.ts';
@@ -35,7 +39,7 @@ export async function migrate(options: MigrateOptions): Promise<void> {
       'With --stdin, the command cannot ask. See the plan with --plan, and then add --yes.',
       EXIT_USAGE,
     );
-  // A mistyped path should not be noticed after days of copying.
+  // Check the paths now, so that a typo does not surface after days of copying.
   for (const folder of options.scan ?? []) await stat(folder);
   if (options.versionIds !== undefined && !options.plan)
     await appendFile(options.versionIds, '', { mode: 0o600 });
@@ -113,8 +117,9 @@ async function run(sides: Sides, selection: Selection, options: MigrateOptions):
 }
 
 /**
- * Returns the ARN of each selected key that decrypts. The command adopts the ciphertexts that it is shown,
- * and cannot know of others, such as those in a database. Only the source's key can still decrypt those.
+ * Returns the ARNs of the selected encryption keys, which the user must not delete at the source yet. The
+ * command adopts only the ciphertexts that it finds. Others, such as those in a database, still need the
+ * source's key.
  */
 const findKeysToKeep = ({ source }: Plan): readonly string[] =>
   [...source.keys]
@@ -174,7 +179,8 @@ interface Work {
 }
 
 /**
- * Updates the mirror, and with `--cutover` opens it if nothing differs. Returns the ARNs of what it opened.
+ * Updates the mirror, and with `--cutover` opens it if nothing differs. Returns the ARNs of the opened
+ * resources.
  */
 async function carryOut(work: Work): Promise<readonly string[]> {
   const { sides, plan, data, planned, open, options, problems } = work;
@@ -182,7 +188,8 @@ async function carryOut(work: Work): Promise<readonly string[]> {
   const isAccepted = ({ id }: Decision) => !open.some((decision) => decision.id === id);
   const { keyStore, profile } = options;
   const applier = new Applier(sides, plan, { keyStore, profile, note, report, isAccepted });
-  // The user may have taken long to confirm the plan, and identities that are in use must not be changed.
+  // Another run may have cut over while the user read the plan. Identities that are in use must not be
+  // changed.
   const { cutovers } = await Records.load(sides.to.lockholm, sides.from.name);
   if ([...cutovers].some(([arn, state]) => plan.records.cutovers.get(arn) !== state))
     throw new Failure('Another run has begun a cutover since this plan was made. Run the command again.');

@@ -1,6 +1,7 @@
 /**
- * Applies `--only` and `--except` as `custody aws` does. `--only` narrows the buckets alone: any key may
- * protect older objects of a selected bucket, and any identity may read them.
+ * Selects the resources to migrate from `--only` and `--except`, with the selector syntax of `custody aws`.
+ * `--only` applies to buckets alone, because any key may protect older objects of a selected bucket, and any
+ * identity may read them.
  */
 import {
   matchesPattern,
@@ -28,6 +29,7 @@ export interface Candidate {
   readonly tags: Tags | undefined;
 }
 
+/** The parsed selectors. It also tracks which of them have matched, to detect typos. */
 export class Selection {
   readonly #only: readonly Selector[];
   readonly #except: readonly Selector[];

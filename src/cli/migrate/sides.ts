@@ -1,7 +1,8 @@
 /**
- * Opens the two sides of a migration.
+ * Creates the API clients for the two sides of a migration: the source, which is only read, and the
+ * destination.
  *
- * Both profiles are in one environment, where AWS_ENDPOINT_URL would redirect the calls of either. So the
+ * Both profiles share one environment, in which AWS_ENDPOINT_URL would redirect the calls of both. So the
  * source's endpoint comes only from its profile, and each client gets its endpoint explicitly.
  */
 import { IAM } from '@aws-sdk/client-iam';
@@ -39,10 +40,10 @@ export interface Identity {
 export type Clients = ReturnType<typeof openClients>;
 
 export interface Source extends Clients {
-  /** The name under which the server remembers the source. */
+  /** The source's name in the destination's migration records: `aws`, or a host and port. */
   readonly name: string;
   readonly isLockholm: boolean;
-  /** It is undefined for a store that has only S3's API. */
+  /** The caller's identity, or undefined for a store that has only the S3 API. */
   readonly identity: Identity | undefined;
 }
 
@@ -60,7 +61,9 @@ const AWS_HOST = /\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)$/;
 const READ = /^(?:Get|List|Describe|Head)|^(?:Decrypt|GenerateMac)Command$/;
 const ATTEMPTS = 5;
 
-/** Rejects with a Failure if a profile is unusable, or if both name the same account of one server. */
+/**
+ * Signs in to both sides. Rejects with a Failure if a profile is unusable, or if both name the same account.
+ */
 export async function openSides(options: MigrateOptions): Promise<Sides> {
   const to = await openDestination(options);
   const { accessKeyId } = await to.endpoint.credentials();
@@ -70,7 +73,7 @@ export async function openSides(options: MigrateOptions): Promise<Sides> {
   return { from, to };
 }
 
-/** Rejects with a Failure if the profile is unusable. */
+/** Signs in to the destination. Rejects with a Failure if the profile is unusable. */
 export async function openDestination({
   data,
   profile: name,
@@ -80,7 +83,8 @@ export async function openDestination({
   const { endpoint: url, region, ca } = profile;
   const credentials = async () => {
     const { accessKeyId, secretAccessKey, sessionToken } = (await profile.renew?.()) ?? profile.credentials;
-    // The SDK asks again only for credentials that are about to expire. `renew` has a cache of its own.
+    // Mark the credentials as expiring, so that the SDK asks for them on every call. `renew` has its own
+    // cache.
     const end = profile.renew && { expiration: new Date() };
     return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }), ...end };
   };
@@ -120,12 +124,13 @@ async function openSource({ profile, url }: SourceProfile): Promise<Source> {
     return { ...clients, name: AWS_SOURCE, isLockholm: false, identity: await identify(clients) };
   if (await isLockholm(url, endpoint))
     return { ...clients, name: url.host, isLockholm: true, identity: await identify(clients) };
-  // A store without STS may answer with any error, so only its list of buckets shows that the login is good.
+  // A store without STS may return any error, so its credentials are verified only when its buckets are
+  // listed.
   const identity = await identifyIfSupported(clients);
   return { ...clients, name: identity ? AWS_SOURCE : url.host, isLockholm: false, identity };
 }
 
-/** Only a Lockholm serves this read, or names its action in a refusal. */
+/** Detects a Lockholm server, which either serves GetAccountUsage or names that action in its refusal. */
 async function isLockholm(url: URL, { region, ca, credentials }: Endpoint): Promise<boolean> {
   const { accessKeyId, secretAccessKey, sessionToken } = await credentials();
   const signer = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
@@ -134,7 +139,8 @@ async function isLockholm(url: URL, { region, ca, credentials }: Endpoint): Prom
     .then(
       (usage) => typeof usage.RowBytes === 'number',
       (error: unknown) => {
-        // Without an answer, a Lockholm would be taken for AWS, and its records would not be found.
+        // Fail if there is no response. Otherwise a Lockholm source would be mistaken for AWS, and its
+        // migration records would not be found.
         if (isOutage(error) || (error instanceof Failure && !(error instanceof ApiFailure))) throw error;
         return messageOf(error).includes('lockholm:GetAccountUsage');
       },
@@ -143,7 +149,7 @@ async function isLockholm(url: URL, { region, ca, credentials }: Endpoint): Prom
 
 type StsSide = Pick<Clients, 'label' | 'sts'>;
 
-/** Resolves to undefined if the response names no account. */
+/** Calls GetCallerIdentity. Resolves to undefined if the response names no account. */
 async function readIdentity(side: StsSide): Promise<Identity | undefined> {
   const {
     Account: account = '',
@@ -167,8 +173,8 @@ async function identify(side: StsSide): Promise<Identity> {
 }
 
 /**
- * Resolves to undefined for a store without STS. Rejects with a Failure after an error that may be transient,
- * because the run would otherwise leave out the source's keys and identities.
+ * Returns the caller's identity, or undefined for a store without STS. Rejects with a Failure after an error
+ * that may be transient, because the run would otherwise leave out the source's keys and identities.
  */
 export const identifyIfSupported = (side: StsSide): Promise<Identity | undefined> =>
   readIdentity(side).catch((error: unknown) => {
@@ -185,7 +191,7 @@ interface Connection {
   readonly endpoint: Endpoint;
   readonly credentials: () => Promise<{ accessKeyId: string; secretAccessKey: string }>;
   readonly isReadOnly: boolean;
-  /** It selects among AWS's own endpoints, if `endpoint` has no URL. */
+  /** The profile whose settings select among AWS's own endpoints, if `endpoint` has no URL. */
   readonly profile?: ResolvedProfile;
   newHandler(): SdkHandler;
 }
@@ -196,7 +202,9 @@ interface SdkClient {
   };
 }
 
-/** Keeps a mistake in this program from changing the source. */
+/**
+ * SDK middleware that rejects everything but reads, so that a bug in this program cannot change the source.
+ */
 function refuseWrites<Next>(next: Next, { commandName = '' }: { commandName?: string | undefined }): Next {
   if (!READ.test(commandName))
     throw new Failure(`${commandName} was not sent, because the source is only read.`);
@@ -233,7 +241,7 @@ function openClients({ label, endpoint, credentials, isReadOnly, profile, newHan
     label,
     endpoint,
     settings,
-    // STS gets the first call, whose failure more likely means a wrong address than an outage.
+    // STS is called first, so a failure more likely means a wrong address than an outage.
     sts: perRegion((given) => new STS(given), { failsFast: true }),
     iam: perRegion((given) => new IAM(given)),
     kms: perRegion((given) => new KMS(given)),

@@ -17,14 +17,17 @@ import { EXIT_USAGE, Failure } from '../failure.ts';
 
 export interface SourceProfile {
   readonly profile: ResolvedProfile;
-  /** The endpoint of all calls. It is undefined if they go to AWS's own endpoints. */
+  /** The endpoint of all calls, or undefined for AWS's own endpoints. */
   readonly url: URL | undefined;
 }
 
-/** S3 Control is left out, because a profile may reach the same server under another name for it. */
+/**
+ * The services that must share one endpoint. S3 Control is exempt: a profile may use another host name for
+ * it.
+ */
 const SERVICES = ['S3', 'KMS', 'IAM', 'STS'];
 
-/** `from` names the profile. Rejects with a Failure. */
+/** Resolves the profile that `from` names. Rejects with a Failure if it is missing or unusable. */
 export async function resolveSource(
   { from, data }: { readonly from: string; readonly data: string },
   destinationKeyId: string,
@@ -39,7 +42,7 @@ export async function resolveSource(
     await requireTrustedFiles(profile, data);
     const url = requireOneEndpoint(profile);
     const region = profile.settings.region || profile.region;
-    // IAM Identity Center and `aws login` belong to AWS, wherever the source is.
+    // Calls to IAM Identity Center and for `aws login` always go to AWS, wherever the source is.
     const endpointOf = (service: string) => (SERVICES.includes(service) ? url?.href : undefined);
     return { profile: { ...profile, region, endpointOf }, url };
   } catch (error) {
@@ -59,9 +62,12 @@ function requireOneEndpoint({ name, endpointOf }: ResolvedProfile): URL | undefi
 }
 
 /**
+ * Returns the AWS files that define the source profile.
+ *
  * `lockholm init` has the user point AWS_SHARED_CREDENTIALS_FILE at the destination's file, and a trial
- * server AWS_CONFIG_FILE too. That hides the files in ~/.aws, so those are tried next. The hidden credentials
- * alone would not do: without their profile's endpoint, they would be used at AWS.
+ * server also sets AWS_CONFIG_FILE. Those variables hide the files in ~/.aws, so ~/.aws is tried next. Its
+ * credentials are always read together with the profile's config, because without that endpoint they would be
+ * sent to AWS.
  */
 async function findProfiles(name: string, destinationKeyId: string, env: Environment): Promise<Profiles> {
   const isUsable = (profiles: Profiles): boolean => {
@@ -84,7 +90,7 @@ async function findProfiles(name: string, destinationKeyId: string, env: Environ
   return isUsable(hidden) ? hidden : visible;
 }
 
-/** Names the files that were read, since variables may have selected those of the destination. */
+/** Converts a ProfileError to a Failure that names the files read, which may have been the destination's. */
 export function explainProfileError({ code, profile, message }: ProfileError, { files }: Profiles): Failure {
   const places = files.join(' or ');
   if (code === 'NotFound')

@@ -1,4 +1,10 @@
-/** Compares the wanted items with those of this server, and orders what must be done. */
+/**
+ * Turns the desired items of a migration (users, keys, bucket settings and so on) into ordered steps, by
+ * comparing them with the destination's items (`here`).
+ *
+ * Until the cutover, items follow the source, and an interim policy keeps each key and bucket closed to
+ * applications. After the cutover, items are in use, and differences are only reported.
+ */
 
 import { type Decision, newDecision } from './decisions.ts';
 import { ABSENT, digestOf, type Item, ownerOf } from './items.ts';
@@ -21,7 +27,7 @@ export interface Step extends Wanted {
   readonly verdict: Verdict;
   /** Whether the step is taken before the objects are copied, after them, or only by the cutover. */
   readonly stage: 'early' | 'late' | 'cutover';
-  /** The item as this server has it. */
+  /** The item's current state at the destination. */
   readonly present: Item | undefined;
   /** If this is set, the step is taken only if the user accepts. */
   readonly decision: Decision | undefined;
@@ -35,10 +41,11 @@ export interface Comparison {
   readonly bothSides: BothSides;
   readonly migrator: Identity;
   readonly note: Note;
-  /** Returns whether the source certainly lacks a selected item of this server that is not wanted. */
+  /** Returns whether a destination item is within the selection, and was certainly deleted at the source. */
   isGone(item: Item): boolean;
 }
 
+/** Returns one step for each desired or deleted item, in the order in which they must be applied. */
 export function planSteps(comparison: Comparison): readonly Step[] {
   const all = [...comparison.wanted, ...findRemovals(comparison)];
   const resources = new Map<string, Step>();
@@ -48,11 +55,12 @@ export function planSteps(comparison: Comparison): readonly Step[] {
     const owner = resources.get(ownerOf(wanted.item) ?? '');
     if (owner === undefined || owner.verdict === 'removed-here' || owner.item.value === undefined) return [];
     const isKept = owner.verdict === 'taken' || comparison.records.get(owner.item.name)?.state === 'kept';
-    // The source's policies and lifecycle rules would also apply to what the resource held before.
+    // A resource that already existed keeps its settings, because the source's policies and lifecycle rules
+    // would also apply to its earlier contents.
     if (isKept && wanted.item.kind !== 'versioning' && wanted.item.kind !== 'lock') return [];
     const step = planStep(wanted, comparison, owner);
     if (step.stage === 'cutover') return [...planClosing(step, owner, comparison.migrator), step];
-    // The bucket does not exist yet, and gets this setting when it is created, so it must be removed.
+    // The new bucket will get this setting by default, so write it even if the source has none.
     const isPreset = owner.present === undefined && kinds[wanted.item.kind].isPreset;
     return isPreset && owner.verdict === 'write' ? { ...step, verdict: 'write' } : step;
   });
@@ -71,7 +79,9 @@ export function closingOf(step: Step, migrator: Identity): Step {
   return { ...step, item: closed, verdict: 'write', stage: 'early', proposals: [], isSupplied: false };
 }
 
-/** A mirrored resource is closed again if an interrupted cutover or a user has changed it. */
+/**
+ * Returns the step that closes a mirrored resource again, if an interrupted cutover or a user has changed it.
+ */
 function planClosing(step: Step, owner: Step, migrator: Identity): readonly Step[] {
   if (step.verdict === 'unreadable' || owner.verdict === 'write' || owner.present === undefined) return [];
   const closing = closingOf(step, migrator);
@@ -148,7 +158,7 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
   if (facts.here === undefined) return 'unreadable';
   if (traits.opens) return item.value === undefined && !item.kind.endsWith('-policy') ? 'record' : 'write';
   if (item.kind === 'bucket' && present !== undefined) {
-    // A bucket that was created again here is not the mirror.
+    // The bucket was deleted and recreated at the destination, so it is no longer the mirror.
     if (record?.state === 'done' && facts.here !== record.here) return 'taken';
     // If an earlier run failed to create or close the bucket, a user may have set a policy on it.
     if (record?.state === 'begun' && !hasInitialValue(here.items.get(`${item.arn}#policy`))) return 'taken';
@@ -157,7 +167,8 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
   if ((item.kind === 'versioning' || item.kind === 'lock') && item.value === undefined) return 'nothing';
   if (item.kind === 'material' && record?.state === 'done') return 'nothing';
   const verdict = reconcileMirrored(facts);
-  // The account's block also protects other buckets, and a user may have relaxed a block on our advice.
+  // Keep a Block Public Access setting that was changed at the destination. The account's setting also
+  // protects other buckets, and a user may have relaxed a setting on this command's advice.
   const isBlock = item.kind === 'account-block' || item.kind === 'block';
   const isSetHere = isBlock && !hasInitialValue(present) && facts.here !== record?.here;
   return verdict === 'write' && isSetHere ? 'differs' : verdict;
@@ -172,7 +183,7 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
   if (record?.isMirror === false && item.value === undefined && item.listing !== undefined) return true;
   // A copied key that this run does not read may have been opened by 0.5.0.
   const isOpenKey = (arn = '') => phases.cutOver.has(arn) || (records.has(arn) && !here.keys.has(arn));
-  // A new replica has the material of its primary key, and so decrypts what was encrypted here since.
+  // A new replica shares its primary key's material, so it can decrypt what was encrypted since the cutover.
   if (item.kind === 'key') return record === undefined && isOpenKey(item.needs?.[0]);
   if (item.kind === 'alias')
     return [item, present].some((each) => each?.kind === 'alias' && isOpenKey(each.value));
@@ -184,9 +195,11 @@ function isInUse(item: Item, { here, records, phases }: Comparison, resource: St
 }
 
 /**
- * Returns whether an item of this server can take the place of the source's without a decision. Equal users
- * or roles are not enough, since other people hold them here, and would get what key and bucket policies give
- * to that name. An administrator gains nothing by that, because it can act as any user of its account.
+ * Returns whether an existing destination item can be used in place of the source's without asking the user.
+ *
+ * Equal users or roles do not qualify: other people may hold them at the destination, and would gain whatever
+ * key and bucket policies grant to that name. Administrators and the migrating user are exceptions, because
+ * an administrator can already act as any user of the account.
  */
 function canStandIn(present: Item | undefined, item: Item, migrator: Identity): boolean {
   if (!isIdentity(item) || digestOf(item.value) !== digestOf(present?.value)) return false;
@@ -229,7 +242,7 @@ const order = Object.keys(kinds);
 
 function rankOf({ item, stage }: Step): number {
   const rank = order.indexOf(item.kind);
-  // Identities are deleted once nothing uses them, and so in the reverse order, after the trust policies.
+  // Delete identities after the trust policies, and in reverse order, so that nothing still uses them.
   if (item.value === undefined && isIdentity(item)) return order.indexOf('trust') + 1 / (rank + 1);
   // A resource is closed before its other settings change.
   if (stage === 'early' && kinds[item.kind].opens) return -rank;

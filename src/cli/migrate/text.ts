@@ -1,4 +1,7 @@
-/** Words the plan and the result of a run. Names and policies come from the source, and are escaped. */
+/**
+ * Formats the plan and the result of `lockholm migrate` for the terminal. Names and policies come from the
+ * source, and are escaped.
+ */
 import { backupBytesOf } from '../../base/aws/bulk-work.ts';
 import { printable, unpadded } from '../../base/text/printable.ts';
 import { readableSize } from '../progress.ts';
@@ -17,7 +20,7 @@ export interface PlanSummary {
   /** The number of selected keys and buckets that were not cut over before this run. */
   readonly mirrored: number;
   readonly bytes: number;
-  /** It is 0 unless the source is AWS. */
+  /** The estimated fees in US dollars, or 0 unless the source is AWS. */
   readonly feesUsd: number;
 }
 

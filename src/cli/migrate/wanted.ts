@@ -1,4 +1,7 @@
-/** Turns the items of the source into those that this server should have. */
+/**
+ * Translates the items of a migration's source (users, keys, bucket settings and so on) into the desired
+ * items: those that the destination should have, with its own ARNs and translated policies.
+ */
 
 import type { ServerSideEncryptionRule } from '@aws-sdk/client-s3';
 import { providerName } from '../../base/aws/issuers.ts';
@@ -34,12 +37,12 @@ import { isAllow, statementsOf, stringsOf, translatePolicy } from './rights/tran
 import type { Identity } from './sides.ts';
 
 export interface Wanted {
-  /** The item has this server's names. */
+  /** The item, with the destination's names. */
   readonly item: Item;
   /** The name and the digest of the item at the source. */
   readonly sourceName: string;
   readonly source: string;
-  /** The item's policies that cannot be translated. The item has an interim policy in the place of each. */
+  /** The item's policies that cannot be translated. In `item`, a restrictive interim policy replaces each. */
   readonly proposals: readonly Proposal[];
   /** Whether the user has supplied one of the item's policies. */
   readonly isSupplied: boolean;
@@ -47,7 +50,7 @@ export interface Wanted {
 
 export interface WantedScope extends Translation {
   readonly source: Inventory;
-  /** The source's ARNs of the identities that come. */
+  /** The source ARNs of the identities to migrate. */
   readonly chosen: ReadonlySet<string>;
   readonly migrator: Identity;
   readonly hasKeyStore: boolean;
@@ -84,12 +87,13 @@ class ItemPolicies {
   }
 }
 
-/** Returns an item's name as it is here. */
+/** Translates an item's name from the source to the destination. */
 export function renameItem(name: string, translation: Translation): string {
   const [arn = '', ...part] = name.split('#');
   return [rename(arn, translation), ...part].join('#');
 }
 
+/** Returns the desired items, translated from the selected items of the source. */
 export function findWanted(scope: WantedScope): readonly Wanted[] {
   const { source, chosen } = scope;
   const keys = new Set(
@@ -128,7 +132,7 @@ export function findWanted(scope: WantedScope): readonly Wanted[] {
   });
 }
 
-/** Returns whether a key of the source is in a key store here, or will be. */
+/** Returns whether the copy of a source key is, or will be, in a custom key store. */
 function isInKeyStore(arn: string, scope: WantedScope): boolean {
   const here = scope.keysHere.get(rename(arn, scope));
   return here
@@ -136,6 +140,7 @@ function isInKeyStore(arn: string, scope: WantedScope): boolean {
     : scope.hasKeyStore && !scope.source.keys.get(arn)?.MultiRegion;
 }
 
+/** Whether a key can be migrated. An asymmetric or HMAC key can only if its material was imported. */
 function canMove(arn: string, scope: WantedScope): boolean {
   const { source, note, hasKeyStore } = scope;
   const key = source.keys.get(arn) ?? { KeyId: arn };
@@ -150,7 +155,10 @@ function canMove(arn: string, scope: WantedScope): boolean {
   return true;
 }
 
-/** Returns undefined if the item is left out. The names of the result are still those of the source. */
+/**
+ * Translates an item's value, or returns undefined to leave the item out. The result keeps the source's item
+ * name.
+ */
 function translateItem(item: Item, scope: WantedScope, policies: ItemPolicies): Item | undefined {
   const { source, chosen, note } = scope;
   const part = (word: string) => `${item.arn}#${word}`;
@@ -245,7 +253,10 @@ function translateGrant(item: ItemOf<'grant'>, scope: WantedScope): Item | undef
   return { ...item, name: grantName(item.arn, value), value, needs: [`${item.arn}#material`] };
 }
 
-/** Returns the source's ARN of the key that an ARN, id or alias names, `aws/s3`, or undefined. */
+/**
+ * Resolves a key's ARN, id or alias to its source ARN. Returns `aws/s3` for the AWS managed key, and
+ * undefined for an unknown key.
+ */
 export function findSourceKey(
   name: string,
   region: string | undefined,

@@ -1,4 +1,7 @@
-/** Waits for the archive of an order, exports it and discards it. */
+/**
+ * Retrieves the archive of a legal order: the disclosed content, encrypted to the authority's key. This file
+ * has `lockholm orders export` and `discard`, and the download that follows an approval.
+ */
 
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
@@ -67,7 +70,10 @@ export async function collectArchive(data: string, id: string, request: string):
   await callOperator(data, 'DiscardOrderArchive', { OrderId: id });
 }
 
-/** The server's copy is deleted next, so this resolves only when the new file is verified and durable. */
+/**
+ * Saves the archive, and resolves only when the file is verified and durable, because the server's copy is
+ * deleted next.
+ */
 async function saveArchive(data: string, id: string, path: string): Promise<void> {
   await using file = await open(path, 'wx');
   try {

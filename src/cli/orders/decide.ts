@@ -1,4 +1,6 @@
-/** The commands that delay the notice of an order, and reject one. */
+/**
+ * `lockholm orders delay` and `reject`: postpone the tenant's notice of a legal order, or reject the order.
+ */
 
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../custodians/request.ts';

@@ -1,3 +1,5 @@
+/** `lockholm orders list`: lists the legal orders that the operator has recorded. */
+
 import type { Command } from 'commander';
 import { callOperator } from '../operator-client.ts';
 import { print, printJson, printTable } from '../output.ts';

@@ -1,3 +1,8 @@
+/**
+ * `lockholm orders open`: records a legal order that was served on the operator, and optionally requests its
+ * approval.
+ */
+
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -10,7 +15,7 @@ import { parsePath } from '../path-argument.ts';
 import { checkRequester, requestApproval, withOrderRequestOptions } from './request.ts';
 import { showOrder } from './show.ts';
 
-/** The server validates what the user gives for them. */
+/** The values of `--ciphertext`. The server validates them. */
 type Ciphertexts = NonNullable<OperatorInput<'OpenOrder'>['Ciphertexts']>;
 
 export function registerOpen(orders: Command): void {

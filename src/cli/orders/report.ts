@@ -1,3 +1,5 @@
+/** `lockholm orders report`: counts legal orders by jurisdiction and outcome, for a transparency report. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import type { OrderDescription } from '../../server/orders/operations/describe-orders.ts';
 import { printJson, printNotice, printTable } from '../output.ts';

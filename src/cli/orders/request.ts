@@ -1,4 +1,7 @@
-/** Writes the request for an order's approval, with the requester's own signature if a key is given. */
+/**
+ * `lockholm orders request`: writes the approval request for a legal order, with the requester's own
+ * signature if a key is given.
+ */
 
 import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
@@ -38,8 +41,8 @@ export const withOrderRequestOptions = optionGroup((command) =>
 export type OrderRequestOptions = OptionsOf<typeof withOrderRequestOptions>;
 
 /**
- * Returns the requester's name. It checks the options first, so that a mistake in them leaves no order
- * behind.
+ * Checks the request options, and returns the requester's name. Call it first, so that a mistake leaves no
+ * order behind.
  */
 export async function checkRequester({ data, key, by, request, yes }: OrderRequestOptions): Promise<string> {
   if ((key ?? by) === undefined) throw new Failure('A request needs --key or --by.', EXIT_USAGE);

@@ -1,3 +1,5 @@
+/** `lockholm orders show`: prints a legal order and, once it is approved, the items that it covers. */
+
 import type { Command } from 'commander';
 import { asWord } from '../../base/text/printable.ts';
 import type { ItemDescription, OrderDescription } from '../../server/orders/operations/describe-orders.ts';

@@ -1,3 +1,8 @@
+/**
+ * `lockholm policy decide`: evaluates requests against policies offline, for testing policies without a
+ * server.
+ */
+
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
@@ -54,7 +59,7 @@ async function* linesOf({ name, stream }: Source): AsyncGenerator<string> {
   }
 }
 
-/** Decides every document, also after one that is malformed, and fails at the end. */
+/** Evaluates every document, even after a malformed one, and fails only at the end. */
 async function decideAll(sources: readonly Source[], out: { write(text: string): unknown }): Promise<void> {
   let malformed = 0;
   let unexpected = 0;

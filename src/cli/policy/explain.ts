@@ -1,3 +1,8 @@
+/**
+ * `lockholm policy explain`: finds a request in the audit log, and shows the policy statements that decided
+ * it.
+ */
+
 import type { Command } from 'commander';
 import type { DecidingStatement } from '../../base/aws/call.ts';
 import { policyKindNames } from '../../policy/explain.ts';
@@ -30,7 +35,9 @@ export function registerExplain(policy: Command): void {
   });
 }
 
-/** Rejects with a Failure if the journal has no such request. */
+/**
+ * Explains the request with this id, or else the last denied one. Rejects with a Failure if the log has none.
+ */
 async function findRequest(data: string, id: string | undefined): Promise<DecisionExplanation> {
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);

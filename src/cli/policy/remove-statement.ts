@@ -1,5 +1,6 @@
 /**
- * Removes Allow statements from the policy of a key, bucket or role through the public APIs. Advice names it.
+ * `lockholm policy remove-statement`: removes Allow statements from the policy of a key, bucket or role
+ * through the public APIs. Other commands suggest it as a remediation.
  */
 import type { Command } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -48,8 +49,8 @@ export function registerRemoveStatement(policy: Command): void {
 }
 
 /**
- * An Allow without a Sid gets one if it moves. Otherwise a repeated command would remove it by its new
- * position.
+ * Returns the statements that stay. An Allow without a Sid gets one if its position changes, because a
+ * repeated command would otherwise remove it by its new position.
  */
 function remaining(all: readonly Statement[], removed: readonly Statement[]): readonly Statement[] {
   const taken = new Set(all.map(({ Sid }) => Sid));
@@ -63,7 +64,7 @@ function remaining(all: readonly Statement[], removed: readonly Statement[]): re
     });
 }
 
-/** A trust policy cannot be empty. */
+/** Replaces the last statement of a trust policy, which cannot be empty. */
 const TRUST_NO_CALLER = { Effect: 'Deny', Principal: { AWS: '*' }, Action: 'sts:AssumeRole' };
 
 function callsFor(api: ApiClient, arn: string): PolicyCalls {

@@ -5,6 +5,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
+/** Registers `lockholm policy reset`, for a key whose policy locks out every principal. */
 export function registerReset(policy: Command): void {
   const command = policy
     .command('reset')

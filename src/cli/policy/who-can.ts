@@ -1,3 +1,5 @@
+/** `lockholm policy who-can`: lists the principals that can perform an action on a resource. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { PERSON_HELP } from '../../server/custody/subjects/person-name.ts';
 import { SUBJECT_HELP } from '../../server/custody/subjects/subject-name.ts';
@@ -28,7 +30,7 @@ export function registerWhoCan(policy: Command): void {
   addServerOptions(command).action(async (Action, Subject, { data, json, who }) => {
     const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
     const named = new Set(await entriesOfPerson(data, who, Access));
-    // Every person also has what is open to all.
+    // Also keep the access that is open to everyone, because the named principal has it too.
     const listed = {
       Arn,
       Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),

@@ -1,6 +1,7 @@
 /**
- * Brings a held server to a state that its custodians can approve. Until they do, it touches nothing outside
- * its data.
+ * The first step of `lockholm recover`, which ends recovery mode. A server enters that mode (a `Hold`) if its
+ * data may have been rolled back. The operator either rolls the data forward from the backup, or keeps it as
+ * it is. The server then runs, but changes nothing outside its own data until the later steps are approved.
  */
 
 import { existsSync } from 'node:fs';
@@ -31,7 +32,8 @@ import type { Step } from './step.ts';
 
 const POLL_MS = 250;
 /**
- * The server has stopped if it has not answered for this long. A start that imports a journal is silent too.
+ * How long the server may be unresponsive before it counts as stopped. Importing an audit log at a start
+ * takes long.
  */
 const SILENT_MS = 600_000;
 const KEEP =
@@ -41,14 +43,16 @@ const FORWARD =
   'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operations/rollback-recovery.md.\n' +
   'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
 
-/** Returns the hold of a server, or whether it is `serving` or `silent`. */
+/** Returns the cause of recovery mode, or `serving`, or `silent` if the server does not respond. */
 const askForHold = (data: string): Promise<Hold | 'serving' | 'silent'> =>
   askServer(data, 'DescribeRecovery', {}).then(
     (answer) => (answer === undefined ? 'silent' : 'serving'),
     (error: unknown) => (error instanceof OperatorFailure && error.hold) || Promise.reject(error),
   );
 
-/** Returns undefined if the server is not held, and the operator does not ask to keep a database. */
+/**
+ * Returns the step that ends recovery mode, or undefined if none is needed. `keeps` is the value of `--keep`.
+ */
 export async function findHoldStep(
   data: string,
   keeps: boolean,
@@ -91,7 +95,10 @@ const keepSingleServer = (data: string): Step => ({
   },
 });
 
-/** This is for a deliberate point-in-time recovery, which no node may be able to notice. */
+/**
+ * Makes the next node keep its database. This is for a deliberate point-in-time recovery, which no node may
+ * detect.
+ */
 const keepAtNextStart = (data: string): Step => ({
   finding: `No node runs on ${data}.`,
   remedy: KEEP,
@@ -142,7 +149,7 @@ async function restoreBeside(
     }).finally(() => line.end());
     for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
     if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
-    // The server has authenticated that point.
+    // Only the recovery point that the server named is authenticated, so require exactly that one.
     if (pendingRestore.newestPoint !== point)
       throw new Failure(
         'The repository is damaged, or has changed since the server entered recovery mode. If the original still runs, this is a copy: ' +
@@ -167,8 +174,8 @@ async function restoreBeside(
 }
 
 /**
- * A server may have served while its repository was away, or a copy has written to it. Both then have changes
- * of their own.
+ * Counts the server's logged changes that the restored data lacks. There are some if the server ran while its
+ * backup repository was unavailable, or if a copy of the server wrote to that repository.
  */
 async function countUndone(data: string, restored: string): Promise<number> {
   const own = new Set<string>();

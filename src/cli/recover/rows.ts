@@ -1,4 +1,7 @@
-/** The steps of `lockholm recover` for rows that are refused, and for damage that has no good copy. */
+/**
+ * The step of `lockholm recover` for database rows that contradict the audit log, and for damaged data that
+ * has no good copy.
+ */
 
 import { printable } from '../../base/text/printable.ts';
 import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
@@ -13,12 +16,15 @@ type Found = OperatorOutput<'CheckRows'>;
 
 const RESTART = 'Restart the server, or every node.';
 
-/** Rows that the backup has are put back first, so that nothing is accepted or given up without need. */
+/**
+ * Returns the step, or undefined if nothing is wrong. Rows are restored from the backup first, so that
+ * nothing is accepted or discarded unnecessarily. `inspected` is the digest from `--rows`.
+ */
 export function findRowStep(data: string, found: Found, inspected: string | undefined): Step | undefined {
   const { Count, Incomplete, LostEntries, Rows, Digest } = found;
   if (Count === 0 && !Incomplete && LostEntries.length === 0) return undefined;
   const command = commandLine({ data }, 'recover', '--rows', Digest, '--yes');
-  // Other rows may have been put back since the operator looked.
+  // Require the digest of the list that the operator saw, because other rows may have been rolled back since.
   const requireInspected = (verb: string): void => {
     const next = found.IsBackupUnavailable
       ? 'The backup may have good copies.'

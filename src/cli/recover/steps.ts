@@ -1,4 +1,7 @@
-/** The steps of `lockholm recover` on a running server. Each needs the custodians. */
+/**
+ * The steps of `lockholm recover` on a running server: accept rows, begin a new audit log, promote a restored
+ * server, and claim a disputed bucket. Each needs multi-party approval if the server has custodians.
+ */
 
 import { findStepsTarget } from '../account/recovery-steps.ts';
 import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
@@ -12,7 +15,7 @@ import type { Step } from './step.ts';
 
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees'];
 
-/** Adds the decisions that `--yes` alone does not make. */
+/** Adds the options for decisions that `--yes` alone does not make. */
 export const addDecisionOptions = optionGroup((command) =>
   command
     .option(
@@ -44,8 +47,8 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   const dispute = all.find(({ Kind }) => Kind === 'ObjectBucketDisputed');
   const newLog = problems.length > 0 || decided.newLog ? [beginNewLog(data, problems)] : [];
   const { Pending } = await callOperator(data, 'DescribeRecovery', {});
-  // An acceptance may need cosignatures, and so a new log first. But the log's id is a row of the table
-  // `setting`.
+  // Accepting rows may need witnesses' cosignatures, so a new log normally comes first. The exception is a
+  // refused row of the table `setting`, which stores the log's id.
   const isIdRefused = rows.Rows.some(({ Table }) => Table === 'setting');
   return [
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
@@ -54,7 +57,10 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
   ];
 }
 
-/** The status names only what the last attempt to sign has found. */
+/**
+ * Returns the server's problems. It signs a checkpoint first, because the status only reflects the last
+ * attempt.
+ */
 async function findProblems(data: string) {
   const failure = await callOperator(data, 'CreateCheckpoint', {}).then(
     () => undefined,

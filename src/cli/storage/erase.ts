@@ -3,6 +3,7 @@ import { callOperator } from '../operator-client.ts';
 import { print, printJson } from '../output.ts';
 import { addServerOptions } from '../program.ts';
 
+/** Registers `lockholm admin storage erase`. */
 export function registerErase(storage: Command): void {
   const command = storage
     .command('erase')

@@ -1,3 +1,5 @@
+/** `lockholm admin storage limit`: sets how much an account may store, and how many HSMs it may have. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { ACCOUNT_HELP } from '../id-arguments.ts';
 import { callOperator } from '../operator-client.ts';

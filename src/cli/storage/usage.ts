@@ -1,3 +1,5 @@
+/** `lockholm admin storage usage`: shows the storage that each account and bucket uses. */
+
 import type { Command } from 'commander';
 import type { StorageUsage } from '../../server/operator/accounts/get-storage-usage.ts';
 import { printIncomplete } from '../backup/list.ts';

@@ -1,3 +1,8 @@
+/**
+ * `lockholm volume connect`: serves an attached EBS volume on a local Unix socket, and relays its Network
+ * Block Device (NBD) traffic to the server until the volume is detached.
+ */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { open, readFile } from 'node:fs/promises';
@@ -78,8 +83,7 @@ async function serve(id: string, path: string, options: Options): Promise<void> 
 }
 
 /**
- * Runs the same command in a session of its own. Resolves once it serves the socket, and rejects with its
- * error.
+ * Reruns the command as a detached process. Resolves once that serves the socket, or rejects with its error.
  */
 async function startInBackground(id: string) {
   const log = statePath(`${id}.log`);

@@ -1,4 +1,6 @@
-/** The connections of `volume connect` to one attachment of a volume. */
+/**
+ * Maintains the NBD connections of `lockholm volume connect`, which are authenticated with a pre-shared key.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../base/errors.ts';
@@ -17,6 +19,10 @@ export interface LinkOptions extends ProfileOptions {
 const pauseAfter = exponentialBackoff(100, 3000);
 const DETACHED = new Set(['IncorrectState', 'InvalidVolume.NotFound']);
 
+/**
+ * The connections to one attachment of a volume. It reconnects after server restarts, and detects a
+ * detachment.
+ */
 export class Link {
   readonly #volumeId: string;
   readonly #options: LinkOptions;
@@ -32,7 +38,8 @@ export class Link {
   }
 
   /**
-   * Rejects with a Failure if the volume is not attached, the caller may not use it, or it cannot be reached.
+   * Connects. Rejects with a Failure if the volume is not attached, the caller may not use it, or it is
+   * unreachable.
    */
   static async open(volumeId: string, options: LinkOptions): Promise<Link> {
     const target = await findTarget(volumeId, options);
@@ -55,7 +62,7 @@ export class Link {
     throw signal.reason;
   };
 
-  /** Follows the server through its restarts. Resolves when the attachment has ended or the signal aborts. */
+  /** Reconnects whenever the server restarts. Resolves when the attachment has ended or the signal aborts. */
   async watch(signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', () => this.#sentinel.socket.destroy());
     while (!signal.aborted) {
@@ -69,7 +76,7 @@ export class Link {
     let shown: string | undefined;
     for await (const _ of attempts(signal)) {
       try {
-        // The known key is tried first, because it outlasts the caller's credentials.
+        // Try the known pre-shared key first, because it stays valid after the caller's credentials expire.
         const sentinel = await dial(this.#target, [goOption()]).catch(async () =>
           (await this.#refresh()) ? dial(this.#target, [goOption()]) : undefined,
         );
@@ -100,7 +107,10 @@ export class Link {
   }
 }
 
-/** The profile is read again for each call, so that renewed credentials are used. */
+/**
+ * Fetches the volume's address and pre-shared key. The profile is reloaded each time, to use renewed
+ * credentials.
+ */
 async function findTarget(VolumeId: string, options: LinkOptions): Promise<NbdTarget> {
   const api = await ApiClient.open(options);
   const { Host, Port, Identity, PreSharedKey } = await api.call(lockholm, 'GetVolumeConnection', {

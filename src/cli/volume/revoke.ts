@@ -1,3 +1,7 @@
+/**
+ * `lockholm volume revoke`: revokes a principal's key for connecting to a volume, and closes its connections.
+ */
+
 import type { Command } from 'commander';
 import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../api-client.ts';

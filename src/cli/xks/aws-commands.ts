@@ -1,13 +1,13 @@
 /**
- * The `aws kms` commands that the user runs at the provider, as lines to print. Each group works in a new
- * shell.
+ * Builds the `aws kms` commands with which the user connects AWS KMS to an external key store (XKS) proxy on
+ * this server. Each group of lines works in a new shell.
  */
 import type { XksProxy } from '../../base/aws/shapes/xks.ts';
 import { quoteForShell } from '../output.ts';
 
 const fromFile = (file: string): string => `--cli-input-json ${quoteForShell(`file://${file}`)}`;
 
-/** The store has the proxy's name, if `createStoreCommands` made it. */
+/** Returns the line that looks up the store's id. `createStoreCommands` names the store after the proxy. */
 const findStore = (name: string): string =>
   `  store=$(aws kms describe-custom-key-stores --custom-key-store-name ${quoteForShell(name)} --query 'CustomKeyStores[0].CustomKeyStoreId' --output text)`;
 
@@ -45,7 +45,7 @@ export function createStoreCommands(
   ];
 }
 
-/** KMS accepts only `https://` and a host name as XksProxyUriEndpoint. */
+/** Converts the proxy's address to an XksProxyUriEndpoint, which may have only `https://` and a host name. */
 function endpointForKms(address: string | undefined): { endpoint: string; warning?: string } {
   const placeholder = 'https://HOST';
   if (address === undefined) return { endpoint: placeholder };

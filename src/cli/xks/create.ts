@@ -1,3 +1,8 @@
+/**
+ * `lockholm xks create`: creates an external key store (XKS) proxy with one key and one credential, and
+ * prints the commands that connect AWS KMS to it.
+ */
+
 import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';

@@ -1,4 +1,7 @@
-/** `rotate` and `revoke`. The secret goes only to a file, so that no terminal or shell history has it. */
+/**
+ * `lockholm xks rotate` and `revoke`: manage the credentials with which AWS KMS calls an external key store
+ * (XKS) proxy. A secret is written only to a file, so that it appears in no terminal or shell history.
+ */
 
 import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';

@@ -4,6 +4,7 @@ import { ApiClient } from '../api-client.ts';
 import { print } from '../output.ts';
 import { addTaskOptions } from '../task.ts';
 
+/** Registers `lockholm xks delete`, which deletes an external key store (XKS) proxy. */
 export function registerDelete(group: Command): void {
   const command = group
     .command('delete')

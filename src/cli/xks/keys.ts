@@ -1,4 +1,7 @@
-/** `add-key` and `remove-key`. */
+/**
+ * `lockholm xks add-key` and `remove-key`: choose the KMS keys that an external key store (XKS) proxy offers
+ * to AWS KMS.
+ */
 
 import { type Command, Option } from 'commander';
 import * as kms from '../../base/aws/shapes/kms.ts';
@@ -82,7 +85,8 @@ export async function checkKeyOptions(api: ApiClient, { key, keyStore }: KeyOpti
 export const usageText = ({ Usage }: xks.ExternalKey): string => Usage.join(' and ').toLowerCase() || 'none';
 
 /**
- * Adds a key to the proxy. For a name that the proxy has, only the usage changes, so a narrowed policy stays.
+ * Adds a key to the proxy. If the name exists, only its usage changes, so a key policy that was narrowed
+ * stays so.
  */
 export async function exposeKey(
   api: ApiClient,

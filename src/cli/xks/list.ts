@@ -1,3 +1,7 @@
+/**
+ * `lockholm xks list`: lists the account's external key store (XKS) proxies, with their keys and credentials.
+ */
+
 import type { Command } from 'commander';
 import * as xks from '../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../api-client.ts';

@@ -1,4 +1,7 @@
-/** Words the operator's new actions for a tenant. All text comes from the server, which may be hostile. */
+/**
+ * Describes the operator's actions that a tenant's `lockholm audit verify` found since its last run. All text
+ * comes from the server, which may be hostile.
+ */
 
 import type { JsonObject } from '../../../base/text/json.ts';
 import { unpadded } from '../../../base/text/printable.ts';
@@ -7,7 +10,7 @@ import type { OperatorAction } from '../../../verify/tenant/operator-actions.ts'
 
 const DETAILS_MAX = 1000;
 
-/** What the tenant can do about an action. An action is printed whether or not it has a row. */
+/** Advice for the tenant, by action name. Actions without advice are printed too. */
 const RESPONSES = new Map<string, (input: JsonObject) => string | undefined>([
   [
     'AnnounceRootRecipient',

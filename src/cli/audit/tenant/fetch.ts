@@ -1,6 +1,7 @@
 /**
- * Collects a tenant's evidence from a server, which may be hostile. It holds two pages at a time, and
- * verifies nothing.
+ * Fetches the evidence with which a tenant verifies its audit log: a signed checkpoint, the account's
+ * entries, the digests that cover them, and Merkle proofs. The server may be hostile. This module streams the
+ * records, with two pages in memory at a time, and does not verify them.
  */
 import Type from 'typebox';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
@@ -28,7 +29,10 @@ type Client = Pick<ApiClient, 'call'>;
 const RETRY_MS = [250, 1000, 4000];
 const pageSchema = Type.Object({ Entries: Type.Array(schemas.entry), Next: Type.Optional(Type.Integer()) });
 
-/** With `onlyNew`, the evidence begins where the saved check ended. Rejects with TlogError or Failure. */
+/**
+ * Yields the evidence. With `onlyNew`, it begins where the saved check ended. Rejects with TlogError or
+ * Failure.
+ */
 export async function* fetchEvidence(client: Client, saved: Saved | undefined, onlyNew = false): Evidence {
   const { head, size } = await fetchHead(client, saved, onlyNew);
   yield head;
@@ -48,9 +52,10 @@ export async function* fetchEvidence(client: Client, saved: Saved | undefined, o
 }
 
 async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: boolean) {
-  // The evidence must include the event of this call, which no earlier checkpoint or digest can.
+  // The nonce proves freshness: no earlier checkpoint or digest can include this call's event.
   const Nonce = randomUUID();
-  // The digest of that event is written after this answer, so it records at least as much expiry.
+  // `First` is the oldest retained entry. The digest that covers this call is written later, so it accounts
+  // for at least the entries that had expired by now.
   const { First } = await call(client, 'GetCheckpoint', { Nonce });
   const { Rules, EarlierRules } = await call(client, 'GetCustodianRules', {});
   const { Account, Note, LogKey, Earlier, HasRefusedRows } = await call(client, 'GetCheckpoint', {
@@ -80,8 +85,8 @@ async function fetchHead(client: Client, saved: Saved | undefined, onlyNew: bool
 const digestIn = ({ Body = '' }: Entry) => parseDigest({ body: Buffer.from(Body, 'base64') });
 
 /**
- * Returns where the newest chain of digests begins. `lockholm recover` begins one that covers the old entries
- * again.
+ * Returns the index at which the newest chain of digests begins. `lockholm recover` starts a new chain, which
+ * covers the old entries again.
  */
 async function findChain(client: Client, { Earlier }: Head, begin: number, size: number): Promise<number> {
   let start = begin;

@@ -1,4 +1,4 @@
-/** The file in which a tenant keeps the state of its last successful check. */
+/** The state file in which a tenant's `lockholm audit verify` records its last successful check. */
 
 import { resolve } from 'node:path';
 import { profileNameOf } from '../../../base/aws/profiles/resolve.ts';
@@ -8,7 +8,10 @@ import type { ApiClient } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
 import { readState, statePath } from '../../user-state.ts';
 
-/** The name comes from nothing that the server says, so a server cannot make its client start afresh. */
+/**
+ * Returns the file's path. The name uses no data from the server, so a server cannot make the client lose its
+ * state.
+ */
 export function savedPath(state: string | undefined, { endpoint, target }: ApiClient): string {
   const name = `${profileNameOf(target.profile, process.env)}@${endpoint.host}`;
   return state === undefined ? statePath('audit', `${encodeURIComponent(name)}.json`) : resolve(state);

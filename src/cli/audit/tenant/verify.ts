@@ -1,4 +1,7 @@
-/** `lockholm audit verify` for a tenant, over the wire or on an export. */
+/**
+ * `lockholm audit verify` for a tenant. It verifies one account's audit log, fetched from the server or read
+ * from an export, and compares it with the state saved by the previous run.
+ */
 
 import { once } from 'node:events';
 import { resolve } from 'node:path';
@@ -75,14 +78,14 @@ export async function verifyAsTenant(file: string | undefined, options: VerifyOp
       const lines = [`The check needs your decision: ${printable(error.message)}.`, ...older, ...AFTER_LOSS];
       throw new Failure(lines.join('\n'), EXIT_LOG_WRONG, error);
     });
-  // The next check does not repeat these lines, so they are printed before the state moves on.
+  // Print these lines before saving the state, because the next check does not repeat them.
   warn(verified);
   for (const each of actionLines(verified)) printNotice(each);
   if (path !== undefined) await writeState(path, verified.saved);
   const { incomplete, hasRefusedRows } = verified;
   const unchecked = ['The check is incomplete.', ...incomplete.map(printable)].join('\n');
   if (hasRefusedRows) {
-    // The state has moved on, so the next check with --new would not repeat this.
+    // The state is saved, so the next check with `--new` would not repeat this notice.
     if (incomplete.length > 0) printNotice(unchecked);
     throw new Failure(`${ROWS_REFUSED}\n${WHAT_NOW}.`, EXIT_LOG_WRONG);
   }
@@ -147,7 +150,8 @@ function describeEarlier({ earlier }: Verified): readonly string[] {
 
 function show(found: Verified, { key, saved, witnesses }: Expected, path: string | undefined): void {
   const unless0 = (count: number, text: string) => (count === 0 ? [] : [`${count} ${text}`]);
-  // A key is named after its log, so the saved one has the name of an earlier log after a restore.
+  // A verifier key includes its log's name. After a restore the saved key has the old name, so use the
+  // current one.
   const logKey = verifierKey('log', found.origin, parseVerifierKey('log', found.saved.key).publicKey);
   print(headline(found));
   printFacts([

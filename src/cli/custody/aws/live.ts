@@ -1,4 +1,7 @@
-/** Examines real accounts. Only this file leads to AWS's SDK. */
+/**
+ * Signs in to real AWS accounts and collects their settings for `lockholm custody aws`. The command loads the
+ * AWS SDK only through this file, so `--demo` and `--from` do not need it.
+ */
 
 import {
   type AccountEntry,
@@ -66,13 +69,13 @@ function checkOptions({ profile = [], role = [], organization, region = [] }: Li
     throw usage('With --role or --organization, name only the one profile that assumes the roles.');
 }
 
-/** Signs in everywhere first, so that a wrong profile fails at once. */
+/** Signs in to all accounts before any is read, so that a wrong profile fails at once. */
 async function signInToAll(
   { profile: profiles, role: roles, organization, region, data }: LiveOptions,
   progress: ProgressLine,
 ): Promise<readonly AccountEntry[]> {
   const signIn = { profile: profiles?.[0], regions: [...new Set(region)], askCode: askMfaCode, data };
-  // The first sign-in may ask for an MFA code, which needs the line.
+  // Show no progress during the first sign-in, which may prompt for an MFA code.
   const onNext = (done: number, total: number) => {
     if (done > 0) progress.show(`Signing in to account ${done + 1} of ${total}`);
   };

@@ -1,3 +1,8 @@
+/**
+ * The main flow of `lockholm custody aws`, which reports who can read the data in AWS accounts. It evaluates
+ * live accounts, a saved recording or a demo, writes the requested outputs, and sets the exit code.
+ */
+
 import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { leastPolicy, policyWarning } from '../../../custody/aws/collect/least-policy.ts';
@@ -34,7 +39,7 @@ export async function runAws(options: AwsOptions): Promise<void> {
     return printNotice(`Warning: ${policyWarning}`);
   }
   const checks = new Map((options.failIf ?? []).map((text) => [text, requireCheck(text)]));
-  // A mistyped folder must not waste a long run.
+  // Check the output folders first, so that a typo does not waste a long run.
   for (const file of [options.save, options.html, options.csv]) if (file) await access(dirname(file));
   const { recording, report } = await examine(options).catch((error: unknown) => {
     const isUsage = error instanceof RegionError || error instanceof SelectionError;
@@ -49,7 +54,10 @@ export async function runAws(options: AwsOptions): Promise<void> {
   else if (report.level && !report.isDemo) process.exitCode = levelStyles[report.level].exitCode;
 }
 
-/** The files name an account's weak spots, so only their owner may read them, even if they existed before. */
+/**
+ * Writes a file that only its owner may read, even if it existed before. Reports reveal an account's
+ * weaknesses.
+ */
 async function writePrivately(path: string, text: string): Promise<void> {
   await using file = await open(path, 'w', 0o600);
   if ((await file.stat()).isFile()) await file.chmod(0o600);

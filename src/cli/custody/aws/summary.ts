@@ -121,7 +121,10 @@ function findingTexts({ findings, mayHide }: AwsReport): readonly string[] {
   return texts;
 }
 
-/** It counts causes, because one missing permission can affect thousands of resources. */
+/**
+ * Describes what could not be examined. It counts causes, because one missing permission can affect many
+ * resources.
+ */
 function gapsText({ gaps }: AwsReport): string {
   const causes = groupGaps(gaps);
   const [reason, affected] = causes[0] ?? [];

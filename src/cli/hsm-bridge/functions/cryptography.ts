@@ -1,4 +1,7 @@
-/** Encryption, digests, signatures and random bytes (PKCS #11 v3.1, sections 5.8 to 5.15, and 5.19). */
+/**
+ * The bridge's PKCS #11 functions for encryption, digests, signatures and random bytes (PKCS #11 v3.1,
+ * sections 5.8 to 5.15, and 5.19).
+ */
 import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
 import { CKA } from '../../../keys/pkcs11/constants.ts';

@@ -1,4 +1,7 @@
-/** Defines a function of PKCS #11 by its number in p11-kit's protocol, its arguments and its results. */
+/**
+ * Helpers that define a PKCS #11 function of the bridge by its number in p11-kit's RPC protocol, its
+ * arguments and its results.
+ */
 import type { Application, Session } from '../application.ts';
 import type { ResultName } from '../errors.ts';
 import { type Argument, number, type Returned } from '../rpc/values.ts';
@@ -56,7 +59,7 @@ export const inSession: Definer<Session> = (id, takes, returns, run) => ({
 
 export const changingLogin = (defined: Pkcs11Function): Pkcs11Function => ({ ...defined, queue: 'login' });
 
-/** Marks a function whose handles are those of keys. */
+/** Marks a function that takes key handles, so that a missing object is reported as an invalid key handle. */
 export const withKey = (
   defined: Pkcs11Function,
   notFound: ResultName = 'CKR_KEY_HANDLE_INVALID',

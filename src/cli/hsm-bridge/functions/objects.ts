@@ -1,6 +1,6 @@
 /**
- * Objects and keys (PKCS #11 v3.1, sections 5.7 and 5.18). The HSM applies all rules but those about
- * sessions.
+ * The bridge's PKCS #11 functions for objects and keys (PKCS #11 v3.1, sections 5.7 and 5.18). The bridge
+ * enforces only the rules about sessions, and the HSM enforces all others.
  */
 import { type Template, valueIn } from '../../../keys/hsm/protocol/attributes.ts';
 import { CKA, CKM } from '../../../keys/pkcs11/constants.ts';
@@ -125,7 +125,8 @@ export const objectFunctions = {
       [output],
       async ({ application: { hsm } }, mechanism, wrappingHandle, handle, capacity = 0) => {
         if (mechanism.type !== CKM.RSA_PKCS_OAEP) throw new CallError('CKR_MECHANISM_INVALID');
-        // Each wrap stores a receipt, so the size is taken from the wrapping key.
+        // Each wrap stores an export receipt, so a size query is answered from the wrapping key's modulus
+        // instead.
         const { attributes } = await hsm.call('getAttributes', {
           handle: wrappingHandle,
           types: [CKA.MODULUS],

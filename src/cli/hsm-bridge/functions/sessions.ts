@@ -1,4 +1,4 @@
-/** Sessions and the login (PKCS #11 v3.1, section 5.6). */
+/** The bridge's PKCS #11 functions for sessions and login (PKCS #11 v3.1, section 5.6). */
 import { PASSWORD, USER_NAME } from '../../../keys/hsm/protocol/values.ts';
 import { CKF, CKU_USER } from '../../../keys/pkcs11/constants.ts';
 import type { Credentials } from '../cluster.ts';

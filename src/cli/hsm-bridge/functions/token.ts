@@ -1,4 +1,7 @@
-/** The library, its one slot, and the cluster as the token in it (PKCS #11 v3.1, sections 5.4 and 5.5). */
+/**
+ * The bridge's PKCS #11 functions that describe the library, its single slot, and the token in that slot,
+ * which is the HSM cluster (PKCS #11 v3.1, sections 5.4 and 5.5).
+ */
 import { keySizes, mechanismFunctions, mechanisms, schemes } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { CKF, CKK } from '../../../keys/pkcs11/constants.ts';
 import { MAX_SESSIONS } from '../application.ts';

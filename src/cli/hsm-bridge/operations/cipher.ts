@@ -16,9 +16,10 @@ interface Position {
 }
 
 /**
- * Encrypts or decrypts. ECB, CBC and CTR take any length: each part is a call with the IV that continues the
- * message. GCM and RSA hold the message until its end, so no plaintext is returned before it is
- * authenticated.
+ * An encryption or decryption in progress in the PKCS #11 bridge.
+ *
+ * ECB, CBC and CTR accept any length: each part is a separate HSM call, with the IV that continues the
+ * message. GCM and RSA buffer the whole message, so no plaintext is returned before it is authenticated.
  */
 export class Cipher implements Operation {
   readonly #hsm: Login;
@@ -30,7 +31,7 @@ export class Cipher implements Operation {
   #held = EMPTY;
   #position: Position = { blocks: 0 };
 
-  /** `size`: the bytes of an RSA ciphertext. */
+  /** `size` is the length of an RSA ciphertext in bytes. */
   constructor(hsm: Login, handle: string, mechanism: Mechanism, size: number, encrypts: boolean) {
     this.#hsm = hsm;
     this.#handle = handle;

@@ -3,7 +3,7 @@ import { type Hash, hashes } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { EMPTY } from '../rpc/values.ts';
 import type { Operation } from './operation.ts';
 
-/** A digest needs no key, so the bridge computes it. */
+/** Returns a PKCS #11 digest operation. A digest needs no key, so the bridge computes it without an HSM. */
 export function createDigest(name: Hash): Operation {
   const hash = createHash(name);
   return {

@@ -1,4 +1,7 @@
-/** An operation between C_SignInit, or a sibling, and its last call. HSMs keep no such state. */
+/**
+ * A PKCS #11 operation in progress, from its start (such as C_SignInit) to its last call. The bridge keeps
+ * this state, because the HSMs do not.
+ */
 export interface Operation {
   /** The bytes that it keeps in memory. */
   readonly heldBytes: number;

@@ -9,7 +9,10 @@ import type { Operation } from './operation.ts';
 /** Shorter messages are sent whole, because an HSM is much faster at ECDSA of a message than of a digest. */
 const HASHED_ABOVE = 16 * 1024;
 
-/** Signs or verifies. With RSA and ECDSA a message can have any length, because the bridge can hash it. */
+/**
+ * A signing or verification in progress in the PKCS #11 bridge. With RSA and ECDSA a message can have any
+ * length, because the bridge can hash it.
+ */
 export class Signature implements Operation {
   readonly #hsm: Login;
   readonly #key: { readonly handle: string; readonly mechanism: Mechanism };
@@ -17,7 +20,7 @@ export class Signature implements Operation {
   #held = EMPTY;
   #digest: Operation | undefined;
 
-  /** `size`: the bytes of a signature. */
+  /** `size` is the length of a signature in bytes. */
   constructor(hsm: Login, handle: string, mechanism: Mechanism, size: number) {
     this.#hsm = hsm;
     this.#key = { handle, mechanism };

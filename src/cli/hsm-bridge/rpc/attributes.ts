@@ -1,4 +1,7 @@
-/** Converts attributes between p11-kit's encoding and that of HSMs. Applications must have 64 bits. */
+/**
+ * Converts PKCS #11 attributes between p11-kit's encoding and the HSMs'. Only 64-bit applications are
+ * supported.
+ */
 
 import type { Reader, Writer } from '../../../base/wire/codec.ts';
 import {
@@ -13,7 +16,10 @@ import { CKA, results } from '../../../keys/pkcs11/constants.ts';
 import { CallError, type ResultName } from '../errors.ts';
 import { type Argument, NULL_LENGTH, type Returned, readBytes } from './values.ts';
 
-/** An object has 12 KiB at most, so this also bounds a reply that repeats one value. */
+/**
+ * The most attributes in a list. An object has at most 12 KiB, so this also bounds a reply that repeats one
+ * value.
+ */
 const MAX_ATTRIBUTES = 256;
 /** The size of a CK_ATTRIBUTE in the application. */
 const ATTRIBUTE_SIZE = 24;
@@ -88,14 +94,14 @@ export const wanted: Argument<readonly Wanted[]> = {
   read: (reader, version) => readWanted(reader, version > 0),
 };
 
-/** `value`: the attribute's value, or why there is none. */
+/** A requested attribute with its value, or with the error code that explains why it has none. */
 export interface Found extends Wanted {
   readonly value: Uint8Array | ResultName;
 }
 
 /**
- * The attributes, then the return value, because C_GetAttributeValue fills in the others if one of them
- * fails.
+ * The reply of C_GetAttributeValue: the attributes, then the return value. The function fills in the other
+ * attributes even if one fails.
  */
 export const found: Returned<readonly Found[]> = {
   signature: 'aAu',
@@ -105,7 +111,7 @@ export const found: Returned<readonly Found[]> = {
   },
 };
 
-/** Returns the first failure. */
+/** Writes the attributes, and returns the first error code, if any. */
 function writeAttributes(writer: Writer, attributes: readonly Found[]): ResultName | undefined {
   writer.u32(attributes.length);
   return attributes.map((attribute) => writeAttribute(writer, attribute)).find(Boolean);

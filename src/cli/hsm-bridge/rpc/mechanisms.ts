@@ -1,4 +1,4 @@
-/** Converts mechanisms from p11-kit's encoding to that of HSMs. */
+/** Converts PKCS #11 mechanisms and their parameters from p11-kit's encoding to the HSMs'. */
 
 import type { Reader } from '../../../base/wire/codec.ts';
 import {
@@ -13,7 +13,10 @@ import { type Argument, NULL_LENGTH, readBytes, readNumber } from './values.ts';
 
 type Parameters = Omit<Mechanism, 'type'>;
 const CKZ_DATA_SPECIFIED = 1;
-/** From this version on, a byte precedes a parameter, and nothing follows a mechanism that has none. */
+/**
+ * The first protocol version in which a marker byte precedes a parameter, and nothing follows a mechanism
+ * without one.
+ */
 const MARKS_PARAMETERS = 2;
 
 const invalid = (why?: string): CallError => new CallError('CKR_MECHANISM_PARAM_INVALID', why);
@@ -24,7 +27,9 @@ function readSmall(reader: Reader): number {
   return value;
 }
 
-/** An operation outlives its request, and a view would keep the whole request in memory. */
+/**
+ * Copies a byte array. An operation outlives its request, and a view would keep the whole request in memory.
+ */
 const readCopy = (reader: Reader): Buffer => Buffer.from(readBytes(reader));
 const readIv = (reader: Reader): Parameters => ({ iv: readCopy(reader) });
 
@@ -88,7 +93,7 @@ export const offeredMechanisms: readonly number[] = [...mechanisms.keys(), ...di
 /** A null mechanism, which cancels an operation, is read as undefined. */
 export const mechanismOrNull: Argument<Mechanism | undefined> = {
   signature: 'M',
-  // The client encodes by the version that it offered, whatever the bridge has answered.
+  // The client encodes for the version that it offered, regardless of the version that the bridge chose.
   read(reader, version) {
     const type = reader.u32();
     if (type === NULL_LENGTH) return undefined;

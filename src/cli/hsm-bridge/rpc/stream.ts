@@ -1,7 +1,10 @@
 /**
- * The framing of p11-kit's RPC protocol (docs/internals/formats/p11-kit-rpc.md). The client sends one byte,
- * its version. After that, a frame is a call number, the lengths of options and body, and those two. Threads
- * of the client share the stream, so calls run concurrently.
+ * Implements the framing of p11-kit's RPC protocol for the PKCS #11 bridge
+ * (docs/internals/formats/p11-kit-rpc.md).
+ *
+ * The client first sends one byte, its version. Each frame then has a call number, the length of the options,
+ * the length of the body, the options and the body. The client's threads share the stream, so calls run
+ * concurrently.
  */
 import type { Readable, Writable } from 'node:stream';
 
@@ -17,7 +20,10 @@ const KEPT_SIZE = 128;
 /** Reading pauses while this many calls are unanswered, or while their requests have this many bytes. */
 const MAX_CALLS = 64;
 const MAX_PENDING = 4 * 1024 * 1024;
-/** All clients share this many bytes for larger requests, because a client needs no login to send one. */
+/**
+ * The remaining memory budget for requests above MAX_PENDING. All clients share it, because sending needs no
+ * login.
+ */
 let freeForLarge = 256 * 1024 * 1024;
 
 /**

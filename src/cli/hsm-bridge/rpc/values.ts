@@ -1,6 +1,6 @@
 /**
- * The values in p11-kit's messages (docs/internals/formats/p11-kit-rpc.md). Each has letters in the signature
- * of its message.
+ * Encoders and decoders for the values in p11-kit's RPC messages (docs/internals/formats/p11-kit-rpc.md).
+ * Each message starts with a type signature, to which every value contributes its `signature` letters.
  */
 import type { Reader, Writer } from '../../../base/wire/codec.ts';
 
@@ -70,8 +70,8 @@ export const capacity: Argument<number | undefined> = {
 export const count: Argument<number> = { signature: 'fu', read: (reader) => reader.u32() };
 
 /**
- * Bytes, or only their number. The client returns CKR_BUFFER_TOO_SMALL for a number, unless it asked for the
- * size.
+ * The output bytes, or only their length. For a length, the client returns CKR_BUFFER_TOO_SMALL unless the
+ * application only asked for the size.
  */
 export type Output = Uint8Array | number;
 export const output: Returned<Output> = {

@@ -1,4 +1,8 @@
-/** Compares a saved audit log with the heads that the server recorded in the tenant's log. */
+/**
+ * Compares an HSM's saved audit log with its heads: the sequence numbers and hashes of its then newest
+ * entries, which the server has recorded in the tenant's own audit log. A mismatch shows that the HSM's log
+ * was rewritten.
+ */
 import { lineHash } from '../../../keys/hsm/protocol/audit.ts';
 import type { ProfileOptions } from '../../api-profile.ts';
 import { TenantLog } from '../../audit/tenant-log.ts';
@@ -25,8 +29,8 @@ export async function readHeads(options: ProfileOptions, identity: string): Prom
 }
 
 /**
- * `lines` begin with entry `first`. Returns the last entry that a head confirms, and the last head. Throws a
- * Failure.
+ * Checks `lines`, which begin with entry `first`, against the heads. Returns the sequence numbers of the last
+ * confirmed entry and of the last head. Throws a Failure for a mismatch, or if no head confirms any entry.
  */
 export function compareHeads(lines: readonly string[], first: number, heads: readonly Head[]) {
   let confirmed = 0;

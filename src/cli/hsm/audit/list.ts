@@ -1,3 +1,5 @@
+/** `lockholm hsm audit list`: prints an HSM's own audit log. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { asWord, printable, printableJson } from '../../../base/text/printable.ts';
 import type { AuditEntry } from '../../../keys/hsm/protocol/audit.ts';

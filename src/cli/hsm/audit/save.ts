@@ -1,3 +1,7 @@
+/**
+ * `lockholm hsm audit save`: saves an HSM's signed audit log and its public key, for offline verification.
+ */
+
 import type { Command } from 'commander';
 import { pemOfSpki } from '../../../base/crypto/public-key.ts';
 import type { OptionsOf } from '../../options.ts';

@@ -1,3 +1,5 @@
+/** `lockholm hsm audit verify`: checks the hash chain and the signatures of an HSM's saved audit log. */
+
 import type { Command } from 'commander';
 import { spkiOfPem } from '../../../base/crypto/public-key.ts';
 import {
@@ -58,7 +60,8 @@ async function verify(options: Options, file = ''): Promise<Answer> {
     .toString('utf8')
     .split('\n')
     .filter((line) => line !== '');
-  // A complete log contains all signing keys up to the given one. A part of a log begins with the given one.
+  // A complete log records all of the HSM's signing keys, ending with the given one. A partial log must start
+  // with it.
   const whole = lines.at(0)?.includes('"sequence":1,') === true;
   const { entries, problem } = whole ? checkAudit(lines) : checkAudit(lines, key);
   if (problem !== undefined) throw new Failure(`${file}: entry ${problem.at} ${problems[problem.problem]}.`);
@@ -87,7 +90,10 @@ async function verify(options: Options, file = ''): Promise<Answer> {
   };
 }
 
-/** A locked HSM cannot sign. The next signature covers its entries. */
+/**
+ * Returns the sequence number of the last signed entry. A locked HSM cannot sign, and its entries are covered
+ * only by the next signature.
+ */
 const lastSigned = (lines: readonly string[], first: number): number =>
   first + lines.findLastIndex((line) => !line.endsWith(`\t${UNSIGNED}`));
 

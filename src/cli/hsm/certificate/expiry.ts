@@ -4,7 +4,9 @@ import { RENEW_COMMAND } from '../../../keys/hsm/client/address.ts';
 
 const WARNING_DAYS = 90;
 
-/** RFC 5280, section 4.1.2.5: the year 9999 means that a certificate does not expire. */
+/**
+ * Formats an expiry time. The year 9999 means that a certificate does not expire (RFC 5280, section 4.1.2.5).
+ */
 export const expiryText = (expires: number): string =>
   new Date(expires).getUTCFullYear() === 9999 ? 'never' : new Date(expires).toISOString();
 

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm certificate renew`: replaces the certificate of an HSM cluster, and optionally its CA. The
+ * trust model is described in docs/internals/decisions/cluster-key.md.
+ */
+
 import { type Command, Option } from 'commander';
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
 import { type Certification, expiryOf } from '../../../keys/hsm/protocol/chain.ts';
@@ -36,7 +41,6 @@ const defineCommand = (certificate: Command) =>
 
 type Options = OptionsOf<typeof defineCommand>;
 
-/** docs/internals/decisions/cluster-key.md says who proves what. */
 export function registerRenew(certificate: Command): void {
   setChangeAction(defineCommand(certificate), async (options) => {
     const former = await readAnchor(options.trustAnchor);
@@ -78,7 +82,10 @@ async function certifierOf(
   return async () => ({ certificate, trustAnchor });
 }
 
-/** The file is complete before the HSMs get the CA, because no client could connect without it. */
+/**
+ * Signs the cluster's certificate with a new CA. The CA's certificate is saved before the HSMs receive it,
+ * because no client could connect without it.
+ */
 async function certifyWithNewCa(
   { clusterId, clusterCertificate }: HsmPeer,
   path: string,

@@ -4,8 +4,8 @@ import { withAnyHsm } from '../connect.ts';
 import { addHsmOptions } from '../selection.ts';
 
 /**
- * The certificate comes from an authenticated HSM, so that the server cannot have the CA sign a key of its
- * own.
+ * Registers `hsm certificate show`. The certificate is read from an authenticated HSM, so that the server
+ * cannot trick the CA into signing a key that the server controls.
  */
 export function registerShow(certificate: Command): void {
   const command = certificate

@@ -1,7 +1,10 @@
 /**
- * The cluster keys that this user has pinned (docs/internals/decisions/cluster-key.md). An impostor chooses
- * its cluster id, and may have the first key of another family, so a pin is looked up by id, by family and by
- * address.
+ * Pins the keys of HSM clusters for this user, much as SSH pins host keys. A cluster key certifies the
+ * cluster's HSMs. Clusters that started from the same first key form a family. See
+ * docs/internals/decisions/cluster-key.md.
+ *
+ * An impostor can choose its cluster id, and may hold the first key of another family. So pins are looked up
+ * by cluster id, by family and by address.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
@@ -12,19 +15,23 @@ import type { Selection } from '../selection.ts';
 
 const CLUSTER_ID = /^cluster-[0-9a-zA-Z]+$/;
 const FOLDER = 'cluster-keys';
-/** The files that could not be saved, by name. They protect this process, which may be a bridge. */
+/**
+ * The pins that could not be saved, by file name. They still protect this process, which may be a
+ * long-running bridge.
+ */
 const unsaved = new Map<string, string>();
 
-/** Fingerprints. `family` is that of the cluster's first key. */
+/** The fingerprints of a cluster's current key and of its first key (`family`). */
 interface Pin {
   readonly key: string;
   readonly family: string;
 }
 
 /**
- * Rejects with HsmError `untrusted` unless the HSM's certificate is from the key `given.clusterKey` or,
- * without one, is under the pinned keys. Then pins the key of an unlocked HSM. The first contact is trusted
- * only while the certificates are valid: afterwards, the CA's key may be in anybody's hands.
+ * Checks an HSM against the pins, and then pins its cluster key if the HSM is unlocked. A first contact is
+ * trusted only while the certificates are valid, because an expired CA's key may have leaked.
+ * @throws HsmError `untrusted` unless the HSM is certified by `given.clusterKey` or, without that, by a
+ *   pinned key or one of its successors.
  */
 export async function checkPins(
   peer: HsmPeer,
@@ -52,13 +59,14 @@ const pinsOfFamily = ({ clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>):
 function isUnderPins(peer: HsmPeer, pins: ReadonlyMap<string, Pin>, expected = '') {
   const { clusterId, clusterKeys } = peer;
   const isUnder = ({ key }: Pin): boolean => clusterKeys.includes(key);
-  // Until it is activated, a cluster can be initialized again with another first key.
+  // A pin of the first key is not binding, because a cluster can be reinitialized with another until it is
+  // activated.
   const binding = [clusterId, expected].flatMap((id) => pins.get(id) ?? []).filter((p) => p.key !== p.family);
   const related = pinsOfFamily(peer, pins);
   return binding.every(isUnder) && (related.length === 0 || related.some(isUnder));
 }
 
-/** Never rejects, because an unlock code may still have to be shown. */
+/** Pins a cluster key. Never rejects, because the caller may still have to show an unlock code. */
 export async function savePin({ clusterId, clusterKeys }: HsmPeer, clusterKey: string): Promise<void> {
   if (CLUSTER_ID.test(clusterId)) await save(clusterId, `${clusterKey} ${clusterKeys.at(-1)}`);
 }
@@ -76,7 +84,7 @@ async function save(name: string, line: string): Promise<void> {
   }
 }
 
-/** Returns undefined if there is no such file. If the folder cannot be used, `save` says so. */
+/** Reads a pin file, or returns undefined if there is none. `save` reports an unusable folder. */
 async function read(name: string): Promise<string | undefined> {
   if (!(await names()).includes(name)) return undefined;
   return unsaved.get(name) ?? (await readFile(statePath(FOLDER, name), 'utf8')).trim();

@@ -3,6 +3,7 @@ import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { savePin } from './pins.ts';
 
+/** Registers `lockholm hsm cluster-key replace`, which also pins the new key for this user. */
 export function registerReplace(clusterKey: Command): void {
   const command = clusterKey
     .command('replace')

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm cluster zeroize`: erases every HSM of a cluster, after checking that exactly its members are
+ * selected.
+ */
+
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import type { OptionsOf } from '../../options.ts';

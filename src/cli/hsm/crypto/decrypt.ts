@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm crypto decrypt aes-gcm`: decrypts a file inside an HSM. The input is the IV, the ciphertext
+ * and the tag, as `crypto encrypt` writes them.
+ */
+
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';

@@ -1,3 +1,5 @@
+/** `lockholm hsm crypto encrypt aes-gcm`: encrypts a small file inside an HSM. */
+
 import type { Command } from 'commander';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
 import { type Answer, setAnswerAction } from '../answer.ts';

@@ -1,4 +1,4 @@
-/** `crypto sign` and `crypto verify`, which take the same options. */
+/** `lockholm hsm crypto sign` and `verify`: create and check signatures inside an HSM. */
 
 import { hash as digestOf } from 'node:crypto';
 import { type Command, Option } from 'commander';
@@ -68,7 +68,7 @@ function addCommand(group: Command, { name, scheme, description }: (typeof comma
   return addDataOptions(addLoginOptions(withPss), 'the data');
 }
 
-/** Hashes the data here, so that they can have any length. */
+/** Builds the HSM request. Except for Ed25519, the data is hashed locally, so it can have any length. */
 async function requestOf(scheme: Scheme, options: Options) {
   const { hashFunction: hash, dataType, saltLength } = options;
   const given = await readData('--data', options.inlineData, options.dataPath);

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm device check`: tests whether a PKCS#11 token (a hardware HSM) can protect a seal and a custom
+ * key store, and measures its speed. The vendor's module runs in a child process, the broker.
+ */
+
 import { type Command, Option } from 'commander';
 import { parseKeyUri, SEAL_KEY_LABEL } from '../../../base/crypto/pkcs11-uri.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -15,7 +20,9 @@ import { type Answer, setAnswerAction } from '../answer.ts';
 import { readPin } from './login.ts';
 
 const MEASURE_MS = 500;
-/** The whole check is one call of the broker, so it gets far longer than the calls of an HSM. */
+/**
+ * The timeout of the check, which is a single call to the broker and takes far longer than an HSM's calls.
+ */
 const DEADLINE_MS = 120_000;
 const PATIENCE = { everyMs: DEADLINE_MS, silentTurns: 1, busyTurns: 1 };
 const TOO_SLOW = `it takes more than ${CALL_MS / 1000} seconds to generate a key and find it again`;
@@ -28,7 +35,7 @@ const DERIVATION_TEXTS: Readonly<Record<Derivation, string>> = {
 };
 
 interface Target {
-  /** It is printed, so it never contains a path or a parameter. */
+  /** The token's name. It is printed, so it never contains a path or a URI parameter. */
   readonly name: string;
   readonly settings: TokenSettings;
   readonly sealLabel: string;
@@ -85,7 +92,7 @@ function explain({ code, message }: HsmError, { hint }: Target): string {
   return `${message}.${hint}`;
 }
 
-/** The module of a seal gets the server's whole environment. */
+/** Parses a seal's PKCS#11 URI. The module gets the whole environment, as it does in the server. */
 function targetOfUri(uri: string): Target {
   const parsed = parseKeyUri(uri);
   if (parsed === undefined)

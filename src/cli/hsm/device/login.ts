@@ -1,3 +1,7 @@
+/**
+ * `lockholm hsm device login`: gives a cluster's HSMs the PIN of the PKCS#11 token that stores their keys.
+ */
+
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
@@ -20,7 +24,10 @@ export const readPin = (file: string | undefined): Promise<string> =>
     twice: false,
   });
 
-/** Rejects with a Failure if the PIN is wrong, so that the caller does not try it on another HSM. */
+/**
+ * Sends the PIN to an HSM, and returns the token's name. A wrong PIN rejects with a Failure, so that the
+ * caller does not try it on another HSM.
+ */
 export async function sendPin(connection: HsmConnection, pin: string): Promise<string> {
   try {
     return (await connection.call('setDevicePin', { pin })).device;

@@ -1,4 +1,7 @@
-/** Attributes in the words of cloudhsm-cli, such as `wrap-with-trusted=true` and `id=0x01`. */
+/**
+ * Parses and formats PKCS #11 key attributes in cloudhsm-cli's notation, such as `wrap-with-trusted=true` and
+ * `id=0x01`.
+ */
 import { InvalidArgumentError, Option } from 'commander';
 import {
   type AttributeName,

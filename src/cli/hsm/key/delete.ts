@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm key delete`: deletes a key from every HSM of a cluster, and optionally saves the signed
+ * receipt.
+ */
+
 import type { Command } from 'commander';
 import { notReachedIn } from '../../../keys/hsm/protocol/receipts.ts';
 import { parsePath } from '../../path-argument.ts';

@@ -1,4 +1,7 @@
-/** Shows a key as cloudhsm-cli does, and in addition its lineage, origin, exports and uses. */
+/**
+ * Reads and formats the description of an HSM key. It has cloudhsm-cli's fields, and adds the key's origin,
+ * exports, uses and lineage (an id that all copies of the key share).
+ */
 
 import type { FieldType } from '../../../base/wire/codec.ts';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
@@ -86,7 +89,7 @@ function exportStatus(key: KeyInfo): string {
   return key.neverExtractable ? 'never' : 'no longer';
 }
 
-/** `--json` has the names, which scripts rely on. */
+/** The text for each protection level. `--json` prints the names instead, because scripts rely on them. */
 const protectionWords: Readonly<Record<KeyInfo['protection'], string>> = {
   'never-leaves': 'stays in the HSMs',
   'trusted-wrap': 'needs a trusted key',

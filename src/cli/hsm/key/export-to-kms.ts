@@ -1,3 +1,7 @@
+/**
+ * Registers `lockholm hsm key export-to-kms`, and asks for confirmation. kms-export.ts performs the export.
+ */
+
 import type { Command } from 'commander';
 import { Failure } from '../../failure.ts';
 import { parseAlias } from '../../key/alias.ts';
@@ -20,7 +24,7 @@ export function registerExportToKms(key: Command): void {
       ? 'yes'
       : await ask('Export the key? (yes or no) ', 'Nothing was exported. To accept this, add --yes.');
     if (answer.trim() !== 'yes') throw new Failure('Nothing was exported.');
-    // The other commands of the group do not need the client of KMS, which is slow to load.
+    // Import the KMS client only now, because it is slow to load and the other `hsm` commands do not need it.
     await (await import('./kms-export.ts')).exportToKms(alias, options);
   });
 }

@@ -1,8 +1,10 @@
+/** The warnings that are shown before a key is exported from the HSMs. */
+
 import { HOURS_PER_YEAR, prices } from '../../../custody/prices.ts';
 
 const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 
-/** What any export gives up. Its approvers see this too. */
+/** The risk of any export. Quorum approvers see this text too. */
 export const EXPORT_GIVES_UP = `The risk: anyone who can unwrap the copy has the key. In KMS, that includes the server's operator, root on its
   machine, and any government that can compel them. Locking or erasing the HSMs does not stop them, and the HSMs do
   not log their use of the key.`;

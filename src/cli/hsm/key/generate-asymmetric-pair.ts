@@ -1,3 +1,7 @@
+/**
+ * `lockholm hsm key generate-asymmetric-pair`: generates an RSA or elliptic curve key pair inside the HSMs.
+ */
+
 import { type Command, Option } from 'commander';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';
@@ -68,8 +72,8 @@ const addPairOptions = optionGroup((command) =>
 
 function generate(options: Options, mechanism: number, parameters: AttributeValues): Promise<Answer> {
   const { publicAttributes, privateAttributes } = options;
-  // OpenSSH and Java find the private key by the id of the public one. Among keys without an id they take
-  // any.
+  // Always set CKA_ID. OpenSSH and Java match the private key to the public key by it, and otherwise pick any
+  // key.
   const ID = privateAttributes?.ID ?? publicAttributes?.ID ?? randomBytes(ID_SIZE);
   const publicTemplate = storedTemplate(options.publicLabel, { ID, ...publicAttributes, ...parameters });
   const templates = safeTemplates(options, privateAttributes ?? {}, mechanism === CKM.EC_KEY_PAIR_GEN);

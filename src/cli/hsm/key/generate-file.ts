@@ -1,3 +1,5 @@
+/** `lockholm hsm key generate-file`: writes the public key of an HSM key pair to a PEM file. */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { pemOfSpki } from '../../../base/crypto/public-key.ts';
 import { Failure } from '../../failure.ts';

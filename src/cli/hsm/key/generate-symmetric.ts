@@ -1,3 +1,5 @@
+/** `lockholm hsm key generate-symmetric`: generates an AES or HMAC key inside the HSMs. */
+
 import type { Command } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { CKM } from '../../../keys/pkcs11/constants.ts';
@@ -45,7 +47,10 @@ export function registerGenerateSymmetric(key: Command): void {
   }
 }
 
-/** Only `generateKey` creates keys for key stores, and keys in a device. */
+/**
+ * Generates the key, and returns its handle. A default AES-256 key uses the call `generateKey`, because only
+ * that call can create keys for custom key stores, and keys in a hardware HSM.
+ */
 async function generate(connection: HsmConnection, mechanism: number, options: Options): Promise<string> {
   const { keyLengthBytes: VALUE_LEN, attributes, usage, unwrapTemplate } = options;
   const hasDefaults = attributes === undefined && usage !== 'wrap' && unwrapTemplate === undefined;

@@ -1,3 +1,5 @@
+/** `lockholm hsm key import pem`: imports an RSA or elliptic curve public key into the HSMs. */
+
 import { type Command, Option } from 'commander';
 import { jwkOfSpki, spkiOfPem } from '../../../base/crypto/public-key.ts';
 import type { AttributeValues } from '../../../keys/hsm/protocol/attributes.ts';

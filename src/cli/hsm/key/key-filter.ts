@@ -1,4 +1,4 @@
-/** Selects keys by the filters of cloudhsm-cli. */
+/** Selects keys in an HSM by cloudhsm-cli's filters, such as `attr.label=payroll`. */
 import { InvalidArgumentError, Option } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { type AttributeValues, templateOf } from '../../../keys/hsm/protocol/attributes.ts';
@@ -48,9 +48,9 @@ export async function findKeys(
 }
 
 /**
- * Returns the only matching key, and rejects if there is none or several. `what` names the key in error
- * messages. The halves of a pair often have one label, so only keys that are `suitable` count, if there are
- * any.
+ * Returns the only matching key, and rejects if there is none or several.
+ * @param what The key's description in error messages.
+ * @param suitable Narrows the matches, unless none would remain. The two keys of a pair often share a label.
  */
 export async function findOne(
   connection: HsmConnection,

@@ -1,4 +1,7 @@
-/** Wraps a key of the HSMs for KMS, and imports it there. */
+/**
+ * Performs `lockholm hsm key export-to-kms`: creates a KMS key for imported material, wraps the HSM key under
+ * KMS's public wrapping key, and imports it. Progress is saved, so an interrupted export resumes.
+ */
 
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
@@ -81,7 +84,7 @@ const keySpecs: Readonly<Record<string, KeySpec>> = {
   ed25519: 'ECC_NIST_EDWARDS25519',
 };
 
-/** Throws a Failure if KMS has no such keys. */
+/** Returns the KMS key spec and usage for an HSM key. Throws a Failure if KMS cannot import such a key. */
 function kmsKindOf(
   { attributes }: KeyInfo,
   chosen: KeyUsageType | undefined,
@@ -106,7 +109,10 @@ function kmsKindOf(
   };
 }
 
-/** An export without an import counts as a copy in unknown hands, so a retry imports the same bytes. */
+/**
+ * Exports the key and imports it into KMS. A retry imports the saved bytes instead of exporting again,
+ * because the custody report counts an export without a matching import as a copy with an unknown holder.
+ */
 async function transfer(
   api: ApiClient,
   hsm: HsmSession,
@@ -128,7 +134,10 @@ async function transfer(
   await rm(file, { force: true });
 }
 
-/** A quorum approves one recipient, so the wrapping key is saved before the HSM is asked. */
+/**
+ * Returns the saved progress, or requests and saves new import parameters. A quorum approves an export for
+ * one wrapping key, so a repeated command must use the same one.
+ */
 async function resumeOrStart(api: ApiClient, key: Key, file: string): Promise<Progress> {
   const saved = await readState<Progress>(file);
   if (saved && saved.validTo > Date.now() + ('wrapped' in saved ? 0 : TOKEN_MARGIN_MS)) return saved;
@@ -167,7 +176,7 @@ async function wrap(
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
-/** Only the operator can store the receipt with the key. Otherwise the server reads it from the HSMs. */
+/** Records the export receipt if this user is the operator. Otherwise the server reads it from the HSMs. */
 async function submitReceipt(
   data: string,
   { connection }: HsmSession,

@@ -1,3 +1,5 @@
+/** `lockholm hsm key list`: lists the keys in the HSMs that the user can use. */
+
 import type { Command } from 'commander';
 import { print, printNotice } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';

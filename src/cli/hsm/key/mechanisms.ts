@@ -1,4 +1,6 @@
-/** Mechanisms and their parameters, named as in cloudhsm-cli. */
+/**
+ * The options and subcommands that select a PKCS #11 mechanism and its parameters, named as in cloudhsm-cli.
+ */
 
 import { type Command, Option } from 'commander';
 import { type Hash, hashes, type Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';

@@ -1,4 +1,7 @@
-/** Options of commands that create a key. */
+/**
+ * The options of the `lockholm hsm key` commands that create a key, and their conversion to PKCS #11
+ * templates.
+ */
 
 import { Option } from 'commander';
 import {
@@ -25,8 +28,9 @@ export const templateOption = <Verb extends 'unwrap' | 'derive'>(verb: Verb) =>
   ).argParser(parseAttribute);
 
 /**
- * Returns the templates of a new key, with which the keys that it unwraps or derives never leave, unless the
- * options say otherwise. Every private key on a curve gets one, because its owner can set CKA_DERIVE later.
+ * Returns the unwrap and derive templates of a new key. By default, they make every key that it unwraps or
+ * derives non-extractable. Every elliptic curve private key gets a derive template, because its owner can set
+ * CKA_DERIVE later.
  */
 export function safeTemplates(
   { unwrapTemplate, deriveTemplate }: TemplateOptions,

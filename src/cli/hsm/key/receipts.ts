@@ -1,3 +1,5 @@
+/** `lockholm hsm key receipts`: lists and saves the receipts that the HSM signed when it exported a key. */
+
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import type { Command } from 'commander';

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm key set-attribute`: changes an attribute of a key in the HSMs, or marks a wrapping key as
+ * trusted.
+ */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { type AttributeValues, type Template, templateOf } from '../../../keys/hsm/protocol/attributes.ts';
 import { EXIT_USAGE, Failure } from '../../failure.ts';
@@ -46,8 +51,8 @@ export function registerSetAttribute(key: Command): void {
 }
 
 /**
- * Says how keys come back from under a trusted key. Its unwrap template is missing if the private half is
- * elsewhere.
+ * Returns the notice for a newly trusted key, with a warning if keys wrapped under it could be read. There is
+ * no unwrap template if the private key is outside the HSMs.
  */
 function trustNotice([template]: readonly Template[]): string {
   const undo = 'To undo this, run the command again with --value false.';

@@ -1,3 +1,5 @@
+/** `lockholm hsm key share` and `unshare`: grant and revoke another crypto user's permission to use a key. */
+
 import type { Command } from 'commander';
 import { setChangeAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';

@@ -1,3 +1,5 @@
+/** `lockholm hsm key unwrap`: imports a wrapped key into the HSMs. */
+
 import { type Command, Option } from 'commander';
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 import { type Mechanism, wrapMechanismsByName } from '../../../keys/hsm/protocol/mechanisms.ts';
@@ -67,7 +69,9 @@ export function registerUnwrap(key: Command): void {
   });
 }
 
-/** Only `unwrapKey` creates keys for key stores. */
+/**
+ * Unwraps the key, and returns its handle. Only the call `unwrapKey` can create a key for a custom key store.
+ */
 async function unwrap(
   connection: HsmConnection,
   request: { wrapped: Buffer; wrappingHandle: string; mechanism: Mechanism },

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm key wrap`: exports an extractable key from the HSMs, encrypted under a wrapping key, with a
+ * signed receipt of the export.
+ */
+
 import type { Command } from 'commander';
 import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
 import { type OptionsOf, optionGroup } from '../../options.ts';

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm member approve`: lets a new HSM join a cluster and receive its keys, after an administrator
+ * has confirmed the HSM's identity.
+ */
+
 import type { Command } from 'commander';
 import { addressText } from '../../../keys/hsm/client/address.ts';
 import { HsmConnection } from '../../../keys/hsm/client/connection.ts';
@@ -66,8 +71,9 @@ export interface Candidate {
 }
 
 /**
- * Returns the identity to approve. An HSM that has a store keeps its key there, perhaps under the unlock code
- * of a cluster that the server chose, so only a joining one is approved.
+ * Returns the identity to approve, or throws a Failure unless the HSM is waiting to join. An HSM that already
+ * has a store keeps its identity key there, possibly under the unlock code of a cluster that the server
+ * chose.
  */
 export function requireJoining({ hsmId, state, identity }: Candidate): Buffer {
   if (state === 'joining') return identity;
@@ -102,8 +108,8 @@ async function findMember({ hsm: _, ...options }: Options, hsmId: string): Promi
 }
 
 /**
- * An approved HSM receives all keys of the cluster. The server chooses which HSM answers, so its identity is
- * compared with one that the user supplies, and is never offered for copying.
+ * Compares the HSM's identity with the one that the user supplies. An approved HSM receives all keys, and the
+ * server chooses which HSM responds, so the identity is never displayed for the user to copy.
  */
 async function confirmIdentity({ identity }: Options, hsmId: string, shown: string): Promise<void> {
   if (identity === undefined) printNotice(`If you approve ${hsmId}, it gets every key of the cluster.`);

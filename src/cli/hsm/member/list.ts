@@ -4,6 +4,7 @@ import { printTable } from '../../output.ts';
 import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 
+/** Registers `lockholm hsm member list`. */
 export function registerList(member: Command): void {
   const command = member
     .command('list')

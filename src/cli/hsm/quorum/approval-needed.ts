@@ -6,8 +6,9 @@ import { quoteForShell } from '../../output.ts';
 export class ApprovalNeeded extends Failure {}
 
 /**
- * Completes the command with which the HSM's message ends. The approvers' saved profiles may lack `address`,
- * which is that of the only HSM with the request.
+ * Converts an HSM's request for approval to a Failure, and completes the command at the end of its message.
+ * The command names `address`, because only that HSM has the request, and the approvers' profiles may lack
+ * it.
  */
 export const approvalNeeded = (error: HsmError, address: string): ApprovalNeeded =>
   new ApprovalNeeded(

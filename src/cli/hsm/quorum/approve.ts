@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm approve`: lists and approves the requests that wait for a cluster's quorum (M of N
+ * administrators).
+ */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import { pendingRequests } from '../../../keys/hsm/client/quorum.ts';
 import type { PendingRequest } from '../../../keys/hsm/protocol/quorum.ts';
@@ -62,7 +67,10 @@ interface HeldRequest {
   readonly target: Target;
 }
 
-/** A request exists only in the HSM that refused it, so all are asked. `gaps` says which were missed. */
+/**
+ * Collects the pending requests of all HSMs, because a request exists only in the HSM that refused the call.
+ * `gaps` has messages about the HSMs that could not be read.
+ */
 async function collectRequests(
   options: Options,
   who: Credentials,

@@ -1,9 +1,10 @@
 /**
- * Leads the user through giving the unlock code to a keeper.
+ * The instructions for handing a cluster's unlock code to a separate unlock-code holder.
  *
- * The code and a backup yield every key without any HSM, so a quorum does not bind a person who has both.
- * Moving the file is not enough, because the administrator who activated the cluster has seen the code. So it
- * is replaced on the keeper's machine, and the backups that the former code opens are deleted.
+ * With the code and a backup, a person can decrypt every key without any HSM, and so bypass the quorum.
+ * Moving the code's file is not enough, because the administrator who activated the cluster has seen the
+ * code. So the code is replaced on the holder's machine, and the backups that the former code decrypts are
+ * deleted.
  */
 import { secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
 import { changePasswordCommand } from './state.ts';

@@ -1,9 +1,11 @@
 /**
- * Finds out whether a public key in a request is one of KMS's wrapping keys.
+ * Determines whether the public key in an HSM quorum request, such as an export, is one of KMS's wrapping
+ * keys.
  *
- * The HSM knows a recipient only by its fingerprint, and KMS logs the fingerprint of each wrapping key that
- * it makes. A person who searched the log for it would also find one that the requester had put into a
- * User-Agent. So the comparison is made here, and only with members of an event that no client can set.
+ * The HSM identifies a recipient only by its fingerprint, and KMS logs the fingerprint of each wrapping key
+ * that it creates. A manual search of the audit log could be fooled, because the requester can put any
+ * fingerprint into a User-Agent. So this module makes the comparison, using only event fields that no client
+ * can set.
  */
 
 import type { LogEvent } from '../../../base/aws/shapes/lockholm.ts';
@@ -16,7 +18,7 @@ import { Failure } from '../../failure.ts';
 /** The holder of the private key that belongs to a request's public key. */
 export type Recipient =
   | { readonly type: 'kms'; readonly keyArn: string; readonly server: string }
-  /** `problem` says why the log could not be read. Without it, the log has no such key. */
+  /** `problem` is the reason why the log could not be read. If it is absent, the log has no such key. */
   | { readonly type: 'unknown'; readonly problem?: string };
 
 export type ShownRequest = PendingRequest & { readonly recipient?: Recipient };

@@ -1,4 +1,4 @@
-/** Words a request that an HSM holds, for the administrators who decide on it. */
+/** Describes a request that waits for an HSM cluster's quorum, for the administrators who decide on it. */
 
 import { asWord, printable, unpadded } from '../../../base/text/printable.ts';
 import type { KeyShown, PendingRequest } from '../../../keys/hsm/protocol/quorum.ts';
@@ -11,14 +11,14 @@ interface Wording {
   /** Completes the sentence "USER asks to". */
   readonly purpose: string;
   readonly details?: readonly string[];
-  /** What an approval gives up. */
+  /** The risk of approving the request. */
   readonly risk: string;
 }
 
-/** The requester chooses labels, so they are quoted, and cannot imitate other lines. */
+/** Quotes a label. The requester chooses labels, which must not be able to imitate other lines. */
 const quoted = (label: string): string => unpadded(JSON.stringify(label));
 
-/** A copy under a harmless label could otherwise pass for another key. */
+/** Shows a key's original label, so that a renamed copy cannot pass for a harmless key. */
 const firstNameText = (firstLabel: string): string =>
   firstLabel === '' ? 'its first name is NOT KNOWN' : `FIRST NAMED ${quoted(firstLabel)}`;
 
@@ -48,7 +48,7 @@ function publicKeyLines(fingerprint: string, found: Recipient = { type: 'unknown
   ];
 }
 
-/** A key protects what is wrapped under it only if no copy of it can exist outside the HSMs. */
+/** Describes a wrapping key. It protects the wrapped key only if no copy of it can exist outside the HSMs. */
 function wrappingKeyLines(key: KeyShown, found: Recipient | undefined): readonly string[] {
   if (key.fingerprint !== '') return publicKeyLines(key.fingerprint, found);
   const staysInside = key.origin === 'generated' && key.neverExtractable;
@@ -58,7 +58,7 @@ function wrappingKeyLines(key: KeyShown, found: Recipient | undefined): readonly
   ];
 }
 
-/** Unwrapping or deriving a key again gives it a new handle, lineage and first label. */
+/** The warning for an unwrapped or derived key, which has a new handle, lineage and first label. */
 const MAY_BE_ANOTHER_KEY =
   'Its name proves nothing: it may have the value of ANY key that was wrapped or derived before.';
 
@@ -154,7 +154,7 @@ function wordingOf({ action, recipient }: ShownRequest): Wording {
 export const missingApprovals = ({ needed, approvers }: PendingRequest): number =>
   Math.max(0, needed - approvers.length);
 
-/** Returns who asks for what, what that gives up, and who has approved. */
+/** Formats a request: who asks for what, the risk, and who has approved. */
 export function requestText(request: ShownRequest): string {
   const { id, user, approvers, needed, expires } = request;
   const { purpose, details = [], risk } = wordingOf(request);

@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm quorum`: shows or sets how many administrators must approve key exports and sensitive
+ * changes.
+ */
+
 import { type Command, InvalidArgumentError } from 'commander';
 import type { QuorumDescription as Quorum } from '../../../keys/hsm/protocol/quorum.ts';
 import { MAX_QUORUM, modes } from '../../../keys/hsm/protocol/values.ts';
@@ -49,7 +54,10 @@ const readQuorum = async ({ connection }: HsmSession) => ({
 const withGivenPassword = ({ administrators }: Quorum): readonly string[] =>
   administrators.filter(({ hasOwnPassword }) => !hasOwnPassword).map(({ user }) => user);
 
-/** The HSM enforces both conditions. Checking them here gives the commands, before the user is asked. */
+/**
+ * Throws a Failure unless there are more than `size` administrators, each with a password of their own
+ * choice. The HSM enforces this too, but checking first gives advice before the confirmation prompt.
+ */
 function requireAdministrators(quorum: Quorum, size: number): void {
   const count = quorum.administrators.length;
   if (count <= size)

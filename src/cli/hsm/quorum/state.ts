@@ -1,10 +1,14 @@
+/** Helpers for commands whose behaviour depends on a cluster's quorum (approval by M of N administrators). */
+
 import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
 
 /** Whether the cluster has a quorum. The user MUST be logged in. */
 export const hasQuorum = async (connection: HsmConnection): Promise<boolean> =>
   (await connection.call('describeQuorum', {})).size > 1;
 
-/** Returns a further line for a command that has set the password of `user`, or else an empty text. */
+/**
+ * Returns an extra line of advice if `user` must choose a password before approving, or else an empty string.
+ */
 export async function ownPasswordAdvice(connection: HsmConnection, user: string): Promise<string> {
   const { size, administrators } = await connection.call('describeQuorum', {});
   return size > 1 && administrators.some((each) => each.user === user && !each.hasOwnPassword)

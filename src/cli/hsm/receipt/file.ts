@@ -1,3 +1,5 @@
+/** Writes the receipts that an HSM signs when it exports or deletes a key. */
+
 import { type WriteOnce, writeNewFile } from '../files.ts';
 
 /** Returns the path of the receipt that accompanies a wrapped key. */

@@ -1,4 +1,4 @@
-/** Receipts, checked before anything in them is shown. */
+/** Verifies and parses the receipts that an HSM signs when it exports or deletes a key. */
 
 import type { HsmPeer } from '../../../keys/hsm/client/trust.ts';
 import { keyFingerprintOf, parseCertificate } from '../../../keys/hsm/protocol/chain.ts';
@@ -35,8 +35,8 @@ export function readVerifiedReceipt(
 }
 
 /**
- * Verifies an export receipt of the family of an authenticated HSM, whichever CA it had then. Throws HsmError
- * or a Failure.
+ * Verifies an export receipt against the first cluster key of an authenticated HSM, so that receipts from
+ * before a change of CA remain valid. Throws HsmError or a Failure.
  */
 export function readExport(receipt: Buffer, { clusterKeys }: HsmPeer): ExportStatement {
   const statement = readFamilyReceipt(receipt, clusterKeys.at(-1) ?? '');

@@ -1,3 +1,5 @@
+/** `lockholm hsm receipt verify`: checks an HSM's signed receipt offline, and shows its contents. */
+
 import type { Command } from 'commander';
 import { printFacts } from '../../output.ts';
 import { parsePath } from '../../path-argument.ts';

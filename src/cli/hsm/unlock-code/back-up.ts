@@ -1,3 +1,5 @@
+/** Backs up an HSM cluster after its unlock code was replaced, because earlier backups need the old code. */
+
 import { callOperator } from '../../operator-client.ts';
 
 export interface NewBackup {

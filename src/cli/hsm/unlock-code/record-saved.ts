@@ -2,8 +2,9 @@ import { secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
 import { callOperator } from '../../operator-client.ts';
 
 /**
- * Reports a saved unlock code to the cluster's server, whose socket can be reached only from its own machine.
- * Returns advice instead of rejecting, because the code is already in effect.
+ * Records for the custody report that an unlock code was saved on the server's machine. The server's socket
+ * is local, so the call succeeds only there. Returns advice and never rejects, because the code is already in
+ * effect.
  */
 export const recordSavedCode = (data: string, clusterId: string): Promise<string> =>
   callOperator(data, 'RecordSavedSecrets', { ClusterId: clusterId }).then(

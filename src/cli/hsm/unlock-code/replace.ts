@@ -1,3 +1,8 @@
+/**
+ * `lockholm hsm unlock-code replace`: replaces the code that unlocks a cluster's HSMs, and creates a backup
+ * under the new code.
+ */
+
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
@@ -35,7 +40,10 @@ export function registerReplace(unlockCode: Command): void {
     );
   setAnswerAction(addLoginOptions(command), async (options) => {
     const file = options.unlockCodeFile;
-    /** The old code is valid until the new one is confirmed, and `keep` stores the new one before that. */
+    /**
+     * Replaces the code in two steps. `keep` stores the new code before the confirmation invalidates the old
+     * one.
+     */
     const run = (keep: (code: string) => unknown = () => undefined) =>
       withUserSession(options, async ({ connection, user }) => {
         const { clusterId } = connection.peer;

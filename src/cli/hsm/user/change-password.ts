@@ -1,3 +1,5 @@
+/** `lockholm hsm user change-password`: changes an HSM user's password on every HSM of the cluster. */
+
 import type { Command } from 'commander';
 import { notReachedIn } from '../../../keys/hsm/protocol/receipts.ts';
 import { setChangeAction } from '../answer.ts';

@@ -1,3 +1,5 @@
+/** `lockholm hsm user create`: creates an administrator or a crypto user in an HSM cluster. */
+
 import { type Command, Option } from 'commander';
 import { userRoles } from '../../../keys/hsm/protocol/values.ts';
 import { setChangeAction } from '../answer.ts';

@@ -4,6 +4,7 @@ import { addLoginOptions, withUserSession } from '../login.ts';
 import { requireRole, roleOption } from '../roles.ts';
 import { offlineMembers, whereConfirmed } from '../unreached.ts';
 
+/** Registers `lockholm hsm user delete`. */
 export function registerDelete(user: Command): void {
   const command = user
     .command('delete')

@@ -4,6 +4,7 @@ import { setAnswerAction } from '../answer.ts';
 import { addLoginOptions, withUserSession } from '../login.ts';
 import { roleText } from '../roles.ts';
 
+/** Registers `lockholm hsm user list`, whose JSON output has cloudhsm-cli's fields. */
 export function registerList(user: Command): void {
   const command = user
     .command('list')
@@ -14,7 +15,7 @@ export function registerList(user: Command): void {
     const listed = users.map((each) => ({
       username: each.user,
       role: roleText(each.role),
-      // The member exists in cloudhsm-cli. Here, users are never locked.
+      // cloudhsm-cli has this field. Lockholm never locks users.
       locked: 'false',
       mfa: [],
       quorum: [],

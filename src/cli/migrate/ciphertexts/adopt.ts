@@ -1,14 +1,15 @@
 /**
- * Adopts one blob: decrypts it at the source, encrypts its plaintext here under the same key and context, and
- * has the server store the new ciphertext for the old one.
+ * Adopts one KMS ciphertext blob, so that a ciphertext from the source also decrypts at the destination. The
+ * blob is decrypted at the source, and its plaintext is encrypted at the destination under the migrated key
+ * and the same encryption context. The server stores the new ciphertext as the replacement for the old one.
  *
- * The blob comes from a file that an attacker may have written, and is decrypted with the rights of the
- * migrating user. So only the source's reply says which key it has, that key must be one that came over, and
- * the context is the one under which it decrypted. Its readers here are then those that the key's policy
- * admitted there.
+ * The blob comes from a file that an attacker may have written, and is decrypted with the migrating user's
+ * permissions. So the key is taken only from the source's response and must be a migrated key, and the
+ * context is the one with which decryption succeeded. The adopted blob is then readable by the principals
+ * that the key policy allowed at the source.
  *
- * Another user may have adopted the blob first, under a key that this user controls. So an existing adoption
- * counts only if its key is the one that the file names, or else the one that the source's reply names.
+ * Another user may have adopted the blob first, under a key which that user controls. So an existing adoption
+ * is accepted only if its key is the one named by the file, or else by the source's response.
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { DecryptCommand, EncryptCommand, type KMSClient, KMSServiceException } from '@aws-sdk/client-kms';
@@ -33,8 +34,10 @@ interface Opened {
 }
 
 /**
- * Resolves to the ARN of the key here if it has adopted the blob, to a problem, or to undefined if the blob
- * already decrypts here. Rejects with Failure if a side cannot be used at all.
+ * Adopts a blob unless it already decrypts at the destination.
+ * @returns The destination key's ARN if this call adopted the blob, undefined if there was nothing to do, or
+ *   the problem that prevented the adoption.
+ * @throws Failure if the source or the destination cannot be used at all.
  */
 export async function adoptBlob(
   job: AdoptJob,
@@ -59,7 +62,7 @@ export async function adoptBlob(
   );
   if (typeof opened === 'string') {
     if (adoptedUnder !== undefined) return problems.notDecrypted(opened);
-    // An application that has already switched writes blobs that only this side knows.
+    // An application that has already switched writes blobs that only the destination can decrypt.
     const native = await decrypt(
       'destination',
       regions.map((region) => job.kms(region)),
@@ -82,13 +85,16 @@ export async function adoptBlob(
   }
 }
 
-/** AWS's services use names with `aws:` for their own data keys, which no application decrypts. */
+/**
+ * Whether a name in an encryption context marks the data key of an AWS service, which no application
+ * decrypts.
+ */
 const isReserved = (name: string): boolean =>
   name.toLowerCase().startsWith('aws:') && name !== CONTENT_ALGORITHM;
 
 const regionOf = (arn: string): string => arn.split(':')[3] ?? '';
 
-/** A key keeps its id in a migration, and the replicas of a key share one. */
+/** Returns the key id in an ARN. A key keeps its id in a migration, and its replicas share that id. */
 const idOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') + 1);
 
 /** Returns the id of the key under which the blob is adopted, or undefined if it is not adopted. */
@@ -97,7 +103,9 @@ async function findAdoptedKey(job: AdoptJob, { ciphertext }: FoundBlob): Promise
   return Adopted[0]?.KeyId;
 }
 
-/** Tries each client with each context. If all fail, returns the most telling code. */
+/**
+ * Tries to decrypt the blob with each client and context. If all fail, returns the most specific error code.
+ */
 async function decrypt(
   side: string,
   clients: readonly KMSClient[],
@@ -116,7 +124,7 @@ async function decrypt(
         codes.add(refusalOf(side, error));
       }
     }
-  // A Region that lacks the key answers that access is denied.
+  // A Region that lacks the key returns AccessDeniedException, so that code reveals little.
   const vague = [INVALID, 'AccessDeniedException'];
   return [...codes].find((code) => !vague.includes(code)) ?? vague.find((code) => codes.has(code)) ?? INVALID;
 }
@@ -131,7 +139,7 @@ async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintex
   } catch (error) {
     if (!(error instanceof ApiFailure && error.code === 'AlreadyExistsException')) throw error;
   }
-  // Another run was faster. Two encryptions differ, so the keys and the plaintexts are compared.
+  // Another run adopted the blob first. Encryption is randomized, so compare the keys and the plaintexts.
   const adoptedUnder = await findAdoptedKey(job, blob);
   if (adoptedUnder !== undefined && adoptedUnder !== idOf(keyArn)) return problems.otherMeaning;
   const stored = await decrypt('destination', [kms], blob, [context]);
@@ -141,7 +149,10 @@ async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintex
   return isSame ? undefined : problems.otherMeaning;
 }
 
-/** Returns the code of a refused call. Throws Failure without a reply, a valid login or disk space. */
+/**
+ * Returns the error code of a refused call. Throws Failure if the error ends the run: there was no response,
+ * the credentials are invalid, or the disk is full.
+ */
 export function refusalOf(side: string, error: unknown): string {
   if (error instanceof ApiFailure) throwIfFatal(fromApiFailure(error));
   const code = error instanceof ApiFailure ? error.code : error instanceof KMSServiceException && error.name;

@@ -1,4 +1,7 @@
-/** Finds KMS blobs in objects, in folders and in lines of JSON, and adopts each that is not adopted yet. */
+/**
+ * Finds KMS ciphertext blobs in objects, files and lines of JSON, and adopts them. An adopted blob, which the
+ * source's KMS produced, also decrypts at the destination (see adopt.ts).
+ */
 import { hash } from 'node:crypto';
 import { constants, type Dirent } from 'node:fs';
 import { open, readdir, stat } from 'node:fs/promises';
@@ -15,28 +18,32 @@ import * as problems from './problems.ts';
 import { parseClientMetadata, parseInstructionFile } from './s3-client.ts';
 import { hasSopsValue, parseSopsFile } from './sops.ts';
 
-/** Each blob costs a call at the source, so one file cannot cause more than this many. */
+/** The most blobs that are adopted from one file. Each costs a call to the source. */
 const MAX_BLOBS = 100;
 /** This is KMS's limit for a ciphertext. */
 const MAX_BLOB_BYTES = 6144;
 const PARALLEL = 16;
 
 /**
- * Its methods report what they cannot adopt. They reject, with Failure, only if a side cannot be used at all.
+ * Scans content for blobs and adopts them. Blobs that cannot be adopted are reported as problems. Methods
+ * reject, with Failure, only if the source or the destination cannot be used at all.
  */
 export class Adopter implements Scanner {
   /** SOPS writes its keys at the end of a file, so a file up to this size is read whole. */
   readonly limit = 8 * 1024 ** 2;
   readonly #job: AdoptJob;
   readonly #counts = new Map<string, number>();
-  /** Messages with a cached data key share a blob. They take turns, so that it is adopted only once. */
+  /**
+   * Serializes the work on equal blobs, so that a blob is adopted once. Messages with a cached data key share
+   * a blob.
+   */
   readonly #turns = new TaskQueue();
 
   constructor(job: AdoptJob) {
     this.#job = job;
   }
 
-  /** The number of blobs that this run has adopted, by the ARN of their key here. */
+  /** The number of blobs that this run has adopted, by the ARN of the destination key. */
   get counts(): ReadonlyMap<string, number> {
     return this.#counts;
   }
@@ -49,7 +56,7 @@ export class Adopter implements Scanner {
     return (await this.#scan(subject, head, metadata)).isAdopted;
   }
 
-  /** `isRecognized` is false if there is neither a blob to adopt nor a problem to report. */
+  /** Adopts the blobs of all known formats. `isRecognized` is false if there was no blob and no problem. */
   async #scan(subject: string, head: Uint8Array, metadata: Readonly<Record<string, string>>) {
     const content = Buffer.from(head.buffer, head.byteOffset, head.byteLength);
     const sops = hasSopsValue(content) ? parseSopsFile(content) : [];
@@ -105,7 +112,10 @@ export class Adopter implements Scanner {
     else if (!(await this.#scan(path, head, {})).isRecognized) this.#report(path, problems.noBlob);
   }
 
-  /** Resolves to false if it has reported anything. Later runs then try again, and list it again. */
+  /**
+   * Adopts the blobs of one file or object. Resolves to false if it reported a problem, so that later runs
+   * retry.
+   */
   async #adoptAll(subject: string, found: readonly FoundBlob[]): Promise<boolean> {
     const blobs = new Map(found.map((blob) => [hash('sha256', blob.ciphertext), blob]));
     if (blobs.size > MAX_BLOBS) {
@@ -148,7 +158,10 @@ function blobOfLine(line: string): FoundBlob | undefined {
   return hasValidSize(blob) ? blob : undefined;
 }
 
-/** The file may have been replaced since it was listed, so opening it must not wait for a pipe's writer. */
+/**
+ * Reads the first `limit` bytes of a file. O_NONBLOCK avoids a hang if the file was replaced with a named
+ * pipe after it was listed.
+ */
 async function readStart(path: string, flags: number, limit: number): Promise<Buffer> {
   const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK | flags);
   try {

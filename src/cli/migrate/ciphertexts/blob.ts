@@ -1,3 +1,8 @@
+/**
+ * The type of a KMS ciphertext blob that was found in a file, and helpers for the parsers that find such
+ * blobs.
+ */
+
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
 import { isObject } from '../../../base/text/json.ts';
 

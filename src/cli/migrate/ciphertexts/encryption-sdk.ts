@@ -1,18 +1,22 @@
 /**
- * Finds the wrapped keys of a message of the AWS Encryption SDK (its specification, "Message Header").
- * Version 1 begins with `01 80`, the suite's id and 16 bytes of message id; version 2 with `02`, the suite's
- * id and 32 bytes. The encryption context and the wrapped keys follow. Each count and each length has two
- * bytes, big-endian.
+ * Extracts the KMS-wrapped data keys from a message of the AWS Encryption SDK (see "Message Header" in the
+ * SDK's specification).
+ *
+ * Version 1 begins with `01 80`, the algorithm suite's id and 16 bytes of message id. Version 2 begins with
+ * `02`, the suite's id and 32 bytes of message id. The encryption context and the wrapped keys follow. Each
+ * count and each length is two bytes, big-endian.
  */
 import type { FoundBlob } from './blob.ts';
 
-/** The position of the context's length, by the first bytes of a message in hexadecimal. */
+/**
+ * The offset of the encryption context's length field, by the first two bytes of the message in hexadecimal.
+ */
 const CONTEXT_AT: ReadonlyMap<string, number> = new Map([
   ['0180', 20],
   ['0204', 35],
   ['0205', 35],
 ]);
-/** `aws-encryption-cli --encode` and many applications store a message in base64. */
+/** Matches a message in base64, as `aws-encryption-cli --encode` and many applications store it. */
 const IN_BASE64 = /^(?:AYA[A-P]|Ag[RV]4)/;
 const MAX_BASE64_HEADER = 256 * 1024;
 

@@ -1,10 +1,12 @@
-/** Finds the wrapped key of a file that Lockholm's examples write: examples/formats.md. */
+/** Extracts the KMS-wrapped data key from a file that Lockholm's examples wrote. See examples/formats.md. */
 import { type FoundBlob, startsWith } from './blob.ts';
 
 const BINARY = 'LKFILE1\n';
 const SHELL = 'LKSHELL1\n';
 
-/** Neither format stores the key's name or the encryption context. */
+/**
+ * Returns the file's wrapped key, if any. Neither format stores the KMS key's name or the encryption context.
+ */
 export function parseExampleFile(content: Buffer): readonly FoundBlob[] {
   const ciphertext = wrappedKeyOf(content);
   return ciphertext === undefined ? [] : [{ ciphertext, context: undefined, keyName: undefined }];

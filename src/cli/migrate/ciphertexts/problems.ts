@@ -1,4 +1,8 @@
-/** The reasons why a blob is not adopted. */
+/**
+ * The problems that are reported when a KMS ciphertext from the source cannot be adopted, that is, made
+ * decryptable at the destination. An `incomplete` problem prevents the cutover. A `listed` one is only a
+ * note.
+ */
 import type { Problem } from '../contract.ts';
 
 export type Outcome = Omit<Problem, 'subject'>;

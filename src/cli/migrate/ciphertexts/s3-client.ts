@@ -24,7 +24,7 @@ export function parseInstructionFile(content: Buffer): readonly FoundBlob[] {
 }
 
 function blobsOf(members: Members, decode: (value: string) => string): readonly FoundBlob[] {
-  // Version 3 of the format has short names, and `12` stands for `kms+context`.
+  // Version 3 of the format uses short member names, and the wrapping algorithm `12` means `kms+context`.
   const isShort = members['x-amz-w'] === '12';
   if (!isShort && !['kms', 'kms+context'].includes(members['x-amz-wrap-alg'] ?? '')) return [];
   const wrapped = members[isShort ? 'x-amz-3' : 'x-amz-key-v2'];

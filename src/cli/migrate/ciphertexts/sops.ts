@@ -1,8 +1,10 @@
 /**
- * Finds the wrapped keys of a SOPS file. They are in the member `sops`, under `kms` or `key_groups[].kms`.
- * YAML and JSON store that member as a tree. Dotenv and INI store one line for each value, with its path in
- * its name, such as `kms__list_0__map_enc`. A key's `role` and `aws_profile` are ignored: a file must not
- * choose the credentials.
+ * Extracts the KMS-wrapped data keys from a SOPS file.
+ *
+ * The keys are in the member `sops`, under `kms` or `key_groups[].kms`. YAML and JSON store that member as a
+ * tree. Dotenv and INI store one line for each value, with its path in its name, such as
+ * `kms__list_0__map_enc`. A key's `role` and `aws_profile` are ignored, because a file must not choose the
+ * credentials.
  */
 import { parse as parseYaml } from 'yaml';
 import { isObject } from '../../../base/text/json.ts';

@@ -1,4 +1,7 @@
-/** Checks a bucket that is cut over. Its objects belong to the applications, so nothing is written to it. */
+/**
+ * Checks a migrated bucket after its cutover, when applications use it and it is no longer mirrored. The
+ * check reports late writes at the source and differences, and never writes to the bucket.
+ */
 import type { CopyMark } from '../../../base/aws/shapes/lockholm.ts';
 import type { CopyJob } from '../contract.ts';
 import { compareKey, type OnPair, pairsOf } from './compare.ts';
@@ -15,9 +18,9 @@ import { Scanning } from './scanning.ts';
 const BATCH_KEYS = 100;
 
 /**
- * Reports the keys that were written at the source after their last copy, and retries the adoptions that
- * earlier runs left open. If the job has `details`, it also compares both sides, including those details.
- * Rejects as `copyBucket` does.
+ * Reports the object keys that were written at the source after their last copy, and retries the ciphertext
+ * adoptions that failed in earlier runs. If the job has `details`, also compares both buckets, including
+ * those details. Rejects as `copyBucket` does.
  */
 export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): Promise<void> {
   const job = { ...given, isCutOver: true };
@@ -26,7 +29,7 @@ export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): P
     await findLateWrites(open).catch(report);
     const scanning = job.scanner && (await Scanning.open(open, job.scanner));
     const compare = job.details && (await openComparison(open).catch(report));
-    // The bucket's own policy may deny the listing, so it is requested only if something needs it.
+    // The bucket policy may deny listing, so list the bucket only if necessary.
     if (compare === undefined && onPair === undefined && !scanning?.hasOpenRecords) return;
     await forEachKey(open, async (plan) => {
       for (const { version, copy } of pairsOf(plan)) onPair?.(plan.key, version.id, copy.id);
@@ -57,7 +60,10 @@ async function findLateWrites(job: OpenJob): Promise<void> {
   if (batch.length > 0) await checkBatch();
 }
 
-/** Delete markers do not count, because the source's lifecycle rules keep adding them. */
+/**
+ * Whether the source has a version that is newer than the last one copied, which `mark` names. Delete markers
+ * do not count, because the source's lifecycle rules keep adding them.
+ */
 function hasLateWrite({ versions }: KeyHistory, mark: CopyMark | undefined): boolean {
   const objects = versions.filter((version) => !isMarker(version));
   if (mark === undefined) return objects.length > 0;

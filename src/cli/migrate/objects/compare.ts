@@ -1,4 +1,6 @@
-/** Compares the two buckets after a copy. It only reads. */
+/**
+ * Compares the source and destination buckets after a copy, and reports the differences. Nothing is written.
+ */
 import type { CopyJob } from '../contract.ts';
 import { type OpenJob, withConnections } from './connection.ts';
 import { head } from './details.ts';
@@ -44,8 +46,9 @@ export async function compareKey(job: OpenJob, plan: KeyPlan, onPair: OnPair = (
 }
 
 /**
- * Whether a copy is current here, although a delete marker hides the object at the source. The source is
- * asked only if the order of its listing is in doubt, since a wrong order would have been copied too.
+ * Whether an object is readable at the destination although a delete marker hides it at the source. Comparing
+ * the listings cannot show this, because a wrong order would have been copied too. So the source gets a HEAD
+ * request, but only if the order of its listing is in doubt.
  */
 async function isReadableOnlyHere(job: OpenJob, plan: KeyPlan): Promise<boolean> {
   const { key, there, copies, pending } = plan;

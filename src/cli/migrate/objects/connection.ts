@@ -1,6 +1,7 @@
 /**
- * A small S3 client for the two sides of a copy. The AWS SDK spends more time on a request than a 4 KiB
- * object takes to copy, and separates versions from delete markers, which loses their order.
+ * A small S3 client for copying objects between the source and the destination. The AWS SDK is not used: its
+ * overhead per request exceeds the time to copy a 4 KiB object, and it separates versions from delete
+ * markers, which loses their order.
  *
  * The source may be hostile. So no redirect is followed, each buffered reply has a size limit, and a silent
  * connection times out.
@@ -25,7 +26,7 @@ export type Headers = Readonly<Record<string, string>>;
 
 export interface ReadRequest {
   readonly method: 'GET' | 'HEAD';
-  /** It is not encoded, and is absent in a request to the bucket. */
+  /** The object key, not URI-encoded. It is absent in a request to the bucket. */
   readonly key?: string;
   readonly query?: S3Query;
   readonly headers?: Headers;
@@ -33,11 +34,11 @@ export interface ReadRequest {
 
 export interface WriteRequest extends Omit<ReadRequest, 'method'> {
   readonly method: 'PUT' | 'POST' | 'DELETE';
-  /** A body in pieces needs the headers `content-length` and `x-amz-content-sha256`. */
+  /** The body. A streamed body needs the headers `content-length` and `x-amz-content-sha256`. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
 }
 
-/** The requests to one bucket. Its type parameter says whether they can change it. */
+/** Sends signed requests to one bucket. The type parameter determines whether writes are allowed. */
 export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadRequest> {
   readonly side: Side;
   readonly #endpoint: Endpoint;
@@ -141,7 +142,7 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
         reject(this.lost('the reply switches to another protocol'));
       });
       call.on('response', (reply) => {
-        // A server that refuses a request before it has the body may never read the rest.
+        // A server that refuses a request early may never read the rest of the body.
         reply.on('close', () => call.writableFinished || call.destroy());
         resolve(reply);
       });
@@ -167,7 +168,10 @@ const UNSIGNED_HEADERS = {
   expires: true,
 };
 
-/** Rejects only with an error of `body`. The request then lacks its end, so the server stores nothing. */
+/**
+ * Streams the body of a request. Rejects only if `body` throws. The request is then left unfinished, so the
+ * server stores nothing.
+ */
 async function writeBody(call: ClientRequest, body: AsyncIterable<Buffer>): Promise<void> {
   let resume = () => {};
   call.on('drain', () => resume()).on('close', () => resume());
@@ -181,13 +185,13 @@ async function writeBody(call: ClientRequest, body: AsyncIterable<Buffer>): Prom
   call.end();
 }
 
-/** The domains are those of botocore's partitions.json. */
+/** Returns AWS's S3 endpoint for a Region. The domains are from botocore's partitions.json. */
 function awsUrl(region: string): URL {
   if (region.startsWith('cn-')) return new URL(`https://s3.${region}.amazonaws.com.cn`);
   return new URL(`https://s3.${region}.amazonaws.${region.startsWith('eusc-') ? 'eu' : 'com'}`);
 }
 
-/** A job with its connections. The type of `origin` admits only requests that read. */
+/** A copy job with its connections. `origin` is the source, and its type allows only reads. */
 export interface OpenJob extends CopyJob {
   readonly origin: BucketConnection;
   readonly destination: BucketConnection<ReadRequest | WriteRequest>;

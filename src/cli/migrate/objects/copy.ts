@@ -1,4 +1,7 @@
-/** Mirrors the versions and delete markers of a bucket: several keys at once, and each key's in order. */
+/**
+ * Mirrors the versions and delete markers of a bucket from the source to the destination. Several object keys
+ * are copied in parallel, and the versions of each key are copied oldest first.
+ */
 import type { IncomingHttpHeaders } from 'node:http';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
 import { outlastPause } from '../../backup-pause.ts';
@@ -30,9 +33,12 @@ export interface UploadSizes {
   readonly partBytes: number;
 }
 
-/** One PUT keeps the ETag of a version that was written with one, so it is used up to S3's limit. */
+/**
+ * A single PUT preserves the ETag of a version that was written with a single PUT, so it is used up to S3's
+ * limit.
+ */
 const UPLOAD_SIZES: UploadSizes = { maxPutBytes: 5 * 1024 ** 3, partBytes: 128 * 1024 ** 2 };
-/** This limits the memory, because the scanner may need the whole content of each. */
+/** Limits memory use, because the ciphertext scanner may need the whole content of each version. */
 const PARALLEL_LARGE_VERSIONS = 8;
 
 /**
@@ -60,6 +66,7 @@ interface Setting {
   readonly keepsVersions: boolean;
 }
 
+/** Copies versions into one destination bucket, with their metadata, tags and locks. */
 export class BucketCopy {
   readonly totals = emptyTotals();
   readonly #job: OpenJob;
@@ -89,7 +96,7 @@ export class BucketCopy {
   async mirrorKey(first: KeyPlan, deletions: Deletions): Promise<void> {
     const job = this.#job;
     const report = (error: unknown) => reportError(job, error, first.key);
-    // The comparison reports a key that exists only here.
+    // Skip a key that exists only at the destination. The later comparison reports it.
     if (first.isChangedHere && first.there.length === 0) return;
     if (first.isChangedHere) throw new Obstacle('changed-here');
     const { scanning, review, details } = this.#setting;
@@ -127,8 +134,9 @@ export class BucketCopy {
   }
 
   /**
-   * Copies one version, and returns the headers of the reply. The request that commits it gets `stated`, and
-   * the one that begins it gets `more`.
+   * Copies one version or delete marker, and returns the headers of the destination's response.
+   * @param stated Headers that identify the source version, for the request that commits the copy.
+   * @param more Extra headers for the request that begins the copy.
    */
   async copyVersion(
     address: VersionAddress,
@@ -180,7 +188,8 @@ export class BucketCopy {
 
   async #describe(address: VersionAddress, reply: IncomingHttpHeaders): Promise<Headers> {
     const { details } = this.#setting;
-    // The listed `null` version has been followed by one with the same content, which has other details.
+    // A new version with the same content has superseded the listed `null` version, and its details may
+    // differ.
     if (address.query.versionId === undefined && (reply['x-amz-version-id'] ?? NULL_VERSION) !== NULL_VERSION)
       throw new Obstacle('changed-at-source');
     const headers = objectHeadersOf(this.#job, reply);
@@ -192,6 +201,9 @@ export class BucketCopy {
   }
 }
 
-/** Whether the copy mark has moved: another run has copied a version, or the reply to a write was lost. */
+/**
+ * Whether a write was refused because the server's record of the key's newest copy (the copy mark) has moved.
+ * Either another run has copied a version, or the response to an earlier write was lost.
+ */
 export const isOvertaken = (error: unknown): boolean =>
   error instanceof RequestError && error.side === 'destination' && error.code === 'SourceVersionExists';

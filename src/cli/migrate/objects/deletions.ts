@@ -1,7 +1,9 @@
 /**
- * Mirrors the deletions of the source. A listing can omit objects, so a copy is deleted only after the source
- * has answered a request for its original with NoSuchKey or NoSuchVersion. The server checks the rest: that
- * the version is a copy from this source, that it is not locked, and that the bucket is not cut over.
+ * Deletes the copies of object versions that were deleted at the source.
+ *
+ * A listing can omit objects, so a copy is deleted only after a request for its original has returned
+ * NoSuchKey or NoSuchVersion. The destination server checks the rest: that the version is a copy from this
+ * source, that it is not locked, and that the bucket is still a mirror (not cut over).
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { statedHeaders } from '../../../base/aws/migration.ts';
@@ -12,9 +14,13 @@ import { isMarker, type ListedVersion, NULL_VERSION } from './page.ts';
 import type { KeyPlan } from './plan.ts';
 import { write } from './upload.ts';
 
-/** No version has this id, so its mirrored deletion changes only the copy mark. */
+/**
+ * An id that no version has. Deleting it changes only the copy mark, the server's record of a key's newest
+ * copy.
+ */
 const NO_VERSION = '0'.repeat(32);
 
+/** Performs the deletions in one bucket, up to the job's `maxDeletions`. */
 export class Deletions {
   /** The number of versions and delete markers that were deleted. */
   count = 0;
@@ -70,7 +76,7 @@ async function isDeletedAtSource(job: OpenJob, plan: KeyPlan, { sourceName = '' 
     return false;
   } catch (error) {
     if (!(error instanceof RequestError) || ![404, 405].includes(error.status)) throw error;
-    // If a key has no versions at all, a request without an id must fail too. Every store supports that.
+    // If a key has no versions at all, confirm that with a request without an id, which every store supports.
     const query = isNull && plan.there.length === 0 ? {} : { versionId: isNull ? NULL_VERSION : sourceName };
     if (error.status === 404) return isMissing(job, { key: plan.key, query });
     // S3 answers 405 for a delete marker, which may have replaced a `null` version.
@@ -93,13 +99,19 @@ async function isMissing({ origin }: OpenJob, address: Omit<ReadRequest, 'method
   }
 }
 
-/** Stores without versioning reject the parameter `versionId`. */
+/**
+ * Returns the headers of a key's `null` version. Retries without `versionId`, which unversioned stores
+ * reject.
+ */
 const headNullVersion = ({ origin }: OpenJob, key: string) =>
   head(origin, { key, query: { versionId: NULL_VERSION } }).catch((error: unknown) => {
     if (error instanceof RequestError && [400, 501].includes(error.status)) return head(origin, { key });
     throw error;
   });
 
-/** An overwrite reuses the id `null`, so the source confirms it by returning the version that it lists. */
+/**
+ * Whether an overwrite has replaced the copied `null` version. The id stays `null`, so the evidence is that
+ * the source returns the ETag of the version that it now lists.
+ */
 const isReplacement = ({ etag }: IncomingHttpHeaders, { there }: KeyPlan): boolean =>
   etag !== undefined && there.some((version) => version.id === NULL_VERSION && version.etag === etag);

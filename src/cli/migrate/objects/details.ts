@@ -1,6 +1,8 @@
 /**
- * Reads a version's lock and tags. S3 leaves their headers out of a reply without any sign if the caller may
- * not see them, so their absence counts only after a request of their own has shown that the caller may.
+ * Reads the Object Lock settings and the tags of an object version at the source of a migration.
+ *
+ * S3 silently omits their headers if the caller lacks the permission to read them. So a missing header counts
+ * as "not set" only after a separate request has shown that the caller has that permission.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { parseXml, type XmlNode } from '../../../server/platform/api/rest-xml/xml.ts';
@@ -23,8 +25,9 @@ export interface VersionLock {
 export type VersionAddress = Required<Omit<ReadRequest, 'method'>>;
 
 /**
- * Returns the address of a version. The current `null` version is read without an id, which stores without
- * versioning refuse. Its ETag ensures that it is still the one that was listed.
+ * Returns the request fields that select a version. The current `null` version is read without a version id,
+ * because stores without versioning reject one. If-Match ensures that it is still the version that was
+ * listed.
  */
 export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: boolean): VersionAddress {
   const query = id === NULL_VERSION && isCurrent ? {} : { versionId: id };
@@ -62,11 +65,15 @@ export function meansAbsent(error: unknown): boolean {
   return [400, 404, 405, 501].includes(error.status);
 }
 
+/** Reads locks and tags from one source bucket. */
 export class VersionDetails {
   readonly #source: BucketConnection;
   /** Whether the bucket has Object Lock. */
   readonly hasLocks: boolean;
-  /** The tags of a current object and of a version need different rights. Each is checked once. */
+  /**
+   * Whether the permission to read tags is confirmed. Current objects and versions need different
+   * permissions.
+   */
   readonly #mayReadTags = { current: false, version: false };
 
   private constructor(source: BucketConnection, hasLocks: boolean) {
@@ -115,7 +122,7 @@ export class VersionDetails {
     try {
       const request = { method: 'GET', key, query: { ...query, [subresource]: '' } } as const;
       const reply = await source.retry(() => source.send(request));
-      // A store that does not know the subresource sends the object instead.
+      // A store that does not support the subresource sends the object instead.
       await source.read(reply, MAX_DETAIL_BYTES).catch(() => undefined);
     } catch (error) {
       if (!meansAbsent(error)) throw error;

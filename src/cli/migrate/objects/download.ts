@@ -1,4 +1,6 @@
-/** Reads the content of a version, or a range of it. Nothing is decompressed or written to a disk. */
+/**
+ * Streams an object version, or a range of it, for a bucket copy. Nothing is decompressed or written to disk.
+ */
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { BucketConnection, Headers } from './connection.ts';
 import type { VersionAddress } from './details.ts';
@@ -53,7 +55,10 @@ export class Download {
     return this.#start.subarray(0, length);
   }
 
-  /** Yields the content. Throws instead of completing it if the reply does not have the expected size. */
+  /**
+   * Yields the content. The last chunk is held back until the size is verified, so a response of the wrong
+   * size throws before the content is complete.
+   */
   async *chunks(): AsyncGenerator<Buffer> {
     let held = this.#start;
     this.#start = Buffer.alloc(0);

@@ -1,4 +1,7 @@
-/** The errors of a copy, and the problems that they become. */
+/**
+ * The errors that can occur while a bucket is copied. Most are reported as a problem of one object or bucket,
+ * with advice for the user. Errors that would recur for every object end the run.
+ */
 import { printable } from '../../../base/text/printable.ts';
 import { ApiFailure } from '../../api-client.ts';
 import { Failure } from '../../failure.ts';
@@ -112,7 +115,10 @@ export function reportCause(job: CopyJob, cause: Cause, key: string, command?: s
   job.report({ ...problemOfCause(cause), subject: subjectOf(job, key), ...(command && { command }) });
 }
 
-/** Reports the error as a problem of a key or of the bucket. Throws if no other key can succeed either. */
+/**
+ * Reports an error as a problem of an object key, or of the bucket. Throws if no other key could succeed
+ * either.
+ */
 export function reportError(job: CopyJob, error: unknown, key?: string): void {
   job.signal.throwIfAborted();
   const failed = error instanceof ApiFailure ? fromApiFailure(error) : error;
@@ -136,7 +142,7 @@ const LOGIN_CODES = [
   'UnrecognizedClientException',
 ];
 
-/** The first is S3's, and the second that of Lockholm's own API. */
+/** The codes for a full quota: that of the S3 API, and that of Lockholm's own API. */
 const NO_SPACE_CODES = ['QuotaExceeded', 'LimitExceededException'];
 
 /** Throws Failure if the error would recur for every key. */
@@ -161,7 +167,7 @@ function causeOf({ side, status, code, message }: RequestError): Cause | undefin
     return code.startsWith('AccessDenied') ? 'refused-here' : undefined;
   }
   if (code === 'InvalidObjectState') return 'archived';
-  // S3 has no code of its own for a missing customer key.
+  // S3 has no specific error code for a missing SSE-C key.
   if (status === 400 && message.includes('Server Side Encryption')) return 'customer-key';
   if (status === 412 || code === 'NoSuchKey' || code === 'NoSuchVersion') return 'changed-at-source';
   return status === 403 ? 'refused' : undefined;
@@ -181,7 +187,7 @@ function problemOfRequest(error: RequestError): Omit<Problem, 'subject'> {
 export const unavailable = ({ side, message }: RequestError): Failure =>
   new Failure(`The ${side} is not available: ${message}. Check it and the network. ${AGAIN}`);
 
-/** Whether a store says that the object or version does not exist. */
+/** Whether an error means that the object or version does not exist. */
 export const isDeleted = (error: unknown): boolean =>
   error instanceof RequestError && ['NoSuchKey', 'NoSuchVersion'].includes(error.code);
 

@@ -1,3 +1,5 @@
+/** Processes the object keys of a bucket copy in parallel, and decides which errors stop the run. */
+
 import type { OpenJob } from './connection.ts';
 import { isTransient, RequestError, reportError, unavailable } from './errors.ts';
 import { type KeyPlan, planKeys } from './plan.ts';
@@ -5,8 +7,9 @@ import { type KeyPlan, planKeys } from './plan.ts';
 const PARALLEL_KEYS = 32;
 
 /**
- * Runs `work` for each key of both buckets, for several keys at once. An error of a key or of the listing is
- * reported. Rejects only with an error that stops the whole run, and only when no work is in progress.
+ * Runs `work` for each key in either bucket, several keys at once. Errors of a key or of the listing are
+ * reported as problems. Rejects only with an error that stops the whole run, after all work in progress has
+ * ended.
  */
 export const forEachKey = (job: OpenJob, work: (plan: KeyPlan) => Promise<void>): Promise<void> =>
   forEachPlan(job, planKeys(job), work);
@@ -25,7 +28,8 @@ export async function forEachPlan<Plan extends { readonly key: string }>(
       await work(plan);
       failuresInRow = 0;
     } catch (error) {
-      // One damaged object must not stop the run, and an outage must not be waited out for every key.
+      // One damaged object must not stop the run. Many transient failures in a row indicate an outage, and
+      // retrying every remaining key would take too long.
       if (error instanceof RequestError && isTransient(error) && ++failuresInRow >= PARALLEL_KEYS)
         throw unavailable(error);
       reportError(job, error, plan.key);

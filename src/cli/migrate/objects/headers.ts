@@ -1,6 +1,6 @@
 /**
- * Translates the source's reply into the headers of the write. Only the headers that are named here pass, so
- * a source cannot make the command ask for anything else, such as an ACL.
+ * Translates the response headers of a source object into the request headers that write its copy. Only the
+ * headers named in this file are passed on, so a hostile source cannot add others, such as an ACL.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { statedHeaders } from '../../../base/aws/migration.ts';
@@ -37,7 +37,10 @@ const STORAGE_CLASSES = [
   'GLACIER_IR',
 ];
 
-/** Returns the headers that state which version a write copies, and which copy mark it expects. */
+/**
+ * Returns the headers that identify the source version of a write. `after` names the copy that must still be
+ * the key's newest for the server to accept the write.
+ */
 export const statedHeadersOf = (
   job: CopyJob,
   version: ListedVersion,
@@ -63,11 +66,12 @@ export function objectHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Heade
 }
 
 /**
- * Returns the headers that make the server return the user metadata as the source did.
+ * Returns the headers that make the destination return the same user metadata as the source did.
  *
- * The server decodes encoded words (RFC 2047) when it stores a value, and encodes bytes outside ASCII when it
- * returns one. A value that this would change is wrapped in one more encoded word, and so stored literally.
- * Metadata that is too large for that can only have been encoded by the source, and is stored decoded.
+ * The destination decodes encoded words (RFC 2047) when it stores a value, and encodes non-ASCII bytes when
+ * it returns one. If that round trip would change a value, the value is wrapped in one more encoded word, so
+ * that it is stored literally. Metadata over S3's size limit must have been encoded by the source, and is
+ * stored decoded.
  */
 function metadataHeadersOf(reply: IncomingHttpHeaders): Headers {
   const entries = Object.entries(metadataOf(reply));
@@ -80,7 +84,10 @@ function metadataHeadersOf(reply: IncomingHttpHeaders): Headers {
   return Object.fromEntries(entries.map(([name, value]) => [META + name, encode(value)]));
 }
 
-/** A version that the source does not encrypt gets the bucket's default. None gets a weaker encryption. */
+/**
+ * Returns the encryption headers of a copy, whose encryption is never weaker than the original's. An
+ * unencrypted version gets the bucket's default encryption.
+ */
 function encryptionHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Headers {
   if (reply[`${SSE}-customer-algorithm`] !== undefined) throw new Obstacle('customer-key');
   const algorithm = reply[SSE];
@@ -100,7 +107,7 @@ export const lockHeadersOf = ({ retention, isHeld }: VersionLock): Headers => ({
   ...(isHeld && { [LEGAL_HOLD]: 'ON' }),
 });
 
-/** Returns the causes to list for properties of a version that its copy lacks. */
+/** Returns the notes to report about properties of a version that its copy will lack. */
 export function lossesOf(reply: IncomingHttpHeaders): readonly Cause[] {
   const isClassKept = STORAGE_CLASSES.includes(String(reply[STORAGE_CLASS] ?? 'STANDARD'));
   const isMetadataKept = !reply['x-amz-website-redirect-location'] && !reply['x-amz-missing-meta'];
@@ -118,7 +125,7 @@ export const metadataOf = (reply: IncomingHttpHeaders): Headers =>
       .map(([name, value]) => [name.slice(META.length), String(value)]),
   );
 
-/** Returns the source's checksum of the whole content. The checksum of a list of parts is not one. */
+/** Returns the source's full-object checksum, or undefined if it has none or only a composite checksum. */
 export function checksumOf(reply: IncomingHttpHeaders) {
   const type = reply['x-amz-checksum-type'] ?? (reply.etag?.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT');
   const algorithm = algorithms.find((name) => reply[`x-amz-checksum-${name}`] !== undefined);
@@ -130,8 +137,9 @@ export function checksumOf(reply: IncomingHttpHeaders) {
 }
 
 /**
- * Returns a header with the source's own digest of the content, if it has one. The server then verifies the
- * whole way before it commits, which matters because a locked version cannot be taken back.
+ * Returns a header with the source's own digest of the content, if there is one. The destination then
+ * verifies the transfer end to end before it commits, which matters because a locked version cannot be
+ * deleted.
  */
 export function digestHeaderOf(reply: IncomingHttpHeaders): Headers | undefined {
   const checksum = checksumOf(reply);

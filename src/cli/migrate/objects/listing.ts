@@ -1,4 +1,7 @@
-/** Lists the two buckets key by key. Only a page and the versions of the current key are in memory. */
+/**
+ * Lists the source and destination buckets of a copy side by side, one object key at a time. Only one page
+ * and the versions of the current key are in memory.
+ */
 import { SOURCE_PARAMETER } from '../../../base/aws/migration.ts';
 import type { S3Query } from '../../../server/platform/bucket/s3-wire.ts';
 import type { BucketConnection, OpenJob } from './connection.ts';
@@ -6,13 +9,16 @@ import { Obstacle, RequestError } from './errors.ts';
 import { type ListedVersion, nameOf, parseVersionPage, type VersionPage } from './page.ts';
 
 const PAGE_SIZE = 1000;
-/** A listing of one key also returns the keys that begin with it, so its pages are small. */
+/**
+ * The page size for listing one key. It is small, because the listing also returns other keys with that
+ * prefix.
+ */
 const KEY_PAGE_SIZE = 100;
-/** These limits end the listing of a store that would never end it. */
+/** These limits stop an endless listing from a faulty or hostile store. */
 const MAX_VERSIONS_OF_KEY = 5_000_000;
 const MAX_EMPTY_PAGES = 10_000;
 
-/** The versions that a key has on each side, newest first. */
+/** The versions of a key at the source (`there`) and at the destination (`here`), newest first. */
 export interface KeyPair {
   readonly key: string;
   readonly there: readonly ListedVersion[];
@@ -40,7 +46,7 @@ export const listSource = (job: OpenJob): AsyncGenerator<KeyHistory> => listTher
 /** Whether the source may list delete markers apart from versions. AWS and Lockholm do not. */
 export const mayMisorder = (job: OpenJob): boolean => !job.isSourceLockholm && job.from.url !== undefined;
 
-/** A bucket that does not exist here yet counts as empty. */
+/** Yields each key of the destination. A bucket that does not exist yet counts as empty. */
 async function* listHere(job: OpenJob, prefix: string, pageSize: number): AsyncGenerator<KeyHistory> {
   try {
     yield* listKeys({ connection: job.destination, isLockholm: true, prefix, pageSize });
@@ -82,7 +88,7 @@ async function inTrueOrder(job: OpenJob, pair: KeyPair): Promise<KeyPair> {
   const markers = there.filter(({ size }) => size === undefined).length;
   const isDescending = there.every(({ date }, i) => date < (there[i - 1]?.date ?? Number.POSITIVE_INFINITY));
   if (markers === 0 || markers === there.length || isDescending) return pair;
-  // If all versions are copied, the run that copied them has found their order.
+  // If all versions were copied already, reuse the order that the earlier run determined.
   const places = new Map(pair.here.map(({ sourceName }, i) => [sourceName, i]));
   const placeOf = (version: ListedVersion) => places.get(nameOf(version)) ?? -1;
   if (there.every((version) => placeOf(version) >= 0))
@@ -98,7 +104,7 @@ async function nextOf(histories: AsyncGenerator<KeyHistory>): Promise<KeyHistory
   return next.done ? undefined : next.value;
 }
 
-/** S3 sorts keys by their bytes in UTF-8, which differs from JavaScript's order beyond U+FFFF. */
+/** Compares keys as S3 does, by their UTF-8 bytes. JavaScript's order differs beyond U+FFFF. */
 const compareKeys = (a: string, b: string): number =>
   a === b ? 0 : Buffer.compare(Buffer.from(a), Buffer.from(b));
 

@@ -12,25 +12,28 @@ export interface ListedVersion {
   readonly date: number;
   /** The size in bytes. It is undefined for a delete marker. */
   readonly size: number | undefined;
-  /** The ETag with its quotes. It is kept only for the id `null`, which each overwrite uses again. */
+  /** The ETag with its quotes. It is kept only for the version id `null`, which every overwrite reuses. */
   readonly etag: string | undefined;
   readonly isArchived: boolean;
-  /** If a Lockholm has copied the version, this is the name that the version has at its source. */
+  /** The name of the original version, if this version is a copy on a Lockholm server. */
   readonly sourceName: string | undefined;
-  /** Such a copy also has its position among the copies of its key, from 1. */
+  /** The position of such a copy among the copies of its key, starting at 1. */
   readonly position: number | undefined;
-  /** The sources that have had the content, in the form of the header. */
+  /** The sources that have stored the content, in the format of the request header. */
   readonly exposures: string | undefined;
 }
 
 export interface VersionPage {
   /** The entries are in the order of the document. */
   readonly entries: readonly (readonly [key: string, version: ListedVersion])[];
-  /** The parameters that continue the listing. They are undefined on the last page. */
+  /** The query parameters for the next page, or undefined on the last page. */
   readonly next: S3Query | undefined;
 }
 
-/** Returns the name that identifies a version of the source for ever. The server stores it with the copy. */
+/**
+ * Returns the permanent name of a source version, which the server stores with the copy. The id `null` is
+ * reused, so its name also has the ETag and the date.
+ */
 export const nameOf = ({ id, etag = '', date }: ListedVersion): string =>
   id === NULL_VERSION ? `${id}:${etag.replaceAll('"', '')}:${date}` : id;
 
@@ -40,7 +43,7 @@ const ENTRIES = ['Version', 'DeleteMarker', 'Contents'];
 const ARCHIVES = ['GLACIER', 'DEEP_ARCHIVE'];
 const MAX_TEXT = 1024;
 
-/** Throws Obstacle unless the body is a well-formed page with this root element. */
+/** Parses one page of a listing. Throws Obstacle unless the body is well-formed and has this root element. */
 export async function parseVersionPage(
   body: Buffer,
   root: 'ListVersionsResult' | 'ListBucketResult',
@@ -86,7 +89,7 @@ function versionOf(entry: XmlNode): ListedVersion {
   };
 }
 
-/** Returns a copy, because V8 keeps the whole page in memory for as long as a slice of it is in use. */
+/** Checks a text's length and returns a copy. A slice would make V8 keep the whole page in memory. */
 function checkText(text: string): string {
   const bytes = Buffer.from(text);
   if (bytes.length === 0 || bytes.length > MAX_TEXT) throw new Error('invalid length');

@@ -1,10 +1,12 @@
 /**
- * Decides which versions of a key must be copied or deleted, so that the destination matches the source.
+ * Decides which versions of an object key must be copied or deleted, so that the destination matches the
+ * source.
  *
- * Each copy is listed with the name of its original, so the two listings show the difference. The key's copy
- * mark shows which source the copies came from, and is read only if there is a difference. Each write names
- * the copy that it follows, and the server rejects it unless that is still the newest version. A stale plan
- * therefore costs a rejected request, and never a duplicate.
+ * The destination lists each copy with the name of its original, so the two listings show the difference. The
+ * server also keeps a copy mark for each key, which records the source and the newest copied version. The
+ * mark is read only if the listings differ. Each write names the copy that it follows, and the server rejects
+ * the write unless that copy is still the newest version. A stale plan therefore causes a rejected request,
+ * never a duplicate.
  */
 import type { CopyMark } from '../../../base/aws/shapes/lockholm.ts';
 import { ApiFailure } from '../../api-client.ts';
@@ -16,8 +18,9 @@ import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';
 const BATCH_KEYS = 100;
 const BATCH_VERSIONS = 10_000;
 
+/** What must be copied and deleted for one object key. */
 export interface KeyPlan extends KeyPair {
-  /** The versions here that were copied from this source, newest first. */
+  /** The destination's versions that were copied from this source, newest first. */
   readonly copies: readonly ListedVersion[];
   /** The copies whose originals the source no longer lists, oldest first. */
   readonly obsolete: readonly ListedVersion[];
@@ -27,9 +30,11 @@ export interface KeyPlan extends KeyPair {
   readonly after: string | undefined;
   /** Whether the marked copy was deleted here, so that the mark must be rewound before the next copy. */
   readonly needsRewind: boolean;
-  /** Whether the key has a version here that is not a copy from this source. Nothing is copied onto it. */
+  /**
+   * Whether the destination has a version that is not a copy from this source. If so, the key is not copied.
+   */
   readonly isChangedHere: boolean;
-  /** Whether a version is missing here behind one that was copied. */
+  /** Whether the destination lacks a version that is older than one that was copied. */
   readonly isOutOfOrder: boolean;
   /** Whether the source has an archived version that is left out because of `skipsArchived`. */
   readonly hasSkipped: boolean;
@@ -75,7 +80,7 @@ export async function readMarks(
     const { Marks } = await job.lockholm('ListCopyMarks', { Bucket: job.toBucket, Keys });
     return new Map(Marks.map((mark) => [mark.Key, mark]));
   } catch (error) {
-    // The bucket does not exist yet. If it were something else, the server would refuse the writes.
+    // Assume that the bucket does not exist yet. If the cause is different, the server refuses the writes.
     if (error instanceof ApiFailure && error.code === 'ValidationException') return new Map();
     throw error;
   }

@@ -1,7 +1,9 @@
 /**
- * Compares the details of a version that no listing shows, and that can change after its copy: its tags, its
- * lock and its ACL. Tags and locks are updated here. A retention period is never shortened, and a legal hold
- * is never removed. In a bucket that is cut over, a difference is reported instead.
+ * Compares the details of a copied object version that listings do not show, and that can change after the
+ * copy: its tags, its Object Lock settings and its ACL.
+ *
+ * Tags and locks are updated at the destination, but a retention period is never shortened, and a legal hold
+ * is never removed. After the bucket's cutover, when applications use it, differences are only reported.
  */
 import { hash } from 'node:crypto';
 import {
@@ -26,11 +28,14 @@ import {
 import { type Cause, isDeleted, RequestError, reportCause, throwIfFatal } from './errors.ts';
 import type { KeyPlan } from './plan.ts';
 
-/** A listing without a stated length can come in place of a bucket's subresource. */
+/**
+ * The size limit for a chunked response. A store may send a whole listing instead of a bucket's subresource.
+ */
 const MAX_CHUNKED_BYTES = 4 * 1024 ** 2;
 
 type Reader = Pick<BucketConnection, 'read' | 'retry' | 'send'>;
 
+/** Compares and updates the tags, locks and ACLs of the copies in one bucket. */
 export class Review {
   readonly #job: OpenJob;
   /** Whether ACLs apply in the source's bucket. It is undefined until an object's ACL has shown that. */
@@ -82,7 +87,8 @@ export class Review {
     const { isHeld, retention } = await details.readLock(original, await head(origin, original));
     const ours = lockOf(await head(destination, copy));
     if (isHeld && !ours.isHeld) await this.#put(copy, 'legal-hold', 'LegalHold', { Status: 'ON' });
-    // Nothing records whether the hold was copied, or placed here by a user.
+    // The legal hold stays, because nothing records whether it was copied or a user placed it at the
+    // destination.
     if (!isHeld && ours.isHeld) reportCause(this.#job, 'held-here', copy.key);
     const until = Math.max(retention?.until ?? 0, ours.retention?.until ?? 0);
     if (until > (retention?.until ?? 0)) reportCause(this.#job, 'locked-longer', copy.key);
@@ -97,7 +103,8 @@ export class Review {
 
   async #put({ key, query }: VersionAddress, subresource: string, root: string, content: XmlElement) {
     if (this.#job.isCutOver) return reportCause(this.#job, 'differs-after-cutover', key);
-    // The following request cannot state its source. This one fails unless the key still mirrors that source.
+    // The PUT below cannot name its source. This request fails first unless the key still mirrors that
+    // source.
     await rewindMark(this.#job, key);
     const body = Buffer.from(writeXml(root, content));
     const headers = { 'content-md5': hash('md5', body, 'base64'), 'content-type': 'application/xml' };
@@ -111,7 +118,10 @@ export class Review {
     this.#job.onUpdated?.();
   }
 
-  /** Lists a version whose ACL grants something to anybody but its owner. Lockholm has no such grants. */
+  /**
+   * Reports a version whose ACL grants access to principals other than its owner. Lockholm has no such
+   * grants.
+   */
   async checkAcl(address: VersionAddress): Promise<void> {
     if (this.#hasAcls === false) return;
     const cause = await this.#judgeAcl(address).catch((error: unknown) =>
@@ -136,7 +146,9 @@ async function readTags(connection: Reader, address: VersionAddress): Promise<re
   return tagging === undefined ? [] : tagsOf(tagging).toSorted();
 }
 
-/** Returns the document of a subresource, or undefined if it is not set or the store does not know it. */
+/**
+ * Returns the XML document of a subresource, or undefined if it is not set or the store does not support it.
+ */
 async function readDocument(
   connection: Reader,
   { key, query }: Pick<ReadRequest, 'key' | 'query'>,
@@ -147,7 +159,7 @@ async function readDocument(
   const body = await connection
     .retry(async () => {
       const reply = await connection.send(request);
-      // A store that does not know the subresource sends the object or a listing instead.
+      // A store that does not support the subresource sends the object or a listing instead.
       const isOther = Number(reply.headers['content-length']) > MAX_DETAIL_BYTES;
       return isOther ? void reply.destroy() : connection.read(reply, MAX_CHUNKED_BYTES);
     })
@@ -166,7 +178,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof RequestError && error.status === 403;
 }
 
-/** The comparison reports a version that was deleted after it was listed. */
+/** Rethrows any error except a missing version, which the later comparison of the buckets reports. */
 function ignoreDeleted(error: unknown): undefined {
   if (!isDeleted(error)) throw error;
 }

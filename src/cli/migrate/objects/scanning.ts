@@ -1,9 +1,10 @@
 /**
- * Passes content to the scanner, and remembers the versions whose blobs it could not adopt.
+ * Scans objects for KMS ciphertexts while they are copied, so that those ciphertexts can be adopted (made
+ * decryptable at the destination).
  *
- * A version is scanned before its copy commits, because no later run reads it again. If the scan fails, the
- * version is copied all the same, but a migration record is written first. Later runs scan the copy of each
- * version that has an open record, and so stay incomplete until its blobs are adopted.
+ * A version is scanned before its copy commits, because later runs do not download it again. If the adoption
+ * fails, the version is still copied, but an `open` migration record is written first. Later runs scan the
+ * copy of each version that has an open record, and stay incomplete until its ciphertexts are adopted.
  */
 import { hash } from 'node:crypto';
 import { ApiFailure } from '../../api-client.ts';
@@ -14,14 +15,19 @@ import { Download } from './download.ts';
 import { metadataOf } from './headers.ts';
 import type { KeyPair } from './listing.ts';
 
-/** If an object is too large to be scanned whole, only a header at its start can be found. */
+/**
+ * The number of bytes to scan if an object is too large to be scanned whole. Only a header can then be found.
+ */
 const START_BYTES = 256 * 1024;
 const OPEN = 'open';
 
+/** Scans the objects of one bucket, and tracks the versions that must be scanned again. */
 export class Scanning {
   readonly #job: OpenJob;
   readonly #scanner: Scanner;
-  /** The records of a bucket have a source of their own, so that they can be listed without the others. */
+  /**
+   * The `Source` of this bucket's records. It is unique to the bucket, so that they can be listed separately.
+   */
   readonly #recordSource: string;
   readonly #open = new Set<string>();
 
@@ -51,7 +57,7 @@ export class Scanning {
     if (!(await this.#adopt(key, download))) await this.#record(recordName(key, name), OPEN, undefined);
   }
 
-  /** Scans those copies of a key again that have an open record. */
+  /** Rescans the copies of a key that have an open record. */
   async rescan({ key, here }: KeyPair): Promise<void> {
     if (this.#open.size === 0) return;
     const { destination } = this.#job;
@@ -82,7 +88,7 @@ export class Scanning {
     try {
       await this.#job.lockholm('PutMigrationRecord', { Source: this.#recordSource, Name, Value, Expected });
     } catch (error) {
-      // An earlier attempt or another run has written the same.
+      // A conflict means that an earlier attempt or another run has written the same record.
       if (!(error instanceof ApiFailure && error.code === 'ConflictException')) throw error;
     }
   }

@@ -1,4 +1,7 @@
-/** Counts what a copy would do. It only lists. */
+/**
+ * Counts the versions that a bucket copy would copy and delete, for the migration plan. It only lists
+ * objects.
+ */
 import type { CopyJob, Totals } from '../contract.ts';
 import { withConnections } from './connection.ts';
 import { forEachKey } from './for-each-key.ts';
@@ -23,11 +26,14 @@ export interface Survey {
   readonly canSkip: boolean;
   /** The number of copies that the destination has, including delete markers. */
   readonly copies: number;
-  /** The number of those that the source no longer lists. */
+  /** The number of copies whose originals the source no longer lists. */
   readonly toDelete: number;
 }
 
-/** The destination's bucket need not exist. Reports and rejects as `copyBucket` does. */
+/**
+ * Counts what `copyBucket` would do, and reports and rejects in the same way. The destination bucket need not
+ * exist.
+ */
 export const surveyBucket = (job: CopyJob): Promise<Survey> =>
   withConnections(job, async (open) => {
     const [all, toCopy] = [emptyTotals(), emptyTotals()];

@@ -1,4 +1,7 @@
-/** Writes content to the destination, always with a digest that the server verifies before it commits. */
+/**
+ * Uploads the content of a copied object to the destination, in one request or in parts. Every upload has a
+ * digest that the server verifies before it commits.
+ */
 import type { IncomingHttpHeaders } from 'node:http';
 import { BULK_HEADER } from '../../../base/aws/bulk-work.ts';
 import { type Algorithm, newDigest } from '../../../server/platform/api/rest-xml/checksums.ts';
@@ -66,7 +69,10 @@ export interface MultipartCopy {
   readonly partBytes: number;
   /** The headers of the source's reply. */
   readonly reply: IncomingHttpHeaders;
-  /** The headers that describe the object, and those that state its source. */
+  /**
+   * `described` has the object's metadata headers, and `stated` has the headers that identify its source
+   * version.
+   */
   readonly described: Headers;
   readonly stated: Headers;
 }
@@ -74,7 +80,7 @@ export interface MultipartCopy {
 /** Copies a version in parts, and returns the headers of the last reply. A failed upload is aborted. */
 export async function uploadInParts(job: OpenJob, copy: MultipartCopy): Promise<IncomingHttpHeaders> {
   const { key } = copy.address;
-  // Only CRCs can be combined into a checksum of the whole.
+  // Only CRCs of parts can be combined into a full-object checksum.
   const known = checksumOf(copy.reply);
   const checksum = known?.algorithm.startsWith('crc') ? known : undefined;
   const algorithm = checksum?.algorithm ?? 'crc32';
@@ -136,7 +142,7 @@ async function uploadParts(
   return parts;
 }
 
-/** A completion can fail after its status 200 was sent. */
+/** Sends CompleteMultipartUpload, and checks the body for an error, which can follow a status of 200. */
 async function complete(job: OpenJob, request: WriteRequest): Promise<IncomingHttpHeaders> {
   const { headers, body } = await write(job, request);
   const error = parseXmlError(body);

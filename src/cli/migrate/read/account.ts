@@ -1,4 +1,7 @@
-/** Reads all items of one side. */
+/**
+ * Reads the configuration of an account for a migration: its buckets, identities and keys. The same code
+ * reads the source and the destination.
+ */
 import { ignoring } from '../errors.ts';
 import { type Item, ofKind } from '../items.ts';
 import type { Candidate } from '../selection.ts';
@@ -9,13 +12,13 @@ import { forEachInLanes, Inventory } from './inventory.ts';
 import { aliasesIn, keysIn, readKeys } from './keys.ts';
 
 export interface ReadScope {
-  /** If this is undefined, only buckets are read. */
+  /** The caller's identity. If it is undefined, only buckets are read. */
   readonly identity: Identity | undefined;
   /** The Regions of the buckets. If there are none, all buckets are read. */
   readonly regions: readonly string[];
-  /** The Regions of the keys. If this is undefined, the side is asked for its Regions. */
+  /** The Regions of the keys. If this is undefined, the Regions are discovered. */
   readonly keyRegions: readonly string[] | undefined;
-  /** It decides about keys and buckets. */
+  /** Returns whether a key or bucket is to be read. */
   isSelected(candidate: Candidate): boolean;
 }
 
@@ -27,6 +30,7 @@ export interface AccountReading {
 export const accountBlockName = ({ partition, account }: Identity): string =>
   `arn:${partition}:iam::${account}:root#block`;
 
+/** Reads one side. Failed reads are recorded in the inventory, unless the error ends the run. */
 export async function readAccount(side: Clients, scope: ReadScope): Promise<AccountReading> {
   const { identity, regions, isSelected } = scope;
   const inventory = new Inventory(side.label);
@@ -47,8 +51,8 @@ export async function readAccount(side: Clients, scope: ReadScope): Promise<Acco
 }
 
 /**
- * The plan shows ARNs, and the writers use them. A hostile source could otherwise show one resource, and have
- * another written.
+ * Returns whether an item's ARN matches its kind, name and account. The plan shows ARNs, so without this
+ * check a hostile source could show one resource and have another written.
  */
 export function hasOwnArn(
   item: Item,
@@ -73,7 +77,7 @@ export function hasOwnArn(
   }
 }
 
-/** Returns the names under which the reading of a resource or grant, or of its listing, can fail. */
+/** Returns the keys of `Inventory.unread` that would show a failure to read this resource or grant. */
 export function readsOf(name: string): readonly string[] {
   const [arn = ''] = name.split('#');
   const [, , service, region = '', , resource = ''] = arn.split(':');
@@ -94,7 +98,7 @@ async function readAccountBlock(side: Clients, identity: Identity, found: Invent
   });
 }
 
-/** EC2's client is large, and so is loaded only if the user has named no Region. */
+/** Returns the Regions that may have keys. The EC2 client is large, so it is imported only here. */
 async function findRegions(side: Clients, found: Inventory): Promise<readonly string[]> {
   const { DescribeRegionsCommand, EC2Client } = await import('@aws-sdk/client-ec2');
   const reply = await found.attempt('the list of Regions, which --region replaces', () =>

@@ -1,4 +1,7 @@
-/** Reads buckets and their settings. */
+/**
+ * Reads the buckets of an account and their settings, for a migration. Also detects the settings that cannot
+ * be migrated, such as replication.
+ */
 import type { S3 } from '@aws-sdk/client-s3';
 import { errorName } from '../../../custody/aws/collect/recording.ts';
 import { describeError, ignoring, statusOf, throwIfFatal } from '../errors.ts';
@@ -9,7 +12,7 @@ import { allPages, forEachInLanes, type Inventory, toPolicy } from './inventory.
 
 export const BUCKETS = 'buckets';
 
-/** The name is also a part of ARNs and paths, so a hostile source must not choose any text. */
+/** Validates bucket names, which come from a possibly hostile source and become part of ARNs and paths. */
 const BUCKET_NAME = /^[a-zA-Z0-9][\w.-]{1,254}$/;
 const REGION_NAME = /^[a-z0-9-]{1,40}$/;
 
@@ -18,7 +21,7 @@ const isNotImplemented = (error: unknown): boolean =>
 
 interface BucketScope {
   readonly partition: string;
-  /** If there are none, buckets of all Regions are read. */
+  /** The Regions to read. An empty list means all Regions. */
   readonly regions: readonly string[];
   isSelected(bucket: Candidate): boolean;
 }
@@ -50,7 +53,8 @@ export async function readBuckets(side: Clients, scope: BucketScope, found: Inve
         await found.attempt(
           words.map((word) => `${arn}#${word}`),
           async () => {
-            // A store that lacks a setting has no item for it, so this server's default stays.
+            // If the store does not implement a setting, no item is added, and the destination keeps its
+            // default.
             const items = await read().catch((error: unknown) =>
               isNotImplemented(error) ? [] : Promise.reject(error),
             );
@@ -73,7 +77,7 @@ async function regionOf(side: Clients, Bucket: string, listed: string | undefine
 const readTags = async (s3: S3, Bucket: string) =>
   toTags((await s3.getBucketTagging({ Bucket }).catch(ignoring('NoSuchTagSet', 'NotImplemented')))?.TagSet);
 
-/** One call reads the items whose names end in these words. */
+/** One API call that reads bucket settings. `words` has the suffixes of their item names, after the `#`. */
 interface Setting {
   readonly words: readonly string[];
   read(): Promise<readonly Item[]>;
@@ -168,7 +172,10 @@ export function settingsOf(
   ];
 }
 
-/** Each resolves to an empty value unless the bucket has the setting. This server refuses or ignores them. */
+/**
+ * Probes for the settings that Lockholm refuses or ignores. Each resolves to an empty value if its setting is
+ * off.
+ */
 const settingsLeftOut: Readonly<Record<string, (s3: S3, input: { Bucket: string }) => Promise<unknown>>> = {
   'ACL grants': async (s3, input) => {
     const { Owner, Grants = [] } = await s3.getBucketAcl(input);
@@ -200,7 +207,7 @@ const settingsLeftOut: Readonly<Record<string, (s3: S3, input: { Bucket: string 
     (await s3.getBucketAccelerateConfiguration(input)).Status === 'Enabled' || undefined,
 };
 
-/** Returns the names of the settings that a bucket has, or may have, and that do not come. */
+/** Returns the names of the settings that a bucket has, or may have, and that are not migrated. */
 export async function findSettingsLeftOut(
   side: Clients,
   Bucket: string,

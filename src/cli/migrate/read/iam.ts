@@ -1,4 +1,4 @@
-/** Reads users, groups, roles, their policies, and OpenID Connect providers. */
+/** Reads an account's IAM users, groups, roles, policies and OpenID Connect providers, for a migration. */
 import type { AttachedPolicy, IAM, PolicyDetail, RoleDetail, Tag } from '@aws-sdk/client-iam';
 import { ignoring } from '../errors.ts';
 import { lastPartOf, type ManagedPolicy, type PolicyHolder, toTags } from '../items.ts';
@@ -25,7 +25,10 @@ const holderOf = (arn: string, detail: Detail, inline: readonly PolicyDetail[] =
   boundary: detail.PermissionsBoundary?.PermissionsBoundaryArn,
 });
 
-/** All identities are read, because one that the selection leaves out may hold a Deny for another. */
+/**
+ * Adds all identities to `found`, even unselected ones, because they may have a Deny that applies to a
+ * selected one.
+ */
 export async function readIdentities(iam: IAM, found: Inventory): Promise<void> {
   const listing = IDENTITIES;
   const pages = await allPages(
@@ -105,7 +108,7 @@ export async function readProviders(iam: IAM, found: Inventory): Promise<void> {
 
 export const isAwsManaged = (arn: string): boolean => arn.split(':')[4] === 'aws';
 
-/** Resolves to undefined if the side has no such policy. */
+/** Reads an AWS managed policy. Resolves to undefined if the server has no such policy. */
 export async function readAwsPolicy(iam: IAM, PolicyArn: string): Promise<ManagedPolicy | undefined> {
   const { Policy } = (await iam.getPolicy({ PolicyArn }).catch(ignoring('NoSuchEntityException'))) ?? {};
   if (Policy === undefined) return undefined;

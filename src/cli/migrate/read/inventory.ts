@@ -1,10 +1,15 @@
+/** The result of reading the source or the destination of a migration, and helpers for the readers. */
+
 import type { KeyMetadata } from '@aws-sdk/client-kms';
 import { isObject } from '../../../base/text/json.ts';
 import { errorName } from '../../../custody/aws/collect/recording.ts';
 import { describeError, throwIfFatal } from '../errors.ts';
 import type { Item, PolicyJson } from '../items.ts';
 
-/** The items of one side. A read that failed is never mistaken for a setting that is absent. */
+/**
+ * The items (resources and settings) of one account. Failed reads are recorded separately, so that they are
+ * never mistaken for absent settings.
+ */
 export class Inventory {
   readonly items = new Map<string, Item>();
   /** The errors, by the name of the item or listing that could not be read. */
@@ -19,7 +24,7 @@ export class Inventory {
   readonly keys = new Map<string, KeyMetadata>();
   /** The ARNs of the keys that AWS manages for S3. */
   readonly s3Keys = new Set<string>();
-  /** The ids of the grants that an item stands for, since equal grants are one item. */
+  /** The grant ids of each grant item, by item name. Equal grants form one item. */
   readonly grantIds = new Map<string, string[]>();
   /** The ARNs of users and roles, by unique id. */
   readonly uniqueIds = new Map<string, string>();
@@ -40,7 +45,10 @@ export class Inventory {
     this.unread.set(arn, error);
   }
 
-  /** Runs a read, and notes its failure under each of the names. Rejects if the error ends the run. */
+  /**
+   * Runs a read, and records a failure in `unread` under each of the names. Rejects if the error ends the
+   * run.
+   */
   async attempt<T>(names: string | readonly string[], read: () => Promise<T>): Promise<T | undefined> {
     try {
       return await read();
@@ -79,7 +87,7 @@ export async function allPages<Page>(
   }
 }
 
-/** The account's own programs share its rate limits. */
+/** The number of concurrent calls. It is low, because the account's applications share its rate limits. */
 const LANES = 4;
 
 export async function forEachInLanes<T>(

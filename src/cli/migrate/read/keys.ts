@@ -1,4 +1,4 @@
-/** Reads the keys of a Region, with their aliases, policies, grants, tags and states. */
+/** Reads the KMS keys of a Region for a migration, with their aliases, policies, grants, tags and states. */
 import type { GrantListEntry, KeyMetadata, KMS } from '@aws-sdk/client-kms';
 import { digestOf, type Grant, type Tags } from '../items.ts';
 import type { Candidate } from '../selection.ts';
@@ -7,7 +7,9 @@ import { allPages, forEachInLanes, type Inventory, toPolicy } from './inventory.
 export const keysIn = (region: string): string => `keys in ${region}`;
 export const aliasesIn = (region: string): string => `aliases in ${region}`;
 
-/** A server gives these tags a meaning, so a source must not set them. */
+/**
+ * Tags that have a special meaning to a server. They are not copied, because a source must not control them.
+ */
 const RESERVED_TAG = /^(?:aws:|lockholm:|_custom_id_$|_custom_key_material_$)/i;
 
 const nextOf = (page: { Truncated?: boolean | undefined; NextMarker?: string | undefined }) =>
@@ -79,7 +81,7 @@ async function readKey(kms: KMS, place: { arn: string; region: string }, key: Ke
     value: { KeySpec, KeyUsage, MultiRegion },
   });
   found.add({ kind: 'description', ...part('description'), value: key.Description || undefined });
-  // A key without its imported material or its key store is unusable there, and must stay so here.
+  // A key without its imported material or its key store is unusable at the source, so its copy is disabled.
   const isDisabled =
     key.KeyState === 'Disabled' ||
     key.KeyState === 'Unavailable' ||
@@ -111,7 +113,10 @@ async function readKey(kms: KMS, place: { arn: string; region: string }, key: Ke
   });
 }
 
-/** A grant gets a new id here, so its content names it. */
+/**
+ * Returns the item name of a grant. The name is derived from the content, because a copied grant gets a new
+ * id.
+ */
 export const grantName = (key: string, grant: Grant): string => `${key}#grant-${digestOf(grant)}`;
 
 const grantOf = (entry: GrantListEntry): Grant => ({

@@ -1,4 +1,7 @@
-/** Finds the policies of an organization that limit the source's account. They do not come. */
+/**
+ * Finds the AWS Organizations policies (SCPs and RCPs) that restrict the source account of a migration. They
+ * are not migrated, so the user must accept that principals may have more permissions at the destination.
+ */
 import type { Organizations } from '@aws-sdk/client-organizations';
 import { errorName } from '../../../custody/aws/collect/recording.ts';
 import { type Decision, newDecision } from '../decisions.ts';
@@ -12,7 +15,7 @@ const LIMITS_NOTHING = ['p-FullAWSAccess', 'p-RCPFullAWSAccess'];
 const MAX_LEVELS = 7;
 const EFFECT = 'Principals can have more rights here, unless you add the same limits as boundaries.';
 
-/** Returns a stop for each such policy, or one if they cannot be read. */
+/** Returns a blocking decision for each such policy, or a single one if the policies cannot be read. */
 export async function findOrganizationStops(from: Source): Promise<readonly Decision[]> {
   if (from.isLockholm || from.identity === undefined) return [];
   const { account } = from.identity;

@@ -1,4 +1,7 @@
-/** Handles AWS managed policies. This server has only some, each as it was at the time of a release. */
+/**
+ * Migrates references to AWS managed policies. Lockholm has only some of these policies, in the versions that
+ * were current at its release. The others are copied as customer managed policies.
+ */
 import { type Decision, newDecision } from '../decisions.ts';
 import type { PolicyJson } from '../items.ts';
 import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
@@ -14,16 +17,16 @@ const COPY_PATH = '/from-aws/';
 export interface AwsPolicies {
   /** The ARNs of the copies, by the ARN of the original. */
   readonly copies: ReadonlyMap<string, string>;
-  /** The documents of the policies that this server has itself, by this server's ARN. */
+  /** The documents of the policies that are built into the destination, by their ARN there. */
   readonly builtIn: ReadonlyMap<string, PolicyJson>;
-  /** There is a stop for each of those that may allow more here. */
+  /** A blocking decision for each built-in policy that may allow more than the source's version. */
   readonly stops: readonly Decision[];
 }
 
 /**
- * Reads the AWS managed policies that the chosen identities use, and adds those that this server lacks to the
- * source's items. It also adds a policy if this server's version would lose a restriction: a Deny, or the
- * limit of a permissions boundary.
+ * Reads the AWS managed policies that the chosen identities use, and adds an item to `source` for each that
+ * must be copied. A policy is copied if the destination lacks it, or if the destination's version would lose
+ * a restriction: a Deny, or the limit of a permissions boundary.
  */
 export async function addAwsPolicies(
   { from, to }: { from: Pick<Source, 'iam'>; to: Pick<Destination, 'iam' | 'identity'> },
@@ -57,7 +60,10 @@ export async function addAwsPolicies(
   return { copies, builtIn, stops };
 }
 
-/** Drops the actions of other services, since AWS's policies can be larger than a customer's may be. */
+/**
+ * Removes the actions of services that Lockholm lacks, because AWS's policies can exceed a customer's size
+ * limit.
+ */
 function withOwnServices(policy: PolicyJson): PolicyJson {
   const Statement = statementsOf(policy).flatMap((statement) => {
     if (statement.Action === undefined) return statement;

@@ -1,4 +1,7 @@
-/** Compares what policies allow. */
+/**
+ * Compares IAM policies, so that a migration does not widen access unnoticed. The comparisons are syntactic
+ * and conservative: if in doubt, a policy counts as allowing more.
+ */
 import { matchesPattern } from '../../../custody/aws/judge/selection.ts';
 import { digestOf, type PolicyJson } from '../items.ts';
 import { mayOverlap } from './conditions.ts';
@@ -6,7 +9,10 @@ import { isAllow, statementsOf, stringsOf } from './translate.ts';
 
 type Statement = ReturnType<typeof statementsOf>[number];
 
-/** Returns whether a pattern of actions matches all that another one does. It errs towards false. */
+/**
+ * Returns whether `pattern` matches every action that the pattern `action` matches. If in doubt, returns
+ * false.
+ */
 const covers = (pattern: string, action: string): boolean =>
   matchesPattern(pattern.toLowerCase(), action.toLowerCase());
 
@@ -27,7 +33,7 @@ export const hasDeniesOf = (policy: PolicyJson, other: PolicyJson): boolean =>
     .filter((statement) => !isAllow(statement) && !isNothingLeft(statement))
     .every(isIn(statementsOf(policy)));
 
-/** Such a statement stands for an empty identity policy, and denies no action. */
+/** Whether a statement is the placeholder for an empty identity policy, which denies no action. */
 const isNothingLeft = ({ NotAction }: Statement): boolean => stringsOf(NotAction).includes('*');
 
 /** Returns whether a policy certainly has every Deny of another, and allows nothing more. */

@@ -1,4 +1,7 @@
-/** Knows the condition keys that mean something else here, and proposes replacements for them. */
+/**
+ * Finds the policy condition keys that behave differently in Lockholm than at the source of a migration, and
+ * proposes replacement conditions.
+ */
 import { matchesPattern } from '../../../custody/aws/judge/selection.ts';
 import { conditionKeyGaps } from '../../../policy/condition-key-gaps.ts';
 import type { Translation } from './names.ts';
@@ -26,7 +29,7 @@ export const isOwnAction = (action: string): boolean =>
 
 export interface Difference {
   readonly reason: string;
-  /** Whether the key has a value here, so that a statement with it still makes sense. */
+  /** Whether Lockholm supplies a value for the key, so that a statement that uses it is still meaningful. */
   readonly hasValue: boolean;
 }
 
@@ -38,7 +41,7 @@ const differences = new Map<string, Difference>([
   ['aws:multifactorauthpresent', { hasValue: false, reason: 'There is no MFA.' }],
 ]);
 
-/** Returns whether two patterns of actions may match the same action. It errs towards true. */
+/** Returns whether two action patterns may match the same action. If in doubt, returns true. */
 export function mayOverlap(first: string, second: string): boolean {
   const [a = '', b = ''] = [first, second].map((pattern) => pattern.toLowerCase());
   const [aStart = '', bStart = ''] = [a, b].map((pattern) => pattern.split(/[*?]/, 1)[0]);
@@ -57,7 +60,8 @@ export function findDifference(key: string, actions: readonly string[]): Differe
     (each) =>
       each.keys.some((pattern) => matchesPattern(pattern.toLowerCase(), name)) &&
       each.actions.some((pattern) => actions.some((action) => mayOverlap(pattern, action))) &&
-      // If only single actions lack the key, a wildcard that also covers others still means the same.
+      // If only individual actions lack the key, report a difference only for a statement that names one of
+      // them. A wildcard also covers other actions, and keeps its meaning.
       (each.actions.some((pattern) => pattern.endsWith('*')) ||
         actions.some((action) => each.actions.some((one) => one.toLowerCase() === action.toLowerCase()))),
   );
@@ -72,8 +76,8 @@ export interface ConditionTest {
 }
 
 /**
- * Returns a test to propose instead of one whose key differs here. The result has the source's names, and a
- * placeholder if only the user can know the right value.
+ * Proposes a replacement for a test whose key behaves differently in Lockholm. The result still uses the
+ * source's ARNs and account ids, and has a placeholder where the user must supply a value.
  */
 export function proposeTest(test: ConditionTest, difference: Difference, source: Translation): ConditionTest {
   const { operator, key, values } = test;

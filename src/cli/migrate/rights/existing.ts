@@ -1,13 +1,14 @@
 /**
- * Checks the resources and identities that existed here before the migration. They keep their own policies,
- * so they can take the place of the source's only if those policies have the source's restrictions.
+ * Checks whether the destination of a migration allows more than the source, for resources and identities
+ * that the migration does not change. Those that existed before the migration keep their own policies, so
+ * they can replace the source's only if their policies have the same restrictions.
  */
 import { digestOf, type Item, ofKind, type PolicyJson } from '../items.ts';
 import { allowsNoMore, hasDeniesOf } from './compare.ts';
 import { holderOf } from './identities.ts';
 import { statementsOf } from './translate.ts';
 
-/** The items of one side, by this server's names. */
+/** The items of the source or the destination, by their destination names. */
 type Items = ReadonlyMap<string, Item>;
 
 export interface BothSides {
@@ -51,8 +52,8 @@ function statementsFor(
 }
 
 /**
- * Returns whether the source may have revoked access that an item still gives here. `present` is the item as
- * this server has it. If in doubt, the answer is true.
+ * Returns whether the source may have revoked access that the destination still grants. `item` is the
+ * source's translated item, and `present` is the destination's. If in doubt, returns true.
  */
 export function isRevocation(item: Item, present: Item | undefined, sides: BothSides): boolean {
   const exceeds = (ours: PolicyJson | undefined, theirs: PolicyJson | undefined) =>

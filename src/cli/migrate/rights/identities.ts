@@ -1,4 +1,6 @@
-/** Decides which users, groups, roles and policies come, and in what form. */
+/**
+ * Decides which IAM users, groups, roles and policies a migration copies, and translates their references.
+ */
 import type { Item, PolicyHolder, PolicyJson } from '../items.ts';
 import type { Note } from '../problems.ts';
 import { isAwsManaged } from '../read/iam.ts';
@@ -24,7 +26,10 @@ export const referencesOf = ({ boundary, attached, groups }: PolicyHolder): read
 
 const hasDeny = (policy: PolicyJson): boolean => !statementsOf(policy).every(isAllow);
 
-/** Returns the ARNs of the source's identities that come. */
+/**
+ * Returns the ARNs of the source identities to migrate. An identity is left out if it would lose a Deny or
+ * its permissions boundary.
+ */
 export function chooseIdentities(source: Inventory, selection: Selection, note: Note): ReadonlySet<string> {
   const chosen = new Set<string>();
   const identities = [...source.items.values()].filter(isIdentity);
@@ -40,7 +45,7 @@ export function chooseIdentities(source: Inventory, selection: Selection, note: 
       return Object.values(holder.inline).some(hasDeny) || holder.attached.some(mayDeny);
     return item?.kind !== 'policy' || item.value === undefined || hasDeny(item.value.document);
   };
-  // Groups are listed before their users, so a user sees whether its groups come.
+  // Groups are listed before users, so a user's groups are already decided when the user is checked.
   for (const item of identities.filter(({ arn }) => chosen.has(arn))) {
     const holder = holderOf(item);
     const isMissing = (arn: string) => !chosen.has(arn) && !isAwsManaged(arn) && !source.unread.has(arn);

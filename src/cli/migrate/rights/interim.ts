@@ -1,6 +1,7 @@
 /**
- * The policies that keep everybody but the migrating user out of a resource until its own policy is set. A
- * bucket without a policy would be open to identity policies, and a key to its grants.
+ * Interim policies, which close a resource during a migration. Until its real policy is set, a key or bucket
+ * is accessible only to the migrating user. Without an interim policy, a bucket would be accessible through
+ * identity policies, and a key through its grants.
  */
 import { lastPartOf, type PolicyJson } from '../items.ts';
 import type { Identity } from '../sides.ts';
@@ -12,10 +13,14 @@ const Sid = 'LockholmMigrationInProgress';
 /** A user or role has this boundary while its policies change. */
 export const INTERIM_BOUNDARY = 'arn:aws:iam::aws:policy/AWSDenyAll';
 
+/** Whether a policy is one of the interim policies in this file. */
 export const isInterim = (policy: PolicyJson | undefined): boolean =>
   statementsOf(policy).some((statement) => statement.Sid === Sid);
 
-/** Every session of the migrating role matches, because the next run has another. */
+/**
+ * Returns the `aws:userid` pattern of the migrating user. For a role, the pattern matches every session,
+ * because the next run uses a new one.
+ */
 export const migratorIdOf = ({ arn, userId }: Identity): string =>
   arn.includes(':assumed-role/') ? `${userId.split(':')[0]}:*` : userId;
 
@@ -54,15 +59,18 @@ export const interimTrust = (): PolicyJson => ({
 });
 
 /**
- * Stands for an identity policy or a boundary that cannot be translated. An explicit Deny also overrides the
- * identity's other policies, and resource policies that name it.
+ * Replaces an identity policy or a boundary that cannot be translated. Its explicit Deny also overrides the
+ * identity's other policies, and resource policies that name the identity.
  */
 export const interimIdentityPolicy: PolicyJson = {
   Version,
   Statement: [{ Sid, Effect: 'Deny', Action: '*', Resource: '*' }],
 };
 
-/** A policy needs a statement, so these stand for one of which nothing is left. They allow nothing. */
+/**
+ * Placeholders for a policy that loses all its statements in translation, since a policy needs one. They
+ * allow nothing.
+ */
 export const emptyIdentityPolicy: PolicyJson = {
   Version,
   Statement: [{ Sid: 'NothingCameOver', Effect: 'Deny', NotAction: '*', Resource: '*' }],

@@ -1,4 +1,7 @@
-/** Translates the names in policies and grants: ARNs, accounts and principals. */
+/**
+ * Translates the ARNs, account ids and principals in policies and grants from the source of a migration to
+ * the destination.
+ */
 import { matchesPattern } from '../../../custody/aws/judge/selection.ts';
 import type { Note } from '../problems.ts';
 
@@ -20,8 +23,8 @@ export interface Translation {
 type Accounts = Pick<Translation, 'fromAccount' | 'toAccount' | 'copies'>;
 
 /**
- * Returns an ARN or an account's number as it is here, and any other text unchanged. Only the ARN's own
- * fields change, because the name of a bucket often contains the account's number too.
+ * Returns the destination's form of an ARN or account id, and any other text unchanged. Only the partition
+ * and account fields of an ARN change, because a bucket's name often contains the account id too.
  */
 export function rename(text: string, { fromAccount, toAccount, copies }: Accounts): string {
   if (text === fromAccount) return toAccount;
@@ -36,8 +39,8 @@ export function rename(text: string, { fromAccount, toAccount, copies }: Account
 
 /**
  * Returns the ARNs to add to a restriction, so that a pattern for AWS managed policies also covers their
- * copies. A pattern for all of them gets one wildcard, because the size of a policy is limited. A `?` counts
- * as `*`, which can only restrict more.
+ * copies. If the pattern matches all AWS managed policies, one wildcard is added, because a policy's size is
+ * limited. A `?` is treated as `*`, which can only widen the restriction.
  */
 export function findCopiesMatching(pattern: string, accounts: Accounts): readonly string[] {
   const wide = pattern.replaceAll('?', '*');
@@ -53,7 +56,10 @@ const accountIn = (name: string): string | undefined => {
   return account !== undefined && /^\d{12}$/.test(account) ? account : undefined;
 };
 
-/** Returns the account that a name belongs to, if a stranger could get that number here. */
+/**
+ * Returns the account id in a name, unless it is the source's or a kept account. At the destination, such an
+ * id could be assigned to an unrelated tenant.
+ */
 export function otherAccountIn(name: string, { fromAccount, keptAccounts }: Translation): string | undefined {
   const account = accountIn(name);
   return account === undefined || account === fromAccount || keptAccounts.includes(account)
@@ -61,7 +67,10 @@ export function otherAccountIn(name: string, { fromAccount, keptAccounts }: Tran
     : account;
 }
 
-/** Returns whether this server accepts a principal, if it belongs to the source's account or a kept one. */
+/**
+ * Returns whether a principal is valid at the destination. Principals of other accounts are valid only if the
+ * account is kept, except for its root and federated users, which callers check with `otherAccountIn`.
+ */
 export function canExist(kind: string, name: string, translation: Translation): boolean {
   if (name === '*' || kind === 'Service') return true;
   if (kind === 'Federated') return !name.startsWith('arn:') || translation.principals.has(name);

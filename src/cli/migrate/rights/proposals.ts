@@ -1,5 +1,5 @@
 /**
- * The folder in which the user edits the policies that cannot be translated.
+ * Proposals are drafts of the policies that a migration cannot translate. The user edits them in a folder.
  *
  * The command writes `NAME.proposed.json`, and reads only `NAME.json`, so it never applies a proposal that
  * the user has not saved. NAME contains a digest of the source's policy. If that policy changes, the edited
@@ -26,7 +26,10 @@ export interface Proposal {
   readonly obstacles: readonly string[];
 }
 
-/** The subject comes from the source, so only harmless characters of it are used. */
+/**
+ * Returns a proposal's file name without its extension. The subject is untrusted, so only word characters are
+ * used.
+ */
 function fileNameOf({ subject, original }: Proposal): string {
   const resource = subject.split(':').slice(5).join(':');
   const words = resource.match(/\w+/g) ?? [];

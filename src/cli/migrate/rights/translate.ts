@@ -1,10 +1,11 @@
 /**
- * Translates a policy of the source into one for this server, so that rights never grow silently.
+ * Translates an IAM or resource policy from the source of a migration to the destination, without ever
+ * widening permissions silently.
  *
- * A change that can only remove permissions is made and listed as a note: an Allow is left out, or loses a
- * principal that does not exist here. A Deny is never left out. If a Deny or another restriction would mean
- * something else here, that is an obstacle. The result is then only a proposal for the user to edit, and
- * MUST NOT be written to the server.
+ * A change that can only remove permissions is made and reported as a note: an Allow is dropped, or loses a
+ * principal that does not exist at the destination. A Deny is never dropped. If a Deny or another restriction
+ * would have a different meaning at the destination, that is an obstacle. The result is then only a proposal
+ * for the user to edit, and MUST NOT be written to the server.
  */
 import { isObject } from '../../../base/text/json.ts';
 import { variablesIn } from '../../../policy/pattern.ts';
@@ -24,7 +25,7 @@ interface Place extends Translation {
 }
 
 export interface Translated {
-  /** It is undefined if no statement is left. If there are obstacles, it is only a proposal. */
+  /** The translation, or undefined if no statement is left. If there are obstacles, it is only a proposal. */
   readonly policy: PolicyJson | undefined;
   readonly obstacles: readonly string[];
 }
@@ -34,12 +35,14 @@ export const statementsOf = (policy: PolicyJson | undefined): readonly Statement
 
 export const stringsOf = (value: unknown): string[] => [value ?? []].flat().map(String);
 
-/** A statement with an unknown effect counts as a Deny, so that it is never left out silently. */
+/**
+ * Whether a statement is an Allow. An unknown effect counts as a Deny, so that it is never dropped silently.
+ */
 export const isAllow = (statement: Statement): boolean => statement.Effect === 'Allow';
 
 const entriesOf = (value: unknown) => (isObject(value) ? Object.entries(value) : []);
 
-/** `subject` names the policy in notes. */
+/** Translates a policy statement by statement. `subject` names the policy in notes. */
 export function translatePolicy(subject: string, policy: PolicyJson, translation: Translation): Translated {
   const obstacles = new Set<string>();
   const Statement = statementsOf(policy).flatMap((original) => {
@@ -54,7 +57,7 @@ export function translatePolicy(subject: string, policy: PolicyJson, translation
   return { policy: Statement.length === 0 ? undefined : { ...policy, Statement }, obstacles: [...obstacles] };
 }
 
-/** MinIO's policies can have actions of its own administration. */
+/** Removes the actions that only MinIO has, such as `admin:*`. */
 const withoutUnknownActions: Step = (statement, { note, subject }) => {
   const actions = stringsOf(statement.Action);
   const unknown = actions.filter((action) => /^(?:admin|s3tables):/.test(action) && !statement.Resource);
@@ -102,7 +105,8 @@ const translatePrincipals: Step = (statement, place) => {
   const element = statement.NotPrincipal === undefined ? 'Principal' : 'NotPrincipal';
   const { [element]: given, ...rest } = statement;
   if (!isObject(given)) return statement;
-  // The principals of an Allow, and the exceptions of a Deny, are those who get access.
+  // `admits` is true if the named principals gain access: the principals of an Allow, or the exceptions of a
+  // Deny.
   const admits = isAllow(statement) === (element === 'Principal');
   const isOther = (name: string) => admits && otherAccountIn(name, place) !== undefined;
   const exists = (kind: string, name: string) => !isOther(name) && canExist(kind, name, place);
@@ -144,11 +148,11 @@ const translateConditions: Step = (statement, place) => {
       const all = stringsOf(given);
       const values = admits && NAMES_ACCOUNT.test(key) ? withoutOtherAccounts(all, place) : all;
       if (values.length === 0 && all.length > 0) {
-        // The Allow can no longer apply, or the Deny has no such exception any more.
+        // All values were removed, so the Allow can no longer apply, or the Deny loses this exception.
         if (isAllow(statement)) return undefined;
         continue;
       }
-      // An application chooses its encryption context, which stays as it is.
+      // Applications choose their encryption context, so its values are not renamed.
       const isOwnText = /^kms:EncryptionContext:(?!aws:)/i.test(key);
       // A restriction on an AWS managed policy must cover both its copy and this server's own version.
       const originals = admits ? [] : values.filter((value) => place.copies.has(value));
@@ -166,10 +170,13 @@ const translateConditions: Step = (statement, place) => {
   return { ...statement, Condition: Object.keys(Condition).length > 0 ? { ...Condition } : undefined };
 };
 
-/** The keys of a token's claims begin with its issuer, which has no slash at its end here. */
+/** Removes the trailing slash from the issuer in an OIDC claim's condition key, as Lockholm does. */
 const renameKey = (key: string): string => key.replace(/^([\w-]+\.[^:]+)\/:/, '$1:');
 
-/** A tag or a prefix that equals the account's number does not change with it. */
+/**
+ * Renames ARNs, and the account ids in keys that hold accounts. A tag or prefix that equals an id is
+ * unchanged.
+ */
 const renameValue = (key: string, value: string, place: Place): string =>
   value.startsWith('arn:') || NAMES_ACCOUNT.test(key) ? rename(value, place) : value;
 
@@ -188,7 +195,9 @@ const translateResources: Step = (statement, place) => {
   return kept.length === 0 ? undefined : { ...statement, [element]: kept.map((arn) => rename(arn, place)) };
 };
 
-/** An Allow that loses all its principals is left out before its conditions are checked. */
+/**
+ * The steps in order. An Allow that loses all its principals is dropped before its conditions are checked.
+ */
 const steps: readonly Step[] = [
   withoutUnknownActions,
   translatePrincipals,

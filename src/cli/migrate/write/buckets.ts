@@ -1,4 +1,6 @@
-/** Writes buckets, their settings, and the account's block of public access. */
+/**
+ * Writes migrated buckets, their settings and the account's Block Public Access setting to the destination.
+ */
 
 import type { BucketLocationConstraint, S3 } from '@aws-sdk/client-s3';
 import { type Item, type ItemOf, type Kind, lastPartOf, tagList, type Values } from '../items.ts';
@@ -19,7 +21,9 @@ const targetOf = (arn: string, to: Destination): Target => ({
   ExpectedBucketOwner: to.identity.account,
 });
 
-/** Returns the writer of a setting. Without `remove`, the setting cannot be taken back, and stays. */
+/**
+ * Returns the writer of a bucket setting. Without `remove`, the setting cannot be undone and stays in place.
+ */
 const setting =
   <K extends Kind>(
     put: (s3: S3, target: Target, value: Values[K]) => Promise<unknown>,
@@ -107,7 +111,7 @@ export async function readBack(item: Item, to: Destination): Promise<unknown> {
   }
   if (!['block', 'encryption', 'cors', 'lifecycle'].includes(kind)) return item.value;
   const read = settingsOf(to.s3(region), Bucket, arn, region).find(({ words }) => words.includes(kind))?.read;
-  // The bucket's own policy may refuse the read by now.
+  // The bucket policy may deny the read by now.
   return read?.().then(
     ([stored]) => stored?.value,
     () => item.value,

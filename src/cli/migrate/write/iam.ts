@@ -1,9 +1,10 @@
 /**
- * Writes users, groups, roles, policies and providers.
+ * Writes migrated IAM users, groups, roles, policies and identity providers to the destination.
  *
- * IAM attaches one policy at a time, so a user could have an Allow before the Deny that limits it. Users and
- * roles therefore have a boundary that denies everything until all their policies are in place. A new group
- * has no members until then. The migrating user does not get that boundary, which would shut it out.
+ * IAM attaches one policy at a time, so a user could briefly have an Allow without the Deny that limits it.
+ * Users and roles therefore have a deny-all permissions boundary until all their policies are in place. A new
+ * group has no members until then. The migrating user does not get the boundary, which would lock that user
+ * out.
  */
 import type { IAM } from '@aws-sdk/client-iam';
 import { digestOf, type ItemOf, lastPartOf, type PolicyHolder, type Tags, tagList } from '../items.ts';
@@ -22,7 +23,10 @@ interface PolicyCalls {
   detach(PolicyArn: string): Promise<unknown>;
 }
 
-/** A group has members meanwhile, so it gains its Denies first, and loses them last. */
+/**
+ * Updates the policies of a user, group or role. Changes that restrict access are made first, because a group
+ * has no boundary and keeps its members during the update.
+ */
 async function changePolicies(
   calls: PolicyCalls,
   wanted: PolicyHolder,
@@ -171,7 +175,7 @@ async function writeGroup(
   if (value === undefined) await iam.deleteGroup({ GroupName });
 }
 
-/** Deletes a policy's oldest versions, until so many are left beside the default one. */
+/** Deletes a policy's oldest versions, until `left` versions remain besides the default one. */
 async function pruneVersions(iam: IAM, PolicyArn: string, left: number): Promise<void> {
   const { Versions = [] } = await iam.listPolicyVersions({ PolicyArn });
   const newestFirst = Versions.filter((version) => !version.IsDefaultVersion).sort(
@@ -208,7 +212,9 @@ export const iamWriters: Writers<'policy' | 'provider' | 'group' | 'user' | 'rol
     );
   },
 
-  /** Trust policies name a provider by its ARN, so it can be replaced. */
+  /**
+   * Deletes and recreates a provider. That is safe, because trust policies refer to it by its unchanged ARN.
+   */
   async provider({ arn, value }, present, { to }) {
     if (present !== undefined) await to.iam().deleteOpenIDConnectProvider({ OpenIDConnectProviderArn: arn });
     if (value === undefined) return;

@@ -1,4 +1,4 @@
-/** Writes keys, with their aliases, policies, grants, tags and states. */
+/** Writes migrated KMS keys to the destination, with their aliases, policies, grants, tags and states. */
 import type { CreateKeyRequest, KeyMetadata, KMS } from '@aws-sdk/client-kms';
 import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../base/aws/migration.ts';
 import { ignoring } from '../errors.ts';
@@ -24,7 +24,8 @@ async function createKey({ arn, region, needs }: ItemOf<'key'>, key: Values['key
   const closed = { Policy: policyText(interimKeyPolicy(to.identity)), BypassPolicyLockoutSafetyCheck: true };
   if (isReplica(source.keys.get(sourceArn))) {
     const [KeyId = ''] = needs ?? [];
-    // Otherwise a source could have any key of this server replicated, with a policy of its choice.
+    // Without this check, a hostile source could replicate any key of the destination under a policy of its
+    // choice.
     if (context.records.get(KeyId)?.state !== 'done')
       throw new Error(`its primary key ${KeyId} must be migrated first`);
     return to.kms(KeyId.split(':')[3]).replicateKey({ KeyId, ReplicaRegion: region, ...closed });
@@ -56,7 +57,7 @@ async function originOf(
   return { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: store.CustomKeyStoreId };
 }
 
-/** Returns a value that only this material gives: the public key, or the MAC of a fixed message. */
+/** Returns a fingerprint of a key's material: the public key, or the MAC of a fixed message. */
 async function fingerprintOf(
   kms: KMS,
   KeyId: string,
@@ -71,7 +72,9 @@ async function fingerprintOf(
 }
 
 export const keyWriters: Writers<KeyKind> = {
-  /** A key is never deleted, because ciphertexts here may need it. */
+  /**
+   * Creates a key, or disables it if the source has deleted it. It is never deleted: ciphertexts may need it.
+   */
   async key(item, present, context) {
     if (item.value === undefined) await context.to.kms(item.region).disableKey({ KeyId: item.arn });
     else if (present === undefined) await createKey(item, item.value, context);
@@ -94,7 +97,7 @@ export const keyWriters: Writers<KeyKind> = {
     return to.kms(region).updateAlias({ AliasName, TargetKeyId });
   },
 
-  /** The user imports the material, and this only checks it. */
+  /** Checks that the user has imported the source's key material. Nothing is written. */
   async material({ arn, region }, _, { from, to, source, sourceArn }) {
     const key = source.keys.get(sourceArn) ?? {};
     const here = await fingerprintOf(to.kms(region), arn, key).catch(ignoring('KMSInvalidStateException'));
@@ -121,7 +124,8 @@ export const keyWriters: Writers<KeyKind> = {
     if (value === undefined)
       throw new Error('no statement of the key policy can be copied, so the key needs a new policy');
     const Policy = policyText(value);
-    // A mistake in an edited policy must not make the key unmanageable.
+    // Keep the lockout check for a policy that the user edited, so that a mistake cannot make the key
+    // unmanageable.
     await to
       .kms(region)
       .putKeyPolicy({ KeyId, PolicyName: 'default', Policy, BypassPolicyLockoutSafetyCheck: !isSupplied });

@@ -1,9 +1,14 @@
+/**
+ * Types and helpers for the writers, which apply migrated items (resources and settings) to the destination.
+ */
+
 import { escapeWideCharacters } from '../../../policy/normalise.ts';
 import type { ItemOf, Kind, Values } from '../items.ts';
 import type { Inventory } from '../read/inventory.ts';
 import type { Records } from '../records.ts';
 import type { Sides } from '../sides.ts';
 
+/** The clients and the state of the run that every writer receives. */
 export interface WriteContext extends Sides {
   readonly source: Inventory;
   readonly here: Inventory;
@@ -17,8 +22,9 @@ export interface WriteContext extends Sides {
 }
 
 /**
- * Gives an item its value here, or removes it if the value is undefined. `present` is its value before. A
- * writer MUST also work after it was interrupted at any point.
+ * One writer for each kind of item. A writer sets the item's value at the destination, or removes the item if
+ * the value is undefined. `present` is the current value. A writer MUST be safe to rerun after an
+ * interruption at any point.
  */
 export type Writers<Kinds extends Kind> = {
   readonly [K in Kinds]: (
@@ -28,7 +34,7 @@ export type Writers<Kinds extends Kind> = {
   ) => Promise<unknown>;
 };
 
-/** A key lacks its original material. */
+/** Thrown if the destination's key lacks the source's key material, which the user must import. */
 export class MaterialMissing extends Error {
   override readonly name = 'MaterialMissing';
 }
