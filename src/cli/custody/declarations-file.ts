@@ -46,7 +46,7 @@ export class DeclarationsFile {
     if (error !== undefined) throw new Failure(`${path} is not valid YAML: ${error.message}`, EXIT_USAGE);
     if ((contents !== null && !isMap(contents)) || (facts !== undefined && !isSeq(facts)))
       throw new Failure(
-        `${path} is not a settings file: it must be a map, and facts must be a list.`,
+        `${path} is not a configuration file: it must be a map, and facts must be a list.`,
         EXIT_USAGE,
       );
   }

@@ -149,7 +149,10 @@ export async function declare(
   if (!isForNewServer && isTenant({ ...options, data }))
     return declareAsTenant({ ...options, data, machine }, on);
   if (env.LOCKHOLM_FACTS !== undefined)
-    throw new Failure('LOCKHOLM_FACTS is set, and overrides the settings file: unset it first.', EXIT_USAGE);
+    throw new Failure(
+      'LOCKHOLM_FACTS is set, and overrides the configuration file: unset it first.',
+      EXIT_USAGE,
+    );
   const target = file ?? (await DeclarationsFile.open(await settingsFileOf(data)));
   await declareAsOperator({ ...options, data, machine: machine ?? hostname() }, target, on);
 }
@@ -204,7 +207,7 @@ async function settingsFileOf(data: string): Promise<string> {
   if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))
     return running.SettingsFile;
   throw new Failure(
-    `The server reports that it reads ${running.SettingsFile}. If that is its settings file, name it with --config.`,
+    `The server reports that it reads ${running.SettingsFile}. If that is its configuration file, name it with --config.`,
     EXIT_USAGE,
   );
 }
@@ -233,7 +236,7 @@ async function applyToServer(path: string, data: string): Promise<string | undef
     if (reloaded === undefined)
       return `They are not in force yet: no server answers on ${data}. Start it with ${config}, or run: lockholm admin reload --data FOLDER ${config}`;
     if (await isSameFile(path, reloaded.SettingsFile)) return undefined;
-    return `They are not in force yet: the server reads ${reloaded.SettingsFile || 'no settings file'}. Restart it with ${config}`;
+    return `They are not in force yet: the server reads ${reloaded.SettingsFile || 'no configuration file'}. Restart it with ${config}`;
   } catch (error) {
     if (error instanceof OperatorFailure) return `They may not be in force yet. ${error.message}`;
     throw error;

@@ -64,7 +64,7 @@ export async function findHoldStep(
   if (keeps && isHeld(data)) return keepSingleServer(data);
   if (keeps && existsSync(storePath(data)))
     throw new Failure(
-      'This server has stored no hold. Run lockholm recover without --keep, or start it with another repository.',
+      'This server is not in recovery mode. Run lockholm recover without --keep, or start it with another repository.',
       EXIT_USAGE,
     );
   const hold = await askForHold(data);
