@@ -103,7 +103,8 @@ function frontFoldersOfFile(file: string): readonly string[] {
   }
 }
 
-function realPathOf(path: string): string {
+/** Resolves the symbolic links in a path. Returns the path unchanged if that fails. */
+export function realPathOf(path: string): string {
   try {
     return realpathSync(path);
   } catch {

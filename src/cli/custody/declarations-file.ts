@@ -125,5 +125,6 @@ export class DeclarationsFile {
 const isKnown = (known: DeclaredItem, fact: DeclaredItem): boolean =>
   hasAll(known, fact.fact === 'party' ? { fact: 'party', party: fact.party ?? '' } : fact);
 
-const hasAll = (fact: DeclaredItem, wanted: DeclaredItem): boolean =>
+/** Whether a fact has every field of `wanted`, with the same value. */
+export const hasAll = (fact: DeclaredItem, wanted: DeclaredItem): boolean =>
   Object.entries(wanted).every(([name, value]) => fact[name] === value);

@@ -4,7 +4,7 @@
  * backup machine gets access, so an interruption can only make the report overstate access.
  */
 import { userInfo } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { isWithin } from '../../base/files/disks.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { findOtherOwner } from '../../base/files/folder-owner.ts';
@@ -16,6 +16,7 @@ import { sealOrKey } from '../init/service.ts';
 import { loadSettingsFile } from '../machine/settings.ts';
 import { callOperator } from '../operator-client.ts';
 import { print, printNotice } from '../output.ts';
+import { realPathOf } from '../settings-file.ts';
 import { prepareAuthorization, restrictionFor } from './authorized-keys.ts';
 import { formatEnrollmentCode, OFF_SITE_BACKUP } from './code.ts';
 import { declareHolders, holderQuestions } from './holders.ts';
@@ -30,11 +31,11 @@ export async function addBackupMachine(configFile: string | undefined, flags: An
   if (configFile === undefined)
     throw refusal('Run this command on the server, or name its configuration file with --config.');
   const config = resolve(configFile);
+  requireOwnConfig(config);
   const settings = loadSettingsFile(config);
   const repository = requireRepository(settings, config);
   const ownCode = await readOwnCode();
-  const owner = findOtherOwner(settings.data);
-  const options = restrictionFor(repository, owner && runTool('id', '-nu', String(owner.uid)));
+  const options = restrictionFor(repository, findReader(settings.data, repository));
   // The declaration needs a running server, so a stopped one is reported before any question.
   await callOperator(settings.data, 'GetStatus', {});
 
@@ -55,6 +56,41 @@ export async function addBackupMachine(configFile: string | undefined, flags: An
   print('  lockholm machine add server');
 }
 
+/**
+ * Throws Failure if root would act on a configuration file that another user can change. That user would
+ * choose which folder root shares, and could redirect root's writes with links.
+ */
+function requireOwnConfig(config: string): void {
+  const foreign = [config, realPathOf(config)]
+    .flatMap((file) => [file, dirname(file)])
+    .find((path) => findOtherOwner(path) !== undefined);
+  if (foreign !== undefined)
+    throw refusal(
+      `${foreign} belongs to another user. If that user installed the server, run this command as that user. Otherwise, make root its owner.`,
+    );
+}
+
+const withParents = (path: string): readonly string[] =>
+  path === dirname(path) ? [path] : [path, ...withParents(dirname(path))];
+
+/**
+ * Returns the user to which root switches before it reads the repository, or undefined if no switch is
+ * needed. The service's user can move its own folders away, so a folder without an owner does not show that
+ * the server runs as root. Throws Failure if root would read through a path that another user can replace.
+ */
+function findReader(data: string, repository: string): string | undefined {
+  const owner = findOtherOwner(data) ?? findOtherOwner(repository);
+  if (owner !== undefined) return runTool('id', '-nu', String(owner.uid));
+  const foreign = [repository, realPathOf(repository)]
+    .flatMap(withParents)
+    .find((path) => findOtherOwner(path) !== undefined);
+  if (foreign !== undefined)
+    throw refusal(
+      `${foreign} belongs to another user, who could make root share other files than the backup.`,
+    );
+  return undefined;
+}
+
 function requireRepository(settings: Settings, config: string): string {
   const { as, backup, data } = settings;
   if (as !== 'server')
@@ -62,9 +98,9 @@ function requireRepository(settings: Settings, config: string): string {
   if (backup === null) throw refusal('This server has no backup. See docs/operations/backup-and-restore.md.');
   if (isBucketUrl(backup))
     throw refusal(`This server's backup is in a bucket. See ${GUIDE}#pull-from-a-bucket.`);
-  const secret = [sealOrKey(settings), data, settings.recoveryFolder ?? []]
+  const secret = [sealOrKey(settings), data, settings.hsmFiles ?? [], settings.recoveryFolder ?? []]
     .flat()
-    .find((path) => isWithin(path, backup));
+    .find((path) => isWithin(path, backup) || isWithin(realPathOf(path), realPathOf(backup)));
   if (secret !== undefined)
     throw refusal(`The backup machine could read ${secret}. Move it out of ${backup}.`);
   return backup;

@@ -5,13 +5,18 @@ import { messageOf } from '../../base/errors.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { OWN_HARDWARE } from '../../custody/laws.ts';
 import { backupName, PULLED_COPY } from '../../custody/names.ts';
-import { holdersIn } from '../../server/custody/records/pulled-copy.ts';
 import type { Settings } from '../../server/settings/settings.ts';
-import { DeclarationsFile, type Replacement } from '../custody/declarations-file.ts';
+import {
+  DeclarationsFile,
+  type DeclaredItem,
+  hasAll,
+  type Replacement,
+} from '../custody/declarations-file.ts';
 import { lawsIn, listOf } from '../custody/declared-answers.ts';
 import { addedCopy } from '../custody/declared-copy.ts';
 import { DeclaredNames, OURSELVES } from '../custody/declared-names.ts';
 import { Failure } from '../failure.ts';
+import { refusal } from '../init/machine-plan.ts';
 import type { Answers, Question } from '../init/questions.ts';
 import { SETTINGS_COPY } from '../init/recovery-folder.ts';
 import { callOperator, OperatorFailure } from '../operator-client.ts';
@@ -56,6 +61,16 @@ export const holderQuestions: readonly Question[] = [
   lawQuestion('provider'),
 ];
 
+/** Throws Failure for a jurisdiction that belongs to no company, because it would not be declared. */
+function lawFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['facts'] {
+  const [companies, laws] = [companiesIn(answers[key]), lawsIn(answers[`${key}-law`])];
+  if (companies.length === 0 && laws.length > 0)
+    throw refusal(
+      `--${key}-law needs --${key} with a name. If your own staff there are under another jurisdiction, give a name for them.`,
+    );
+  return companies.flatMap((party) => laws.map((law) => ({ fact: 'law', party, law })));
+}
+
 /**
  * Adds the holder and the hosting provider to the configuration file `config`, and to its copy in the
  * recovery folder if that is connected. Resolves once the running server has loaded them, and otherwise
@@ -64,21 +79,19 @@ export const holderQuestions: readonly Question[] = [
 export async function declareHolders(config: string, settings: Settings, answers: Answers): Promise<void> {
   const file = await DeclarationsFile.open(config);
   const about = { by: processUser(), at: new Date().toISOString().slice(0, 10) };
-  const names = [...listOf(answers.holder), ...companiesIn(answers.provider)];
+  // The owner of the hardware can read its disks, even if another company administers the machine.
+  const hosts = answers.provider === OWN_HARDWARE ? [OURSELVES] : listOf(answers.provider);
+  const names = [...new Set([...listOf(answers.holder), ...hosts])];
   const copy = addedCopy(names, {
     known: await DeclaredNames.open(settings.data),
     facts: file.facts,
     ...about,
   });
-  const laws = ['holder', 'provider'].flatMap((key) =>
-    companiesIn(answers[key]).flatMap((party) =>
-      lawsIn(answers[`${key}-law`]).map((law) => ({ fact: 'law', party, law })),
-    ),
-  );
+  const facts = [...copy.facts, ...lawFacts(answers, 'holder'), ...lawFacts(answers, 'provider')];
   // One fact at a time, so that a company that is both holder and provider is declared once.
   const changes: readonly Replacement[] = [
     { instead: copy.instead, facts: [] },
-    ...[...copy.facts, ...laws].map((fact) => ({ instead: [], facts: [fact] })),
+    ...facts.map((fact) => ({ instead: [], facts: [fact] })),
   ];
   const save = (target: DeclarationsFile): Promise<void> => {
     for (const change of changes) target.replace(change, about);
@@ -89,8 +102,8 @@ export async function declareHolders(config: string, settings: Settings, answers
   );
   await save(file);
   recordChange(`The file ${config}`, 'declares who can read the off-site backup.');
-  await requireInForce(settings.data, copy.facts);
-  print(`The custody report now counts the off-site backup, held by ${[...new Set(names)].join(' and ')}.`);
+  await requireInForce(settings.data, { instead: copy.instead, facts });
+  print(`The custody report now counts the off-site backup, held by ${names.join(' and ')}.`);
   if (hadStart)
     printNotice(
       'The time from custody declare --pulled-since was removed. Declare it again after the first pull.',
@@ -109,13 +122,15 @@ export async function declareHolders(config: string, settings: Settings, answers
 }
 
 /** A reload can fail for other settings and still apply the facts, or succeed with another file. */
-async function requireInForce(data: string, declared: Replacement['facts']): Promise<void> {
+async function requireInForce(data: string, { instead, facts }: Replacement): Promise<void> {
   const problem = await callOperator(data, 'ReloadSettings', {}).then(
     () => 'It reads another configuration file, or LOCKHOLM_FACTS overrides this one.',
     (error: unknown) => (error instanceof OperatorFailure ? error.message : Promise.reject(error)),
   );
   const { Facts } = await callOperator(data, 'GetStatus', {});
-  const loaded = holdersIn(Facts.map(({ Fact, About }) => ({ fact: Fact, about: About })));
-  if (declared.some(({ fact, party = '' }) => fact === 'reader' && !loaded.includes(party)))
+  const isLoaded = (wanted: DeclaredItem) =>
+    Facts.some(({ Fact, About }) => hasAll({ ...About, fact: Fact }, wanted));
+  // A party that was already declared keeps its earlier description.
+  if (instead.some(isLoaded) || !facts.every((each) => each.fact === 'party' || isLoaded(each)))
     throw new Failure(`The server has not loaded the declaration, so no access was granted. ${problem}`);
 }

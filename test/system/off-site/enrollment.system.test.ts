@@ -116,8 +116,38 @@ test('no access is granted without the holder, the provider and their jurisdicti
     ['--holder us', /--provider </],
     ['--holder nobody --provider nobody', /--holder is not valid/],
     ['--holder us --provider Acme', /--provider-law </],
+    ['--holder us --holder-law CH --provider nobody', /--holder-law needs/],
   ] as const)
     assert.match(await server.run(`${ADD_BACKUP} ${flags}`, { code: 2, input: vaultCode }), message);
+  assert.equal(await serverState(), before);
+});
+
+test('own hardware counts the operator as a holder, even if a company administers it', async () => {
+  const flags = '--holder Bank --holder-law CH --provider nobody --config other.yaml';
+  await server.run(`cp /etc/lockholm.yaml other.yaml\n${ADD_BACKUP} ${flags}`, { code: 1, input: vaultCode });
+  assert.match(await server.run('cat other.yaml'), /fact: reader, .*party: holder of the pulled copy/);
+});
+
+test('root does not use a configuration file or a backup path that another user controls', async () => {
+  const before = await serverState();
+  await server.run(`
+    install -d -o lockholm /mnt/service
+    install -o lockholm /etc/lockholm.yaml owned.yaml
+    cp /etc/lockholm.yaml /mnt/service/inside.yaml
+    # The service's user has moved its folders away, so that they seem to have no owner.
+    sed 's|^data:.*|data: /mnt/service/data|; s|^backup:.*|backup: /mnt/service/backup|' /etc/lockholm.yaml > moved.yaml
+    ln -s /var/lib /mnt/linked
+    sed 's|^backup:.*|backup: /mnt/linked/lockholm-seal|' /etc/lockholm.yaml > linked.yaml`);
+  for (const [config, message] of [
+    ['owned.yaml', /owned\.yaml belongs to another user/],
+    ['/mnt/service/inside.yaml', /\/mnt\/service belongs to another user/],
+    ['moved.yaml', /\/mnt\/service belongs to another user/],
+    ['linked.yaml', /could read \/var\/lib\/lockholm-seal\/seal/],
+  ] as const)
+    assert.match(
+      await server.run(`${ADD_BACKUP} ${OURS} --config ${config}`, { code: 2, input: vaultCode }),
+      message,
+    );
   assert.equal(await serverState(), before);
 });
 
@@ -215,9 +245,19 @@ test('a setup of version 0.5.0 keeps pulling, and doctor reports its age', async
   await vault.run('systemctl start lockholm-pull || cat /run/systemd/system/log; lockholm doctor');
 });
 
+test('known holders are not enough: the server must also load a new jurisdiction, and drop --pulled-since', async () => {
+  const enrollWithCopy = async (flags: string) => {
+    const script = `cp /etc/lockholm.yaml other.yaml\n${ADD_BACKUP} ${flags} --config other.yaml`;
+    assert.match(await server.run(script, { code: 1, input: vaultCode }), /no access was granted/);
+  };
+  await enrollWithCopy('--holder us --provider Acme --provider-law CN');
+  await server.run('lockholm custody declare --pulled-since "$(date -u +%FT%TZ)"');
+  await enrollWithCopy(OURS);
+});
+
 test('enrolling again uses a new folder, and keeps the earlier runs, settings and holders', async () => {
   const [runs, keys] = [await hashOf('lockholm'), await server.run('cat .ssh/authorized_keys')];
-  await server.run('lockholm custody declare --pulled-since "$(date -u +%FT%TZ)"');
+  assert.match(await serverState(), /fact: pruned/);
   await vault.run('systemctl disable --now lockholm-pull.timer');
   const input = codeIn(await vault.run(INIT));
   await vault.run('grep -x FOLDER=/mnt/copies/lockholm /etc/lockholm-pull.conf');

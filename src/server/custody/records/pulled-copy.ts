@@ -21,16 +21,14 @@ export interface PulledCopy {
   readonly erasedBy?: DeclaredSince;
 }
 
-type Statement = Pick<Declared, 'fact' | 'about'>;
-
 /** Returns the fields of the facts of one kind that are about the off-site backup. */
-const fieldsOf = (facts: readonly Statement[], name: string): readonly Declared['about'][] =>
+const fieldsOf = (facts: readonly Declared[], name: string): readonly Declared['about'][] =>
   facts
     .filter(({ fact, about }) => fact === name && about.place === backupName(PULLED_COPY))
     .map(({ about }) => about);
 
 /** Returns the parties that these facts name as holders of the off-site backup. */
-export const holdersIn = (facts: readonly Statement[]): readonly string[] =>
+export const holdersIn = (facts: readonly Declared[]): readonly string[] =>
   fieldsOf(facts, 'reader').flatMap(({ party }) => party ?? []);
 
 /**
